@@ -16,6 +16,9 @@
 //! those with `2.2:` for a keepalived before 2.4, whose faults these are, and `2.4:` for all others. `until TEXT`
 //! among them waits until both have told that. `HOOK WORDS` in a configuration is a program that notes the words, `DIR` the
 //! folder of the daemon. Every `real_server` answers; see `servers.rs`.
+//!
+//! Checks begin at random. What one of them finds without a change of the table needs an `until`: else the next event may
+//! come before it in one daemon and after it in the other.
 
 use crate::node::{Program, is_before_2_4};
 use crate::table;
