@@ -98,8 +98,7 @@ impl Engine {
             return;
         }
         if let Some(lease) = fence.left_behind() {
-            let asked = (QuestionId(*next_question), Question::Return(lease));
-            *next_question = next_question.wrapping_add(1);
+            let asked = (QuestionId::fresh(next_question), Question::Return(lease));
             out.push(permit.to_store(asked, [&takeover.settings().name, &node], true));
         }
     }

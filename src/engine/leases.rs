@@ -13,7 +13,7 @@ use crate::config::model::{LeaseStore, StoreLoss, VrrpTakeover};
 use crate::fence::Fencing;
 use crate::lease::{Answer, Lease, LeaseId, Obstacle, Probe, Question, QuestionId, Wish};
 use crate::takeover::Takeover;
-use crate::units::Instant;
+use crate::units::{Instant, stable_hash};
 use crate::vrrp::{Instance, State, skew};
 
 /// A question on its way to the store.
@@ -412,7 +412,6 @@ impl Engine {
 /// A number that no lease has had: no two nodes have the same address, and none takes two leases in one nanosecond. The store
 /// takes positive ones.
 fn fresh(parts: &[&[u8]]) -> LeaseId {
-    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    let hash = parts.iter().copied().flatten().fold(0xcbf2_9ce4_8422_2325, mix);
+    let hash = stable_hash(parts.concat());
     LeaseId((hash >> 1).max(1))
 }

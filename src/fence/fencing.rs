@@ -293,8 +293,7 @@ impl Fencing {
         self.answer_operators(now);
         while self.clear(now, next_call, out) {}
         let question = self.wanted().filter(|_| self.asked.is_none() && self.ask_at <= now)?;
-        let id = QuestionId(*next_question);
-        *next_question = next_question.wrapping_add(1);
+        let id = QuestionId::fresh(next_question);
         self.asked = Some((id, question, now));
         if let Question::Unmark(lease) = question {
             let node = self.marks.iter().flatten().find(|mark| mark.lease == lease).map(|mark| &mark.node);

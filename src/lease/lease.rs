@@ -336,8 +336,7 @@ impl Lease {
                 Wish::Serve(_) | Wish::Keep | Wish::Leave => Question::Look,
             },
         };
-        let number = QuestionId(*next);
-        *next = next.wrapping_add(1);
+        let number = QuestionId::fresh(next);
         self.asked = Some((number, question, now));
         Some((number, question))
     }

@@ -32,6 +32,13 @@ pub struct LeaseId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct QuestionId(pub u32);
 
+impl QuestionId {
+    /// One that no open question has; `next` counts them.
+    pub(crate) fn fresh(next: &mut u32) -> Self {
+        Self(std::mem::replace(next, next.wrapping_add(1)))
+    }
+}
+
 /// A node that may still run what must not run twice: it had that lease, and has not left in order since.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {

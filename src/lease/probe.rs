@@ -77,8 +77,7 @@ impl Probe {
         if self.asked.is_some() || now < self.ask_at {
             return None;
         }
-        let id = QuestionId(*next);
-        *next = next.wrapping_add(1);
+        let id = QuestionId::fresh(next);
         self.asked = Some((id, now));
         Some((id, Question::Look))
     }

@@ -11,6 +11,7 @@ mod interval;
 mod log_limit;
 pub(crate) mod ordered;
 mod priority;
+mod stable_hash;
 mod vrid;
 mod weight;
 
@@ -20,5 +21,6 @@ pub use interface::{IfIndex, IfName, MacAddr};
 pub use interval::{AdvertInterval, Centiseconds, Seconds};
 pub use log_limit::{LeftOut, LogLimit};
 pub use priority::{Priority, WirePriority};
+pub(crate) use stable_hash::stable_hash;
 pub use vrid::{Family, Version, Vrid};
 pub use weight::Weight;

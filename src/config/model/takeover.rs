@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Fences, TlsClient};
+use crate::units::stable_hash;
 
 /// Where resource agents stand.
 const AGENTS: &str = "/usr/lib/ocf/resource.d";
@@ -73,9 +74,7 @@ impl VrrpService {
         };
         let params = self.params.iter().flat_map(|(name, value)| [name.as_str(), value]);
         let words = [self.name.as_str()].into_iter().chain(agent).chain(params);
-        let bytes = words.flat_map(|word| word.bytes().chain([0]));
-        bytes
-            .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+        stable_hash(words.flat_map(|word| word.bytes().chain([0])))
     }
 }
 

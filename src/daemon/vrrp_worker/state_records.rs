@@ -13,7 +13,7 @@ use tracing::warn;
 use crate::config::model::InstanceKey;
 use crate::daemon::process::run_files::RunFile;
 use crate::takeover::Condition;
-use crate::units::Instant;
+use crate::units::{Instant, stable_hash};
 use crate::vrrp::{Past, State};
 /// What the file begins with: [`MAGIC`], where it was written, when the worker ran last, how many records follow.
 pub(super) const HEAD: usize = 4;
@@ -219,8 +219,7 @@ pub(super) fn condition(word: u64) -> Option<Condition> {
 
 /// The same in every build (FNV-1a): the program after this one finds sessions and services by it.
 pub(super) fn session_number(name: &str) -> u64 {
-    let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    name.bytes().fold(0xcbf2_9ce4_8422_2325, mix)
+    stable_hash(name.bytes())
 }
 
 /// The same in each process of one build; another build begins anew, or is told the numbers.
