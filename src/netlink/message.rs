@@ -3,7 +3,7 @@
 
 use rtnetlink::packet_core::{
     DecodeError, Emitable, NetlinkDeserializable, NetlinkHeader, NetlinkPayload, NetlinkSerializable,
-    Parseable,
+    NlasIterator, Parseable,
 };
 use rtnetlink::packet_route::address::AddressMessage;
 use rtnetlink::packet_route::link::LinkMessage;
@@ -69,8 +69,8 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
     /// Only what the kernel says.
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         match header.message_type {
-            libc::RTM_NEWLINK => LinkMessage::parse(payload).map(Self::NewLink),
-            libc::RTM_DELLINK => LinkMessage::parse(payload).map(Self::DelLink),
+            libc::RTM_NEWLINK => link(payload).map(Self::NewLink),
+            libc::RTM_DELLINK => link(payload).map(Self::DelLink),
             libc::RTM_NEWADDR => AddressMessage::parse(payload).map(Self::NewAddress),
             libc::RTM_DELADDR => AddressMessage::parse(payload).map(Self::DelAddress),
             libc::RTM_NEWROUTE => RouteMessage::parse(payload).map(Self::NewRoute),
@@ -82,6 +82,22 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
             }
         }
     }
+}
+
+/// Without the settings of each address family on the link, which nobody here asks for and which take longer to read than all the
+/// rest: a host may have a VMAC for each of thousands of instances.
+fn link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
+    const HEAD: usize = 16;
+    let mut at = HEAD;
+    for attribute in NlasIterator::new(payload.get(HEAD..).unwrap_or_default()).map_while(Result::ok) {
+        let end = at + usize::from(attribute.length()).next_multiple_of(4);
+        if attribute.kind() == libc::IFLA_AF_SPEC {
+            let around = [payload.get(..at), payload.get(end..)].map(Option::unwrap_or_default);
+            return LinkMessage::parse(&around.concat()[..]);
+        }
+        at = end;
+    }
+    LinkMessage::parse(payload)
 }
 
 impl From<RouteNetlinkMessage> for NetlinkPayload<RouteNetlinkMessage> {
