@@ -78,12 +78,19 @@ pub struct AdvertDelays {
 }
 
 impl AdvertDelays {
-    /// In seconds.
-    pub const LIMITS: [f64; 5] = [0.000_5, 0.002, 0.01, 0.1, 1.0];
+    /// The longest delay of each class.
+    pub const LIMITS: [Duration; 5] = [
+        Duration::from_micros(500),
+        Duration::from_millis(2),
+        Duration::from_millis(10),
+        Duration::from_millis(100),
+        Duration::from_secs(1),
+    ];
 
     /// One more.
+    #[inline]
     pub fn count(&mut self, delay: Duration) {
-        let kept = Self::LIMITS.iter().position(|limit| delay.as_secs_f64() <= *limit);
+        let kept = Self::LIMITS.iter().position(|limit| delay <= *limit);
         *kept.map_or(&mut self.beyond, |place| &mut self.counts[place]) += 1;
         self.sum = self.sum.saturating_add(delay);
     }

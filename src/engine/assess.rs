@@ -46,9 +46,9 @@ pub(super) struct TrackedProcess {
 /// Everything but interfaces that one instance tracks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tracks {
-    pub(super) scripts: Vec<TrackedScript>,
-    pub(super) files: Vec<TrackedFile>,
-    pub(super) processes: Vec<TrackedProcess>,
+    pub(super) scripts: Box<[TrackedScript]>,
+    pub(super) files: Box<[TrackedFile]>,
+    pub(super) processes: Box<[TrackedProcess]>,
 }
 
 /// Everything that an assessment looks at.
@@ -277,6 +277,10 @@ pub(super) fn places(settings: &VrrpInstance, interfaces: &Interfaces) -> HeldRe
 
 /// The routes whose interfaces exist, then the rules, which may name interfaces that do not.
 pub(super) fn routing(routes: &[Route], rules: &[Rule], interfaces: &Interfaces) -> Arc<[Routing]> {
+    if routes.is_empty() && rules.is_empty() {
+        // This one takes no memory.
+        return Arc::default();
+    }
     let rules = rules.iter().map(|rule| Routing::Rule(Box::new(rule.clone())));
     routes.iter().filter_map(|route| placed_route(route, interfaces)).chain(rules).collect()
 }

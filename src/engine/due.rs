@@ -6,6 +6,7 @@ use crate::units::Instant;
 
 impl Engine {
     /// When to call [`Self::handle`] with [`super::Event::Due`]; `None` means never.
+    #[inline]
     pub fn deadline(&self) -> Option<Instant> {
         match self.stage {
             Stage::Gathering | Stage::Stopped => None,
@@ -45,8 +46,8 @@ impl Engine {
             let Router { id, instance, listen_retry_at: None, .. } = &mut self.routers[slot] else {
                 return false;
             };
-            let Some(next) = instance.only_advertise(now, &mut self.orders) else { return false };
-            out.extend(self.orders.drain(..).map(|order| Action::Vrrp(*id, order)));
+            let pass_on = |order| out.push(Action::Vrrp(*id, order));
+            let Some(next) = instance.only_advertise(now, pass_on) else { return false };
             self.instance_timers.set(slot, Some(next));
         }
         true
@@ -92,6 +93,7 @@ impl Engine {
 }
 
 impl Router {
+    #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         let Self { instance, listen_retry_at, .. } = self;
         Instant::earliest(&[instance.deadline(), instance.conflicts_end_at(), *listen_retry_at])

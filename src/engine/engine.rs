@@ -411,6 +411,8 @@ impl Engine {
             checks: self.checks.iter().enumerate().map(|(slot, check)| (check.id, slot)).collect(),
             ..Index::default()
         };
+        index.by_vrid.reserve(self.index.by_vrid.len());
+        index.virtual_addresses.reserve(self.routers.len());
         // By the model, not by what the instances run: a reload comes here before it tells them.
         for (slot, (router, settings)) in self.routers.iter().zip(&self.model.instances).enumerate() {
             index.add(slot, settings, &router.tracks);

@@ -75,9 +75,12 @@ impl Index {
         let rules = settings.rules.iter().flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing));
         let devices = devices.chain(routes).chain(rules);
         let own = settings.interface.iter().chain(settings.own_interfaces().map(|own| &own.name));
-        let names: FxHashSet<&IfName> = own.chain(&settings.vrf).chain(devices).chain(tracked).collect();
-        for name in names {
-            self.by_interface.entry(name.clone()).or_default().push(slot);
+        for name in own.chain(&settings.vrf).chain(devices).chain(tracked) {
+            match self.by_interface.get_mut(name) {
+                Some(slots) if slots.last() == Some(&slot) => {}
+                Some(slots) => slots.push(slot),
+                None => drop(self.by_interface.insert(name.clone(), vec![slot])),
+            }
         }
         if settings.track_source {
             self.by_any_address.push(slot);

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use rustc_hash::{FxBuildHasher, FxHashMap};
+use rustc_hash::FxHashMap;
 use tracing::info;
 
 use super::engine::{CheckSlot, Engine, Router};
@@ -39,32 +39,24 @@ impl Engine {
         self.replace_checks(&model.scripts, now, out);
         self.replace_quorums(now, &model.track_processes);
         let places = TrackedObjects::of(&model);
-        let mut before: Vec<Option<Router>> = self.routers.drain(..).map(Some).collect();
-        // Of several with one key the first one is the last in its list.
-        let mut by_key: FxHashMap<InstanceKey, Vec<usize>> =
-            FxHashMap::with_capacity_and_hasher(before.len(), FxBuildHasher);
-        for (place, router) in before.iter().enumerate().rev() {
-            let key = router.as_ref().map(|router| router.instance.settings().key());
-            key.into_iter().for_each(|key| by_key.entry(key).or_default().push(place));
-        }
+        let first_new = InstanceId(self.next_instance);
+        let gone = self.rearrange(&model.instances, &places);
         let (mut retiring, mut changes) = (Vec::new(), Vec::new());
-        let mut routers = Vec::with_capacity(model.instances.len());
-        for (slot, settings) in model.instances.iter().enumerate() {
-            let known = by_key.get_mut(&settings.key()).and_then(Vec::pop);
-            let Some(mut router) = known.and_then(|place| before[place].take()) else {
+        for (slot, (router, settings)) in self.routers.iter_mut().zip(&model.instances).enumerate() {
+            if router.id >= first_new {
+                router.is_changing = true;
                 changes.push(Step::Begin(slot));
-                routers.push(Router { is_changing: true, ..self.new_router(settings.clone(), &places) });
                 continue;
-            };
+            }
             router.tracks = places.tracks(settings);
-            router.is_changing = **router.instance.settings() != **settings;
+            let before = router.instance.settings();
+            router.is_changing = !Arc::ptr_eq(before, settings) && before != settings;
             if router.is_changing {
                 retiring.push(Step::Retire(slot));
                 changes.push(Step::Reconfigure(slot));
             } else {
                 changes.push(Step::Stay(slot));
             }
-            routers.push(router);
         }
         // Somebody waits for what changes. Where each one tells its state the order is that of the file.
         if !model.global.fifo_states_on_reload {
@@ -73,12 +65,11 @@ impl Engine {
         let own_gone = self.own_interfaces.replace(&model);
         self.sessions.retain(|name, _| model.bfd_instances.iter().any(|session| session.name == *name));
         let is_master = |slot: usize| {
-            routers.get(slot).is_some_and(|router: &Router| router.instance.state() == State::Master)
+            self.routers.get(slot).is_some_and(|router: &Router| router.instance.state() == State::Master)
         };
         self.takeovers.replace(&model, is_master);
         self.model = Arc::new(model);
         self.drop_statics(out);
-        self.routers = routers;
         self.withhold_addresses();
         self.regroup();
         self.link_delays.set(&self.model.all_link_delays());
@@ -87,11 +78,40 @@ impl Engine {
         self.come_under_leases(out);
         self.weigh_groups();
         // Everything that is not wanted any more is given up before any instance takes something new: it may be the same.
-        let steps = before.into_iter().flatten().map(|router| Step::End(Box::new(router)));
+        let steps = gone.into_iter().map(|router| Step::End(Box::new(router)));
         let steps = steps.chain([Step::KeepInterfaces]).chain(retiring).chain([Step::KeepStatics]);
         let steps = steps.chain(changes).chain([Step::TellGroups]);
         self.reload_steps = steps.chain(own_gone.into_iter().map(Step::RemoveInterface)).collect();
         self.go_on_reloading(now, out);
+    }
+
+    /// Lets the router of each of these stand in its slot, a new one where there was none, and answers those that are left
+    /// over. They change places in their list: a second one would take megabytes.
+    fn rearrange(&mut self, wanted: &[Arc<VrrpInstance>], places: &TrackedObjects<'_>) -> Vec<Router> {
+        let stays = |(router, settings): &(&Router, &Arc<VrrpInstance>)| {
+            let before = router.instance.settings();
+            Arc::ptr_eq(before, settings) || before.key() == settings.key()
+        };
+        let staying = self.routers.iter().zip(wanted).take_while(stays).count();
+        // Of several with one key the first one is the last in its list.
+        let mut by_key: FxHashMap<InstanceKey, Vec<usize>> = FxHashMap::default();
+        for (place, router) in self.routers.iter().enumerate().skip(staying).rev() {
+            by_key.entry(router.instance.settings().key()).or_default().push(place);
+        }
+        let mut slots = FxHashMap::default();
+        for (slot, settings) in wanted.iter().enumerate().skip(staying) {
+            let place = by_key.get_mut(&settings.key()).and_then(Vec::pop).unwrap_or_else(|| {
+                let new = self.new_router(settings.clone(), places);
+                self.routers.push(new);
+                self.routers.len() - 1
+            });
+            slots.insert(self.routers[place].id, slot);
+        }
+        self.routers[staying..]
+            .sort_by_cached_key(|router| slots.get(&router.id).copied().unwrap_or(usize::MAX));
+        let gone = self.routers.split_off(wanted.len());
+        self.routers.shrink_to_fit();
+        gone
     }
 
     /// Whether there are instances that have yet to hear of the last configuration.

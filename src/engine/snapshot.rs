@@ -183,7 +183,7 @@ fn of_router(router: &Router) -> InstanceSnapshot {
         last_master: instance.last_master(),
         master_interval: instance.master_interval(),
         last_advert: instance.last_advert(),
-        counters: *instance.counters(),
+        counters: instance.counters(),
         ordered: (router.duty.duty != Duty::Ordinary).then(|| router.duty.clone()),
         conflicts: instance.conflicts().collect(),
         pending: None,

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -129,12 +129,20 @@ pub enum Ending {
 }
 
 /// What an operator has made of an instance, and his remark on it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ordered {
     /// What it is to do.
     pub duty: Duty,
     /// Why.
     pub remark: Arc<Remark>,
+}
+
+impl Default for Ordered {
+    fn default() -> Self {
+        /// One for thousands of instances.
+        static NONE: LazyLock<Arc<Remark>> = LazyLock::new(Arc::default);
+        Self { duty: Duty::default(), remark: NONE.clone() }
+    }
 }
 
 /// Orders that have been given.

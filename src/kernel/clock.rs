@@ -14,6 +14,7 @@ pub fn now() -> Instant {
 }
 
 /// Time of the wall clock since the Unix epoch (`CLOCK_REALTIME`); zero before it.
+#[inline]
 pub fn unix_time() -> Duration {
     read(ClockId::CLOCK_REALTIME)
 }
@@ -25,6 +26,7 @@ pub fn time_asleep() -> Duration {
 
 const KNOWN: &str = "every Linux since 2.6.39 has this clock";
 
+#[inline]
 fn read(clock: ClockId) -> Duration {
     let time = clock_gettime(clock).expect(KNOWN);
     let nanoseconds = u32::try_from(time.tv_nsec()).unwrap_or(0);

@@ -11,6 +11,7 @@ pub(super) struct Sum(u64);
 
 impl Sum {
     /// Adds `bytes`; only the last addition may be of odd length.
+    #[inline]
     pub(super) fn add(mut self, bytes: &[u8]) -> Self {
         // Two words at a time: what is carried is the same in the end.
         let (fours, rest) = bytes.as_chunks::<4>();
@@ -24,16 +25,17 @@ impl Sum {
     /// Adds the pseudo-header of a VRRP message of `len` bytes (RFC 8200 §8.1; for IPv4 as RFC 5798 is read).
     ///
     /// Addresses of different families cannot stand in one IP header; their sum is of no use but harmless.
+    #[inline]
     pub(super) fn pseudo_header(self, source: IpAddr, destination: IpAddr, len: usize) -> Self {
-        let mut sum = self;
-        for address in [source, destination] {
-            sum = match address {
-                IpAddr::V4(address) => Self(sum.0 + u64::from(address.to_bits())),
-                IpAddr::V6(address) => sum.add(&address.octets()),
-            };
+        Self(self.address(source).address(destination).0 + len as u64 + u64::from(VRRP))
+    }
+
+    #[inline]
+    fn address(self, address: IpAddr) -> Self {
+        match address {
+            IpAddr::V4(address) => Self(self.0 + u64::from(address.to_bits())),
+            IpAddr::V6(address) => self.add(&address.octets()),
         }
-        sum.0 += len as u64 + u64::from(VRRP);
-        sum
     }
 
     /// Whether the data that was added holds its own checksum.

@@ -43,6 +43,7 @@ impl<'a> Datagram<'a> {
 ///
 /// # Errors
 /// [`DecodeError::Truncated`] when there is no whole header, [`DecodeError::IpHeader`] when it contradicts itself.
+#[inline]
 pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
     const HEADER: usize = 20;
     let Some((header, _)) = bytes.split_first_chunk::<HEADER>() else {

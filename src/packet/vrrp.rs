@@ -154,13 +154,13 @@ impl Advert {
             AdvertInterval::V3(centiseconds) => centiseconds.get().to_be_bytes(),
         };
         let first = version.number() << 4 | ADVERTISEMENT;
-        out.extend([first, self.vrid.get(), self.priority.byte(), count, fifth, sixth, 0, 0]);
+        out.extend_from_slice(&[first, self.vrid.get(), self.priority.byte(), count, fifth, sixth, 0, 0]);
         match &self.addresses.0 {
-            List::V4(list) => list.iter().for_each(|address| out.extend(address.octets())),
-            List::V6(list) => list.iter().for_each(|address| out.extend(address.octets())),
+            List::V4(list) => list.iter().for_each(|address| out.extend_from_slice(&address.octets())),
+            List::V6(list) => list.iter().for_each(|address| out.extend_from_slice(&address.octets())),
         }
         if version == Version::V2 && family == Family::V4 {
-            out.extend(authentication.data());
+            out.extend_from_slice(&authentication.data());
         }
         let message_len = out.len() - start;
         if let Authentication::Trailer(key, stamp) = authentication {
@@ -251,9 +251,11 @@ fn header(payload: &[u8]) -> Result<(&[u8], Header), DecodeError> {
 ///
 /// # Errors
 /// [`DecodeError::Truncated`] without a whole header, [`DecodeError::Vrid`] for 0.
+#[inline]
 pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
-    let (_, header) = header(payload)?;
-    Vrid::new(header.vrid).ok_or(DecodeError::Vrid(header.vrid))
+    let truncated = DecodeError::Truncated { got: payload.len(), need: HEADER_LEN };
+    let [_, vrid, ..] = *payload.first_chunk::<HEADER_LEN>().ok_or(truncated)?;
+    Vrid::new(vrid).ok_or(DecodeError::Vrid(vrid))
 }
 
 /// Priority and addresses of an advert for whatever virtual router, which nobody has checked; `None` for what cannot

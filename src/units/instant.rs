@@ -29,6 +29,7 @@ impl Instant {
     }
 
     /// The earliest of these.
+    #[inline]
     pub fn earliest(times: &[Option<Self>]) -> Option<Self> {
         let mut first = None;
         // Asked for with each advert: the iterators that say the same take four times as many instructions.
@@ -41,6 +42,7 @@ impl Instant {
     }
 
     /// The time from `earlier` to `self`; zero when `earlier` is later.
+    #[inline]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
@@ -49,6 +51,7 @@ impl Instant {
 /// Saturates at [`Instant::MAX`]: a deadline that far away is never reached.
 impl Add<Duration> for Instant {
     type Output = Self;
+    #[inline]
     fn add(self, after: Duration) -> Self {
         Self(self.0.saturating_add(u64::try_from(after.as_nanos()).unwrap_or(u64::MAX)))
     }
@@ -57,6 +60,7 @@ impl Add<Duration> for Instant {
 /// Saturates at [`Instant::ZERO`].
 impl Sub<Duration> for Instant {
     type Output = Self;
+    #[inline]
     fn sub(self, before: Duration) -> Self {
         Self(self.0.saturating_sub(u64::try_from(before.as_nanos()).unwrap_or(u64::MAX)))
     }

@@ -46,6 +46,7 @@ impl Bursts {
     }
 
     /// When the next one is due.
+    #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         let defence = self.defence.deadline();
         Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence])

@@ -175,6 +175,7 @@ impl Conflicts {
     }
 
     /// When to look whether one is over.
+    #[inline]
     fn ends_at(&self) -> Option<Instant> {
         self.seen.iter().filter(|seen| seen.is_certain).map(|seen| seen.last + seen.quiet).min()
     }
@@ -193,6 +194,7 @@ impl Instance {
     }
 
     /// When to call [`Self::due`] for them, beside its own deadline.
+    #[inline]
     pub fn conflicts_end_at(&self) -> Option<Instant> {
         self.conflicts.ends_at()
     }

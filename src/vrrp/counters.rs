@@ -85,3 +85,24 @@ impl Counters {
         *counter += 1;
     }
 }
+
+/// The counters of an instance that runs. Most never see a wrong packet, and there may be thousands.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    pub(super) received: u64,
+    pub(super) sent: u64,
+    pub(super) became_master: u64,
+    rare: Option<Box<Counters>>,
+}
+
+impl Tally {
+    /// All the others.
+    pub(super) fn rare(&mut self) -> &mut Counters {
+        self.rare.get_or_insert_default()
+    }
+
+    pub(super) fn counters(&self) -> Counters {
+        let Self { received, sent, became_master, .. } = *self;
+        Counters { received, sent, became_master, ..self.rare.as_deref().copied().unwrap_or_default() }
+    }
+}

@@ -31,7 +31,7 @@ impl Instance {
         match decode(datagram, &self.demands(now, datagram.source)) {
             Ok(heard) => self.judge(now, datagram, &heard, out),
             Err(error) => {
-                self.counters.count(error);
+                self.counters.rare().count(error);
                 if self.remarks.is_new(now, Remark::Dropped(error)) {
                     let rejected =
                         Rejected { from: datagram.source, why: error, ours: self.settings.version() };
@@ -77,7 +77,9 @@ impl Instance {
         self.counters.received += 1;
         self.believe(now, from, heard.freshness, out);
         let is_like_ours = self.compare(now, from, heard, out);
-        self.counters.release_received += u64::from(heard.priority == WirePriority::Release);
+        if heard.priority == WirePriority::Release {
+            self.counters.rare().release_received += 1;
+        }
         self.give_up_if_stalled(now, out);
         match self.phase {
             Phase::Init | Phase::Fault => {}
@@ -110,7 +112,7 @@ impl Instance {
             warn!(instance = %self.name(), %from, "the sender's clock is more than half of time_window away from ours");
         }
         self.authenticity.heard(from, freshness);
-        self.tell_a_successor(now, out);
+        self.tell_a_successor(now, |order| out.push(order));
     }
 
     /// `check_unicast_src` and the TTL ranges of the peers; who signs must be a peer in any case.
@@ -125,7 +127,7 @@ impl Instance {
         };
         let from = datagram.source;
         let Some(peer) = peers.iter().find(|peer| peer.address == from) else {
-            self.counters.source_errors += 1;
+            self.counters.rare().source_errors += 1;
             if self.remarks.is_new(now, Remark::Stranger) {
                 warn!(instance = %self.name(), "unicast source address {from} not a unicast peer");
             }
@@ -134,7 +136,7 @@ impl Instance {
         let (min, max) = (peer.min_ttl, peer.max_ttl);
         match datagram.hop_limit {
             Some(hops) if !(min..=max).contains(&hops) => {
-                self.counters.hop_limit_errors += 1;
+                self.counters.rare().hop_limit_errors += 1;
                 if self.remarks.is_new(now, Remark::PeerHops) {
                     warn!(instance = %self.name(), "TTL/HL {hops} from {from} not in range [{min}, {max}]");
                 }
@@ -166,7 +168,7 @@ impl Instance {
         let skips_set = self.settings.skip_check_adv_addr && known_master;
         let same_addresses = self.lists_our_addresses(heard, skips_set);
         if !same_addresses {
-            self.counters.address_list_errors += 1;
+            self.counters.rare().address_list_errors += 1;
             if self.remarks.is_new(now, Remark::AddressList) {
                 self.warn_of_other_addresses(from, heard);
             }

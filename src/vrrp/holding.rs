@@ -93,7 +93,7 @@ impl Instance {
 
     /// Leaves MASTER as far as the kernel is concerned; the caller enters the next state.
     pub(super) fn withdraw(&mut self, out: &mut Vec<Action>) {
-        self.counters.released_master += 1;
+        self.counters.rare().released_master += 1;
         debug!(instance = %self.name, "removing VIPs.");
         if let Some(path) = &self.conditions.path {
             release(&path.routing, &path.addresses, out);

@@ -11,6 +11,7 @@ use tracing::{info, warn};
 use super::announce::Bursts;
 use super::authenticity::{Authenticity, Memory};
 use super::conflict::Conflicts;
+use super::counters::Tally;
 use super::last_heard::LastHeard;
 use super::leased::{ASKING, Permission};
 use super::phase::{Backup, Master, Phase, Wait};
@@ -40,7 +41,7 @@ pub struct Instance {
     pub(super) last_heard: LastHeard,
     /// Of the master that was heard last, however long ago.
     pub(super) last_master: Option<Priority>,
-    pub(super) counters: Counters,
+    pub(super) counters: Tally,
     pub(super) remarks: Remarks,
     pub(super) conflicts: Conflicts,
     /// Those of its takeover that operators were told of.
@@ -85,7 +86,7 @@ impl Instance {
             master: None,
             last_heard: LastHeard::default(),
             last_master: None,
-            counters: Counters::default(),
+            counters: Tally::default(),
             remarks: Remarks::new(),
             conflicts: Conflicts::default(),
             troubles: Vec::new(),
@@ -127,13 +128,13 @@ impl Instance {
     }
 
     /// What was counted.
-    pub fn counters(&self) -> &Counters {
-        &self.counters
+    pub fn counters(&self) -> Counters {
+        self.counters.counters()
     }
 
     /// Counts from 0 again.
     pub fn clear_counters(&mut self) {
-        self.counters = Counters::default();
+        self.counters = Tally::default();
     }
 
     /// Where its adverts leave: an interface, or wherever the routing table says.

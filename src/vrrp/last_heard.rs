@@ -42,6 +42,7 @@ impl LastHeard {
 
 impl Instance {
     /// Hears an advert that is the same as the last one, and answers whether it was; nothing is done otherwise.
+    #[inline]
     pub fn hear_again(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
         let Some(known) = &self.last_heard.0 else { return false };
         let is_known = known.made.is_some_and(|made| made == self.made(datagram));

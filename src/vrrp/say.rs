@@ -15,7 +15,8 @@ use crate::units::{Instant, Priority, WirePriority};
 impl Instance {
     /// Does what [`Self::due`] does where that is to advertise and nothing else. Answers when it has something to do again;
     /// `None` when there was more than that, and nothing is done.
-    pub fn only_advertise(&mut self, now: Instant, out: &mut Vec<Action>) -> Option<Instant> {
+    #[inline]
+    pub fn only_advertise(&mut self, now: Instant, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
         let next = master.next_advert + self.settings.advert_interval.duration();
         let others = Instant::earliest(&[master.bursts.deadline(), self.conflicts_end_at()]);
@@ -43,17 +44,20 @@ impl Instance {
         } else {
             let interval = self.settings.advert_interval.duration();
             let next = master.next_advert + interval;
-            self.advertise_until(now, if next > now { next } else { now + interval }, out);
+            self.advertise_until(now, if next > now { next } else { now + interval }, |order| {
+                out.push(order)
+            });
         }
     }
 
     /// Sends an advert now and counts the interval from here.
     pub(super) fn advertise(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.advertise_until(now, now + self.settings.advert_interval.duration(), out);
+        self.advertise_until(now, now + self.settings.advert_interval.duration(), |order| out.push(order));
     }
 
     /// The same where the next one comes at another time: an interval after this one was planned, so that lateness does not add up.
-    fn advertise_until(&mut self, now: Instant, next: Instant, out: &mut Vec<Action>) {
+    #[inline]
+    fn advertise_until(&mut self, now: Instant, next: Instant, out: impl FnMut(Action)) {
         if let Phase::Master(master) = &mut self.phase {
             master.last_advert = now;
             master.asleep = Duration::ZERO;
@@ -61,30 +65,32 @@ impl Instance {
             master.answered = master.answered.map(|answered| answered.min(now));
             master.next_advert = next;
         }
-        self.send(now, WirePriority::Is(self.conditions.priority), out);
+        if !self.is_quiet(now) {
+            self.transmit(now, WirePriority::Is(self.conditions.priority), out);
+        }
     }
 
     /// Priority 0 by what is left of the way, whatever the delay at the start: we go.
     pub(super) fn send_release(&mut self, now: Instant, way: Option<WayOut>, out: &mut Vec<Action>) {
         if let (Some(way), Some(path)) = (way, &mut self.conditions.path) {
             path.interface = way.interface;
-            self.transmit(now, WirePriority::Release, out);
+            self.transmit(now, WirePriority::Release, |order| out.push(order));
         }
     }
 
     /// One advert, to the group or to every peer; nothing during `vrrp_startup_delay`.
     pub(super) fn send(&mut self, now: Instant, priority: WirePriority, out: &mut Vec<Action>) {
         if !self.is_quiet(now) {
-            self.transmit(now, priority, out);
+            self.transmit(now, priority, |order| out.push(order));
         }
     }
 
-    fn transmit(&mut self, now: Instant, priority: WirePriority, out: &mut Vec<Action>) {
+    fn transmit(&mut self, now: Instant, priority: WirePriority, mut out: impl FnMut(Action)) {
         let Some(path) = &self.conditions.path else { return };
         self.id = self.id.checked_add(1).unwrap_or(1);
         self.counters.sent += 1;
         if priority == WirePriority::Release {
-            self.counters.release_sent += 1;
+            self.counters.rare().release_sent += 1;
             debug!(instance = %self.name, "sent 0 priority");
         }
         let settings = &self.settings;
@@ -107,19 +113,20 @@ impl Instance {
             })
         };
         match &settings.transport {
-            Transport::Multicast { group } => out.push(to(*group, path.interface, Some(255))),
+            Transport::Multicast { group } => out(to(*group, path.interface, Some(255))),
             Transport::Unicast(unicast) => {
                 let hop_limit = unicast.ttl.or(path.source.is_ipv4().then_some(255));
-                out.extend(unicast.peers.iter().map(|peer| to(peer.address, path.interface, hop_limit)));
+                unicast.peers.iter().for_each(|peer| out(to(peer.address, path.interface, hop_limit)));
             }
         }
         self.tell_a_successor(now, out);
     }
 
     /// Only now and then: a successor may know a little less than we do.
-    pub(super) fn tell_a_successor(&mut self, now: Instant, out: &mut Vec<Action>) {
+    #[inline]
+    pub(super) fn tell_a_successor(&mut self, now: Instant, out: impl FnOnce(Action)) {
         if self.authenticity.is_worth_telling(now) {
-            out.push(Action::Remember(self.name.clone(), self.known_state()));
+            out(Action::Remember(self.name.clone(), self.known_state()));
         }
     }
 

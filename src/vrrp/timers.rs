@@ -8,6 +8,7 @@ use crate::units::{AdvertInterval, Priority, Version};
 ///
 /// VRRPv2: (256 - Priority) / 256 seconds (RFC 3768 §6.1). VRRPv3: the same share of the master's interval
 /// (RFC 9568 §6.1).
+#[inline]
 pub fn skew(priority: Priority, master_interval: AdvertInterval) -> Duration {
     let whole = match master_interval.version() {
         Version::V2 => Duration::from_secs(1),
@@ -17,6 +18,7 @@ pub fn skew(priority: Priority, master_interval: AdvertInterval) -> Duration {
 }
 
 /// Master_Down_Interval: `adverts` intervals of the master, then [`skew`] (RFC 9568 §6.1; `down_timer_adverts`, 3).
+#[inline]
 pub fn master_down(priority: Priority, master_interval: AdvertInterval, adverts: u8) -> Duration {
     master_interval.duration() * u32::from(adverts) + skew(priority, master_interval)
 }

@@ -229,7 +229,7 @@ fn delays(out: &mut Exposition, delays: &AdvertDelays) {
     let help = "How much later than planned adverts were sent.";
     let mut family = out.family("vrrpd_advert_delay_seconds", Kind::Histogram, help);
     let mut all = 0;
-    for (limit, count) in AdvertDelays::LIMITS.iter().zip(delays.counts) {
+    for (limit, count) in AdvertDelays::LIMITS.iter().map(|limit| limit.as_secs_f64()).zip(delays.counts) {
         all += count;
         family.part("_bucket", &[("le", &limit.to_string())], all);
     }

@@ -289,6 +289,16 @@ fn until_told(mut daemon: UnixStream) -> io::Result<u8> {
     Ok(status[0])
 }
 
+/// Has each large piece of memory go back to the kernel as soon as it is free. glibc stops to do so after the first one, and
+/// would keep for ever what thousands of instances took to change their state.
+pub(in crate::daemon) fn keep_no_large_pieces() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the call takes integers only.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 64 * 1024);
+    }
+}
+
 /// Gives back what nobody uses any more: glibc would keep what reading a configuration took, and the kernel maps the whole
 /// program, of which a start needs much that never runs again.
 pub(in crate::daemon) fn give_memory_back() {

@@ -17,8 +17,7 @@ pub(in crate::daemon) struct Packed<T> {
 impl<T: Serialize + DeserializeOwned> Packed<T> {
     /// A copy of `value`.
     pub(in crate::daemon) fn of(value: &T) -> Self {
-        let bytes = postcard::to_stdvec(value).expect("all our values say how long they are");
-        Self { bytes: bytes.into(), kind: PhantomData }
+        Self { bytes: pack(value).into(), kind: PhantomData }
     }
 
     /// Whether these are the same bytes.
@@ -26,21 +25,53 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
         self.bytes == other.bytes
     }
 
-    /// By these it can be found among others.
-    pub(in crate::daemon) fn bytes(&self) -> &[u8] {
-        &self.bytes
-    }
-
     /// The value again.
     pub(in crate::daemon) fn unpack(&self) -> T {
-        postcard::from_bytes(&self.bytes).expect("the same executable packed it")
+        unpack(&self.bytes)
     }
 }
 
-impl<T: Serialize + DeserializeOwned + Default> Default for Packed<T> {
-    fn default() -> Self {
-        Self::of(&T::default())
+/// The value that one of our processes has packed to these bytes.
+pub(in crate::daemon) fn unpack<T: DeserializeOwned>(bytes: &[u8]) -> T {
+    postcard::from_bytes(bytes).expect("the same executable packed it")
+}
+
+/// Many values in one piece of memory, each behind its length.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(in crate::daemon) struct PackedList<T>(Packed<Vec<T>>);
+
+impl<T: Serialize> PackedList<T> {
+    /// Each value goes as soon as it is packed.
+    pub(in crate::daemon) fn of(values: Vec<Arc<T>>) -> Self {
+        let mut bytes = Vec::new();
+        for value in values {
+            let one = pack(&*value);
+            bytes.extend_from_slice(&one.len().to_ne_bytes());
+            bytes.extend_from_slice(&one);
+        }
+        Self(Packed { bytes: bytes.into(), kind: PhantomData })
     }
+
+    /// The bytes of each, for [`unpack`].
+    pub(in crate::daemon) fn each(&self) -> impl Iterator<Item = &[u8]> {
+        let mut rest = &self.0.bytes[..];
+        std::iter::from_fn(move || {
+            let (length, behind) = rest.split_first_chunk()?;
+            rest = behind;
+            rest.split_off(..usize::from_ne_bytes(*length))
+        })
+    }
+}
+
+impl<T: Serialize> Default for PackedList<T> {
+    fn default() -> Self {
+        Self::of(Vec::new())
+    }
+}
+
+fn pack(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_stdvec(value).expect("all our values say how long they are")
 }
 
 /// In one piece: a configuration has millions of bytes.

@@ -83,20 +83,28 @@ impl RunFile {
 
     /// Puts a new file in its place, held by whoever inherits it: whoever reads finds the old text or the new one, whole.
     pub(in crate::daemon) fn replace(&self, text: &[u8]) -> io::Result<File> {
+        self.replace_by(|mut file| file.write_all(text))
+    }
+
+    /// The same for a text that is too long to be made in one piece.
+    pub(in crate::daemon) fn replace_by(
+        &self,
+        write: impl FnOnce(&File) -> io::Result<()>,
+    ) -> io::Result<File> {
         let mut new = self.0.clone().into_os_string();
         new.push(".new");
         // Of a predecessor that was killed here.
         drop(fs::remove_file(&new));
-        let mut file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&new)?;
-        file.write_all(text)?;
+        let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&new)?;
+        write(&file)?;
         lock_within(&file, libc::F_WRLCK, Duration::ZERO)?;
         fs::rename(&new, &self.0)?;
         Ok(file)
     }
 
-    /// Writes behind what stands there.
-    pub(in crate::daemon) fn append(&self, text: &[u8]) -> io::Result<()> {
-        OpenOptions::new().append(true).custom_flags(libc::O_NOFOLLOW).open(&self.0)?.write_all(text)
+    /// To write behind what stands there.
+    pub(in crate::daemon) fn at_its_end(&self) -> io::Result<File> {
+        OpenOptions::new().append(true).custom_flags(libc::O_NOFOLLOW).open(&self.0)
     }
 
     /// Nobody has to know anything any more.

@@ -34,6 +34,7 @@ impl WallClock {
     }
 
     /// Whether there is something different at `now`, which it is.
+    #[inline]
     pub(in crate::daemon) fn has_news(&self, now: Instant) -> bool {
         self.news_at(kernel::unix_time(), now).is_some()
     }
@@ -48,6 +49,7 @@ impl WallClock {
         self.told
     }
 
+    #[inline]
     fn news_at(&self, unix: Duration, now: Instant) -> Option<Duration> {
         // A wall clock before 1970 plus the time since boot says nothing to anybody.
         let at_zero = unix.saturating_sub(now.since(Instant::ZERO));

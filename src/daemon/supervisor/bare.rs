@@ -11,11 +11,12 @@ use crate::config::model::{
 
 /// Only what has to do with the kernel: no secret is written down.
 pub(super) fn bare(mut model: Model) -> Model {
+    let no_hooks = Arc::default();
     // In their places: there may be thousands, and often nobody else has them.
     for instance in &mut model.instances {
         let bare = Arc::make_mut(instance);
         bare.authentication = Authentication::None;
-        bare.notify = Arc::default();
+        bare.notify = Arc::clone(&no_hooks);
     }
     Model {
         global: GlobalDefs { firewall: model.global.firewall, ..GlobalDefs::default() },

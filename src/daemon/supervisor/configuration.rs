@@ -18,9 +18,8 @@ use crate::cli::{MessageFormat, Options, told};
 use crate::config::model::{GlobalDefs, Model, VirtualServer};
 use crate::config::{Fingerprint, Level, Origin, Problem, Reading, Request, read_again};
 use crate::daemon::process::os;
-use crate::daemon::vrrp_worker::protocol::{
-    Instances, Pool, Pools, StoredConfig, take_instances, unpack_instances,
-};
+use crate::daemon::vrrp_worker::instances::Instances;
+use crate::daemon::vrrp_worker::protocol::{Pool, Pools, StoredConfig};
 use crate::notify::Envelope;
 use crate::script::ScriptPermissions;
 use crate::units::any_bytes::bytes_of;
@@ -201,7 +200,7 @@ impl Wanted {
         let (permissions, envelope) = (ScriptPermissions::of(&model), Envelope::new(&model.global));
         let found = take_servers(&mut model, origins);
         let needs_names = !model.own_interfaces().is_empty();
-        let instances = take_instances(&mut model);
+        let instances = Instances::take(&mut model);
         let pools = Pools::new();
         Findings { model, instances, needs_names, pools, found, permissions, envelope, refusal, remarks }
     }
@@ -271,7 +270,7 @@ impl Findings {
 
     /// The same with the instances in the Model.
     pub(in crate::daemon) fn whole(mut self) -> Self {
-        self.model.instances = unpack_instances(&std::mem::take(&mut self.instances));
+        self.model.instances = std::mem::take(&mut self.instances).unpack();
         self
     }
 

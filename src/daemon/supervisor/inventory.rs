@@ -1,7 +1,8 @@
 //! Which addresses, routes, rules and interfaces may stand in the kernel, in a file that outlives all processes: those
 //! of an instance that has left the configuration when the next daemon starts must go as well.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
@@ -48,7 +49,7 @@ impl Inventory {
 
     /// Writes down what these configurations may put in place.
     pub(in crate::daemon) fn write(file: Option<&RunFile>, models: Vec<Model>, settings: &[ChangedSetting]) {
-        tell(file, models, settings, RunFile::replace);
+        tell(file, |file| file.replace_by(|new| write_to(new, models, settings)).map(drop));
     }
 
     /// Adds what `after` may put in place and `before`, which is written down, does not: a reload waits for this. One that is
@@ -59,24 +60,25 @@ impl Inventory {
         after: &PackedConfig,
         settings: &[ChangedSetting],
     ) {
-        tell(file, vec![after.differences(before)], settings, RunFile::append);
+        tell(file, |file| write_to(&file.at_its_end()?, vec![after.differences(before)], settings));
     }
 }
 
-fn tell<T>(
-    file: Option<&RunFile>,
-    models: Vec<Model>,
-    settings: &[ChangedSetting],
-    write: fn(&RunFile, &[u8]) -> io::Result<T>,
-) {
-    let Some(file) = file else { return };
-    let models = models.into_iter().map(bare).collect();
-    let inventory = Inventory { here: here(), models, settings: settings.to_vec() };
-    // With names, unlike what our own processes say to each other: the reader may be another build.
-    let written = serde_json::to_vec(&inventory).map_err(io::Error::from).and_then(|text| write(file, &text));
-    if let Err(error) = written {
+fn tell(file: Option<&RunFile>, write: impl FnOnce(&RunFile) -> io::Result<()>) {
+    if let Some(file) = file
+        && let Err(error) = write(file)
+    {
         warn!("cannot write {file}: {error}");
     }
+}
+
+fn write_to(file: &File, models: Vec<Model>, settings: &[ChangedSetting]) -> io::Result<()> {
+    let models = models.into_iter().map(bare).collect();
+    let inventory = Inventory { here: here(), models, settings: settings.to_vec() };
+    let mut file = BufWriter::new(file);
+    // With names, unlike what our own processes say to each other: the reader may be another build.
+    serde_json::to_writer(&mut file, &inventory)?;
+    file.flush()
 }
 
 #[cfg(test)]
@@ -108,7 +110,7 @@ mod tests {
         Inventory::write(Some(&file), vec![before.clone()], &[]);
         Inventory::add(Some(&file), &packed(before), &packed(model(&[old, new])), &[]);
         // Killed in the middle of the next one.
-        file.append(b"{\"here\":").unwrap();
+        file.at_its_end().unwrap().write_all(b"{\"here\":").unwrap();
         let left = Inventory::left_in(Some(&file));
         let names: Vec<_> =
             left.models.iter().flat_map(|model| &model.instances).map(|one| &one.name).collect();

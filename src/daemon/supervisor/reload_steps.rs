@@ -9,7 +9,7 @@ use super::supervise::Supervisor;
 use crate::daemon::process::{heartbeat, os};
 use crate::daemon::systemd;
 use crate::daemon::vrrp_worker::privileges;
-use crate::daemon::vrrp_worker::protocol::{Instances, Order, StoredConfig, WorkerConfig};
+use crate::daemon::vrrp_worker::protocol::{Order, StoredConfig, WorkerConfig};
 use crate::notify::Envelope;
 
 impl Supervisor<'_> {
@@ -68,7 +68,7 @@ impl Supervisor<'_> {
                 let config = if needs_names {
                     StoredConfig::new(WorkerConfig::new(model, pools, permissions, &mut self.fifos))
                 } else {
-                    let has_instances = !instances.is(&Instances::default());
+                    let has_instances = !instances.is_empty();
                     let config =
                         WorkerConfig::with_names(model, has_instances, pools, permissions, &mut self.fifos);
                     StoredConfig::with_instances(config, instances)

@@ -53,10 +53,7 @@ struct HeldUp {
 impl Backlog {
     /// Takes an order; gives an advert back, which waits for nothing.
     pub(in crate::daemon) fn push(&mut self, id: InstanceId, action: Action) -> Option<Transmission> {
-        if self.is_empty() {
-            self.taking.clear();
-            self.turns.forget();
-        }
+        self.forget_if_done();
         let work = match action {
             Action::Send(transmission) => return Some(transmission),
             Action::BlockPackets(addresses) => Work::Block(addresses),
@@ -87,6 +84,15 @@ impl Backlog {
         };
         self.put(Some(id), work);
         None
+    }
+
+    /// With its memory: thousands of instances may have changed their state at once.
+    fn forget_if_done(&mut self) {
+        if self.is_empty() {
+            self.waiting.shrink_to(ROOM);
+            self.notices.shrink_to(ROOM);
+            (self.taking, self.turns) = Default::default();
+        }
     }
 
     fn put(&mut self, of: Option<InstanceId>, work: Work) {
@@ -239,7 +245,7 @@ impl Backlog {
             return None;
         }
         let Some(Order { of: id, work, .. }) = self.waiting.front_mut() else {
-            self.waiting.shrink_to(ROOM);
+            self.forget_if_done();
             return None;
         };
         let id = *id;

@@ -7,6 +7,7 @@ pub(super) mod auto_priority;
 pub(super) mod backlog;
 pub(super) mod complaints;
 pub(super) mod executor;
+pub(super) mod instances;
 mod orders;
 pub(super) mod outbox;
 pub(super) mod pointless;
@@ -20,7 +21,8 @@ mod state_records;
 mod stop;
 mod stores;
 pub(super) mod turns;
-pub(super) mod watches;
+pub(super) mod wake;
+mod watches;
 mod work;
 pub(super) mod worker;
 

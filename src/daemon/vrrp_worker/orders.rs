@@ -1,22 +1,16 @@
 //! What the supervisor orders of the worker, and what signals do.
 
-use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use super::protocol::Order;
-use super::reload::{self, Unpacked};
 use super::worker::Worker;
 use crate::engine::Event;
-use crate::kernel;
 use crate::report::Dump;
 
 impl Worker {
     pub(super) fn order(&mut self, order: Order) {
         match order {
-            Order::Reload(config) => {
-                let until = kernel::now() + reload::READING_PATIENCE;
-                self.unpacking = Some((until, spawn_blocking(move || Unpacked::of(config))));
-            }
+            Order::Reload(config) => self.unpack(config),
             Order::CannotBalance(unserved) => self.handle(Event::CannotBalance(unserved)),
             Order::Dump(dump) => self.dump(dump),
             Order::Look(first) => self.report_statuses(first),

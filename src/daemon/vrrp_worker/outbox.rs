@@ -83,13 +83,13 @@ impl Outbox {
             return Some(Report::Proven(std::mem::take(&mut self.proven)));
         }
         if !self.notices.is_empty() {
-            return Some(Report::Notices(self.notices.drain(..).collect()));
+            return Some(Report::Notices(std::mem::take(&mut self.notices).into()));
         }
         if !self.changes.is_empty() {
-            return Some(Report::Changes(self.changes.drain(..).collect()));
+            return Some(Report::Changes(std::mem::take(&mut self.changes).into()));
         }
         if !self.rejections.is_empty() {
-            return Some(Report::Rejections(self.rejections.drain(..).collect()));
+            return Some(Report::Rejections(std::mem::take(&mut self.rejections).into()));
         }
         if let Some(duties) = self.duties.take() {
             return Some(Report::Duties(duties));

@@ -1,16 +1,15 @@
 //! What supervisor and worker say to each other.
 
 use std::borrow::Cow;
-use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
+use super::instances::Instances;
 use crate::config::Fingerprint;
 use crate::config::model::{
-    Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance, VrrpTakeover,
+    Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpTakeover,
 };
 use crate::control::{Changed, Slice};
 use crate::daemon::process::packed::Packed;
@@ -55,21 +54,6 @@ pub(in crate::daemon) struct WorkerConfig {
     pub(in crate::daemon) permissions: ScriptPermissions,
     /// Paths of the FIFOs that are there to be written, in order.
     pub(in crate::daemon) fifos: Vec<String>,
-}
-
-/// The instances of a Model, each by itself: there may be thousands, of which a reload changes a few, and only the worker
-/// looks into them all. The list is one piece of memory.
-pub(in crate::daemon) type Instances = Packed<Vec<Packed<VrrpInstance>>>;
-
-/// Takes the instances out of a Model.
-pub(in crate::daemon) fn take_instances(model: &mut Model) -> Instances {
-    let instances = std::mem::take(&mut model.instances);
-    Packed::of(&instances.iter().map(|instance| Packed::of(&**instance)).collect())
-}
-
-/// What [`take_instances`] took.
-pub(in crate::daemon) fn unpack_instances(instances: &Instances) -> Vec<Arc<VrrpInstance>> {
-    instances.unpack().iter().map(|instance| Arc::new(instance.unpack())).collect()
 }
 
 impl WorkerConfig {
@@ -172,17 +156,13 @@ pub(in crate::daemon) struct StoredConfig {
 pub(in crate::daemon) struct PackedConfig {
     /// Everything else.
     rest: Packed<WorkerConfig>,
-    instances: Instances,
+    pub(super) instances: Instances,
 }
 
 impl PackedConfig {
     /// The Model with those instances that differ from all `before`.
     pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
-        let (before, now) = (before.instances.unpack(), self.instances.unpack());
-        let known: HashSet<&[u8]> = before.iter().map(Packed::bytes).collect();
-        let new = now.iter().filter(|instance| !known.contains(instance.bytes()));
-        let instances = new.map(|instance| Arc::new(instance.unpack())).collect();
-        Model { instances, ..self.without_instances().model }
+        Model { instances: self.instances.new_after(&before.instances), ..self.without_instances().model }
     }
 
     /// What there is besides them.
@@ -193,14 +173,14 @@ impl PackedConfig {
     /// The whole again.
     pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
         let mut config = self.without_instances();
-        config.model.instances = unpack_instances(&self.instances);
+        config.model.instances = self.instances.unpack();
         config
     }
 }
 
 impl StoredConfig {
     pub(in crate::daemon) fn new(mut config: WorkerConfig) -> Self {
-        let instances = take_instances(&mut config.model);
+        let instances = Instances::take(&mut config.model);
         Self::with_instances(config, instances)
     }
 

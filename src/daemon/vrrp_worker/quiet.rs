@@ -53,6 +53,8 @@ pub(super) struct Quiet<'w> {
 impl Quiet<'_> {
     /// Hears and sends adverts until there is more to do than that, which is left in `actions` and `outcomes`, or until the
     /// runtime has something to do or has waited for so long, which it answers.
+    // By itself, so that it can stand beside what it calls: see `packaging/order`.
+    #[inline(never)]
     pub(super) fn adverts(&mut self, patience: Duration) -> io::Result<bool> {
         let mut now = kernel::now();
         let until = now + patience;
@@ -150,7 +152,7 @@ impl Quiet<'_> {
             if let Ok(datagram) = received.datagram() {
                 self.engine.handle(*now, Event::Packet(received.listen, datagram), self.actions);
             }
-            if !self.send(now) {
+            if !self.actions.is_empty() && !self.send(now) {
                 return None;
             }
         }
@@ -163,13 +165,14 @@ impl Quiet<'_> {
         if !self.actions.iter().all(|action| matches!(action, Action::Vrrp(_, vrrp::Action::Send(_)))) {
             return false;
         }
-        for action in self.actions.drain(..) {
+        for action in self.actions.iter() {
             if let Action::Vrrp(id, vrrp::Action::Send(transmission)) = action {
-                note_advert(self.states, self.delays, *self.due, *now, id);
-                send(self.sockets, self.complaints, id, &transmission);
+                note_advert(self.states, self.delays, *self.due, *now, *id);
+                send(self.sockets, self.complaints, *id, transmission);
                 *now = kernel::now();
             }
         }
+        self.actions.clear();
         true
     }
 }

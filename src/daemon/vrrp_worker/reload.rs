@@ -4,9 +4,10 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, spawn_blocking};
 use tracing::error;
 
+use super::instances::Instances;
 use super::protocol::{PackedConfig, Report, WorkerConfig, listeners};
 use super::worker::Worker;
 use crate::config::model::OwnInterface;
@@ -21,25 +22,29 @@ use crate::units::ordered::set_of;
 pub(super) const RULES_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Time to read what a configuration tracks: a file server may be dead.
-pub(super) const READING_PATIENCE: Duration = Duration::from_secs(10);
+const READING_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A configuration that can be run.
 pub(super) struct Unpacked {
     config: WorkerConfig,
+    packed: Instances,
     /// What it tracks, with the numbers of the moment.
     files: (FileWatch, Vec<FileFact>),
 }
 
-impl Unpacked {
-    /// May take long. Needs the runtime.
-    pub(super) fn of(config: PackedConfig) -> Self {
-        let config = config.unpack();
-        let files = FileWatch::start(&config.model.track_files);
-        Self { config, files }
-    }
-}
-
 impl Worker {
+    /// May take long, and so happens on another thread.
+    pub(super) fn unpack(&mut self, packed: PackedConfig) {
+        let (before, known) = (self.packed.clone(), self.engine.model().instances.clone());
+        let unpack = move || {
+            let mut config = packed.without_instances();
+            config.model.instances = packed.instances.unpack_after(&before, &known);
+            let files = FileWatch::start(&config.model.track_files);
+            Unpacked { config, packed: packed.instances, files }
+        };
+        self.unpacking = Some((kernel::now() + READING_PATIENCE, spawn_blocking(unpack)));
+    }
+
     pub(super) fn guard(&mut self, unpacked: Unpacked) {
         let guarded = self.executor.firewall.guard_all(&unpacked.config.model.own_interfaces());
         self.executor.firewall.begin();
@@ -57,7 +62,8 @@ impl Worker {
     }
 
     pub(super) fn reload(&mut self, unpacked: Unpacked) -> io::Result<()> {
-        let Unpacked { config: WorkerConfig { model, permissions, fifos, .. }, files } = unpacked;
+        let Unpacked { config: WorkerConfig { model, permissions, fifos, .. }, packed, files } = unpacked;
+        self.packed = packed;
         self.executor.reload(permissions);
         self.executor.watch_routing(&model);
         self.executor.firewall.reconfigure(&model.global.firewall);

@@ -229,6 +229,7 @@ impl Worker {
 }
 
 /// An advert is about to leave, which was `due` then if it was at all.
+#[inline]
 pub(super) fn note_advert(
     states: &StateWriter,
     delays: &mut AdvertDelays,

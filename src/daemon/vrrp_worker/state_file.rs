@@ -281,6 +281,7 @@ impl StateWriter {
     }
 
     /// An instance advertises.
+    #[inline]
     pub(in crate::daemon) fn advertised(&self, id: InstanceId, now: Instant) {
         self.store(id, 1, now.as_nanos());
     }
@@ -298,11 +299,13 @@ impl StateWriter {
     }
 
     /// This process runs at `now`, or will be busy until then.
+    #[inline]
     pub(in crate::daemon) fn alive(&self, now: Instant) {
         self.words[ALIVE].store(now.as_nanos(), Ordering::Release);
         self.alarm.iter().for_each(|alarm| alarm.put_off(now + heartbeat::PATIENCE));
     }
 
+    #[inline]
     fn store(&self, id: InstanceId, offset: usize, value: u64) {
         let word: Option<&AtomicU64> = self.places.get(&id).and_then(|place| self.words.get(place + offset));
         word.into_iter().for_each(|word| word.store(value, Ordering::Release));

@@ -23,14 +23,6 @@ pub(in crate::daemon) struct Turns {
 }
 
 impl Turns {
-    /// Everything was done.
-    pub(in crate::daemon) fn forget(&mut self) {
-        if !self.giving_up.is_empty() {
-            // Without their memory.
-            (self.given_up, self.giving_up) = Default::default();
-        }
-    }
-
     /// What waits here.
     pub(in crate::daemon) fn later(&self) -> &[Order] {
         &self.later

@@ -1,42 +1,37 @@
 //! The worker: one thread that runs the engine and the executor until it is told to stop.
 
 use std::collections::VecDeque;
-use std::future::poll_fn;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::pin::pin;
-use std::task::Poll;
 use std::time::Duration;
 
 use rustc_hash::FxHashSet;
-use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use super::auto_priority::AutoPriority;
 use super::executor::Executor;
+use super::instances::Instances;
 use super::outbox::Outbox;
 use super::privileges;
 use super::protocol::{Order, Report, Start, WorkerConfig, listeners};
-use super::quiet::{HELD_UP, Quiet};
-use super::reload::{self, Unpacked, unpacked};
+use super::quiet::HELD_UP;
+use super::reload::{self, Unpacked};
 use super::state_file::StateWriter;
+use super::wake::Wake;
 use super::watches::Watches;
-use crate::bfd;
 use crate::cli::ProgramName;
 use crate::control::{AdvertDelays, Changed};
 use crate::daemon::bfd_worker::Listener;
 use crate::daemon::process::channel::{Receiver, Sender};
 use crate::daemon::process::doing::Doing;
 use crate::daemon::process::run::run_child;
-use crate::daemon::process::signals::{Signalled, Signals};
+use crate::daemon::process::signals::Signals;
 use crate::daemon::process::wall_clock::{News, WallClock};
-use crate::daemon::process::{channel, heartbeat, os, role};
+use crate::daemon::process::{channel, os, role};
 use crate::engine::{Action, Engine, Event, InstanceId};
 use crate::kernel;
 use crate::kernel::{Fact, Monitor, Ordered, OthersAlarm, OwnRemovals};
-use crate::notify::HookEnded;
-use crate::report::{Dump, DumpWriter, HeldLog, LogAside, LogHandle, LogSettings};
-use crate::script::Progress;
+use crate::report::{DumpWriter, HeldLog, LogAside, LogHandle, LogSettings};
 use crate::units::Instant;
 use crate::vrrp::Rejection;
 
@@ -51,14 +46,10 @@ pub(super) const DUE_A_TURN: usize = 16;
 const WORK_A_TURN: Duration = Duration::from_millis(2);
 /// Time for what the kernel tells between two looks at the sockets and the clock.
 const FACTS_A_TURN: Duration = Duration::from_millis(1);
-/// The runtime's own tasks, hooks and checks, have timers, short ones at their start: it gets its turn after twice this
-/// time, then after twice as long again.
-const TASKS_PATIENCE: Duration = Duration::from_micros(2_500);
-/// The same while it has no tasks: whatever else it waits for wakes us.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Is a worker until the end of its supervisor or of the daemon.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
+    os::keep_no_large_pieces();
     run_child("worker", name, log, |log| work(log.map(LogHandle::hold)))
 }
 
@@ -89,7 +80,7 @@ pub(super) struct Worker {
     pub(super) monitor: Monitor,
     pub(super) watches: Watches,
     /// How BFD sessions are.
-    sessions: Listener,
+    pub(super) sessions: Listener,
     pub(super) signals: Signals,
     pub(super) reports: Sender<Report>,
     /// What waits for the supervisor to read.
@@ -113,6 +104,8 @@ pub(super) struct Worker {
     pub(super) rejections: Vec<Rejection>,
     /// After that, so that the last lines are written.
     pub(super) _log_aside: Option<LogAside>,
+    /// The instances of the engine as they came, by which a reload knows those that have not changed.
+    pub(super) packed: Instances,
     /// A configuration on its way: to unpack one of ten thousand instances takes as long as some adverts may wait, and to
     /// read what it tracks takes for ever when a file server is dead.
     pub(super) unpacking: Option<(Instant, JoinHandle<Unpacked>)>,
@@ -121,32 +114,14 @@ pub(super) struct Worker {
     /// The engine has a configuration of which the supervisor has not heard that it runs.
     pub(super) is_reloading: bool,
     /// How much later than planned it woke up, until the engine has heard of it.
-    held_up: Duration,
+    pub(super) held_up: Duration,
     /// Its supervisor is gone, and has nothing more to say.
-    is_alone: bool,
+    pub(super) is_alone: bool,
     /// Instances of whose packets the supervisor has to hear.
     pub(super) remembered: FxHashSet<InstanceId>,
     pub(super) actions: Vec<Action>,
     /// What came of actions, to be told when the actions of the moment are done.
     pub(super) outcomes: VecDeque<Event<'static>>,
-}
-
-/// What woke the worker.
-enum Wake {
-    /// A deadline or a packet: both are looked for at every turn.
-    Turn,
-    Event(Event<'static>),
-    Fact(Fact),
-    Sessions(Vec<bfd::News>),
-    Order(Order),
-    Unpacked(Option<Box<Unpacked>>),
-    Stop(&'static str),
-    Alone,
-    ReloadWanted,
-    Dump(Dump),
-    HookEnded(HookEnded),
-    RoomInFifo,
-    FirewallStands,
 }
 
 impl Worker {
@@ -158,7 +133,7 @@ impl Worker {
         alarm: OthersAlarm,
     ) -> io::Result<Self> {
         let Start { config, past, settings, proven, duties, on_trial } = start;
-        let mut config = config.unpack();
+        let (mut config, packed) = (config.unpack(), config.instances);
         config.model.trust(&proven);
         os::apply("vrrp", &config.model.global.process.of_worker());
         privileges::keep_needed(&config);
@@ -194,6 +169,7 @@ impl Worker {
             changes: Vec::new(),
             rejections: Vec::new(),
             _log_aside: log_aside,
+            packed,
             unpacking: None,
             reload: None,
             is_reloading: false,
@@ -380,93 +356,6 @@ impl Worker {
         self.flooded = true;
     }
 
-    async fn wake(&mut self, orders: &mut Receiver<Order>) -> io::Result<Wake> {
-        // Neither packets that never end nor thousands of addresses may hide everything else.
-        let never_waits = self.flooded || self.has_lines || self.executor.has_work() || self.has_reloaded();
-        let others = self.executor.deadline();
-        let Executor {
-            sockets,
-            complaints,
-            states,
-            scripts,
-            agents,
-            stores,
-            hooks,
-            fifos,
-            routing,
-            firewall,
-            claims,
-            own_interfaces,
-            ..
-        } = &mut self.executor;
-        let mut quiet = Quiet {
-            engine: &mut self.engine,
-            sockets,
-            complaints,
-            states,
-            wall_clock: &self.wall_clock,
-            auto_priority: &mut self.auto_priority,
-            log: self.log.as_ref(),
-            delays: &mut self.delays,
-            due: &mut self.due,
-            actions: &mut self.actions,
-            outcomes: &mut self.outcomes,
-            deadline: None,
-            held_up: &mut self.held_up,
-            others,
-            is_watched: self.is_reloading || self.reload.is_some(),
-        };
-        let is_alone = self.is_alone;
-        let news = async {
-            tokio::select! {
-                biased;
-                // Before what the kernel tells, of which there may be much; a reload hears that itself.
-                order = orders.next(), if !is_alone => {
-                    Ok(order.doing("hear the supervisor")?.map_or(Wake::Alone, Wake::Order))
-                }
-                // Before anything that may come in thousands.
-                news = self.sessions.next() => Ok(Wake::Sessions(news)),
-                config = unpacked(&mut self.unpacking) => config.doing("unpack a configuration").map(|unpacked| Wake::Unpacked(unpacked.map(Box::new))),
-                fact = self.monitor.next() => fact.doing("follow links and addresses").map(Wake::Fact),
-                gone = routing.next() => gone.doing("follow routes and rules").map(|gone| Wake::Event(Event::RoutingGone(Box::new(gone)))),
-                progress = firewall.progress() => progress.doing("change the firewall").map(|()| Wake::FirewallStands),
-                () = own_interfaces.settings_changed() => Ok(Wake::Turn),
-                (interface, claim) = claims.next() => Ok(Wake::Event(Event::Claimed(interface, claim))),
-                progress = scripts.next() => Ok(Wake::Event(match progress {
-                    Progress::Started(id) => Event::ScriptStarted(id),
-                    Progress::Ended(id, outcome) => Event::ScriptEnded(id, outcome),
-                })),
-                (id, outcome) = agents.next() => Ok(Wake::Event(Event::ServiceCalled(id, outcome))),
-                answer = stores.next() => Ok(Wake::Event(Event::StoreAnswered(answer))),
-                ended = hooks.next() => Ok(Wake::HookEnded(ended)),
-                () = fifos.writable() => Ok(Wake::RoomInFifo),
-                event = self.watches.next() => Ok(Wake::Event(event)),
-                signalled = self.signals.next() => Ok(wish(signalled)),
-                // One that is gone is noticed by its silence.
-                _ = self.reports.flush(), if self.reports.is_waiting() => Ok(Wake::Turn),
-            }
-        };
-        let mut news = pin!(news);
-        let mut patience = TASKS_PATIENCE;
-        loop {
-            // The runtime looks for news, and gives its own tasks their turn, only while we let it.
-            tokio::task::yield_now().await;
-            if Handle::current().metrics().num_alive_tasks() > 0 {
-                // What was found may have been for one of them.
-                tokio::task::yield_now().await;
-                patience = heartbeat::INTERVAL.min(patience * 2);
-            } else {
-                patience = PATIENCE;
-            }
-            if let Poll::Ready(wake) = poll_fn(|context| Poll::Ready(news.as_mut().poll(context))).await {
-                return wake;
-            }
-            if never_waits || !quiet.adverts(patience)? {
-                return Ok(Wake::Turn);
-            }
-        }
-    }
-
     pub(super) fn handle(&mut self, event: Event<'_>) {
         self.engine.handle(kernel::now(), event, &mut self.actions);
         self.perform();
@@ -487,14 +376,5 @@ impl Worker {
             let Some(outcome) = self.outcomes.pop_front() else { return };
             self.engine.handle(kernel::now(), outcome, &mut self.actions);
         }
-    }
-}
-
-fn wish(signalled: Signalled) -> Wake {
-    match signalled {
-        Signalled::Terminate => Wake::Stop("SIGTERM"),
-        Signalled::Interrupt => Wake::Stop("SIGINT"),
-        Signalled::Hangup => Wake::ReloadWanted,
-        Signalled::Dump(dump) => Wake::Dump(dump),
     }
 }

@@ -68,6 +68,7 @@ impl<'a> Received<'a> {
     ///
     /// # Errors
     /// That of [`ipv4_datagram`].
+    #[inline]
     pub fn datagram(&self) -> Result<Datagram<'a>, DecodeError> {
         let datagram = match self.contents {
             Contents::Ipv4(packet) => ipv4_datagram(packet)?,
@@ -122,6 +123,7 @@ impl VrrpSockets {
     /// # Errors
     /// The kernel's refusal, [`io::ErrorKind::WouldBlock`] among them when a queue is full;
     /// [`io::ErrorKind::InvalidInput`] for addresses of two families or more than fits a packet.
+    #[inline]
     pub fn send(&mut self, transmission: &Transmission) -> io::Result<()> {
         match (transmission.source, transmission.destination) {
             (IpAddr::V4(source), IpAddr::V4(destination)) => {
@@ -140,11 +142,13 @@ impl VrrpSockets {
     ///
     /// # Errors
     /// The kernel's refusal, which it has no reason for.
+    #[inline]
     pub fn wait(&mut self, now: Instant, deadline: Instant) -> io::Result<bool> {
         self.receive.wait(now, deadline)
     }
 
     /// The next packet in the sockets that the last wait has found, one of each.
+    #[inline]
     pub fn receive_found(&mut self) -> Option<Received<'_>> {
         self.receive.receive_found()
     }

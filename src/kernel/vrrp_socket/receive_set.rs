@@ -141,11 +141,13 @@ impl ReceiveSet {
         self.received(next)
     }
 
+    #[inline]
     pub(super) fn receive_found(&mut self) -> Option<Received<'_>> {
         let next = self.receive_ready()?;
         self.received(next)
     }
 
+    #[inline]
     fn received(&self, (listen, arrival): (Listen, Arrival)) -> Option<Received<'_>> {
         let Arrival { length, waited, header } = arrival;
         let bytes = self.buffer.get(..length)?;

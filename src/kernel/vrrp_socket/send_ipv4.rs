@@ -72,7 +72,6 @@ impl SendIpv4 {
         source: Ipv4Addr,
         destination: Ipv4Addr,
     ) -> io::Result<()> {
-        self.packet.clear();
         let seal = match &transmission.authentication {
             Authentication::Header(seal) => Some(*seal),
             Authentication::None | Authentication::Pass(_) | Authentication::Trailer(..) => None,
@@ -81,7 +80,9 @@ impl SendIpv4 {
             Some(_) => (authentication_header::PROTOCOL, HEADER + authentication_header::LEN),
             None => (VRRP as u8, HEADER),
         };
-        self.packet.resize(headers, 0);
+        self.packet.clear();
+        self.packet.extend_from_slice(&[0; HEADER + authentication_header::LEN]);
+        self.packet.truncate(headers);
         transmission.advert.encode(
             &transmission.authentication,
             transmission.checksum,
