@@ -31,13 +31,15 @@ impl Default for History {
 }
 
 impl History {
-    /// Takes changes down.
-    pub fn add(&mut self, changes: &[Changed]) {
+    /// Takes changes down. Answers whether all were unpacked for that, which takes much memory for a moment.
+    pub fn add(&mut self, changes: &[Changed]) -> bool {
         changes.iter().for_each(|change| pack(change, &mut self.packed));
-        if self.packed.len() > self.full {
+        let is_full = self.packed.len() > self.full;
+        if is_full {
             self.forget(|_| true);
             self.full = (2 * self.packed.len()).clamp(LEAST, MOST);
         }
+        is_full
     }
 
     /// All that is kept, the oldest first.
@@ -124,7 +126,7 @@ mod tests {
     fn one_that_changes_all_the_time_takes_nothing_away_from_others() {
         let mut history = History::default();
         history.add(&[change("quiet", 1)]);
-        (0..100_000).for_each(|at| history.add(&[change("busy", at)]));
+        (0..100_000).for_each(|at| _ = history.add(&[change("busy", at)]));
         assert_eq!(times(&history, "quiet"), [1]);
         let busy = times(&history, "busy");
         assert!(busy.len() >= CHANGES && busy.last() == Some(&99_999), "{busy:?}");

@@ -87,12 +87,12 @@ impl AdvertDelays {
         Duration::from_secs(1),
     ];
 
-    /// One more.
+    /// So many more.
     #[inline]
-    pub fn count(&mut self, delay: Duration) {
+    pub fn count(&mut self, delay: Duration, adverts: u32) {
         let kept = Self::LIMITS.iter().position(|limit| delay <= *limit);
-        *kept.map_or(&mut self.beyond, |place| &mut self.counts[place]) += 1;
-        self.sum = self.sum.saturating_add(delay);
+        *kept.map_or(&mut self.beyond, |place| &mut self.counts[place]) += u64::from(adverts);
+        self.sum = self.sum.saturating_add(delay.saturating_mul(adverts));
     }
 }
 
@@ -105,7 +105,7 @@ mod tests {
         let mut delays = AdvertDelays::default();
         [0, 500, 501, 2_000, 900_000, 1_000_001]
             .into_iter()
-            .for_each(|micros| delays.count(Duration::from_micros(micros)));
+            .for_each(|micros| delays.count(Duration::from_micros(micros), 1));
         assert_eq!((delays.counts, delays.beyond), ([2, 2, 0, 0, 1], 1));
         assert_eq!(delays.sum, Duration::from_micros(1_903_002));
     }

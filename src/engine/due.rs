@@ -4,6 +4,10 @@ use super::Action;
 use super::engine::{Engine, Router, Stage};
 use crate::units::Instant;
 
+/// Masters that began together go on to advertise in groups of so many. In one row of thousands the last advert would be as
+/// unsteady as all before it together, and nothing would be heard meanwhile; each by itself would cost a wake-up.
+const AT_ONCE: usize = 64;
+
 impl Engine {
     /// When to call [`Self::handle`] with [`super::Event::Due`]; `None` means never.
     #[inline]
@@ -46,8 +50,9 @@ impl Engine {
             let Router { id, instance, listen_retry_at: None, .. } = &mut self.routers[slot] else {
                 return false;
             };
+            let ahead = self.instance_timers.groups_behind_first(AT_ONCE);
             let pass_on = |order| out.push(Action::Vrrp(*id, order));
-            let Some(next) = instance.only_advertise(now, pass_on) else { return false };
+            let Some(next) = instance.only_advertise(now, ahead, pass_on) else { return false };
             self.instance_timers.set(slot, Some(next));
         }
         true

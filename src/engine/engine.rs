@@ -213,14 +213,22 @@ impl Engine {
     }
 
     /// Takes one event at `now` and appends what must be done, in order, to `out`. Never blocks, never fails.
+    #[inline]
     pub fn handle(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
         if self.stage == Stage::Stopped {
             return;
         }
         self.pacing.now = now;
-        if matches!(event, Event::Due) && self.only_advertise(now, out) {
-            return;
+        match &event {
+            Event::Due if self.only_advertise(now, out) => {}
+            Event::Packet(listen, datagram) if self.only_hear_again(now, *listen, datagram) => {}
+            _ => self.pass_to_whom_it_concerns(now, event, out),
         }
+    }
+
+    // Apart from what a node does all day, which then needs neither its code nor its stack.
+    #[inline(never)]
+    fn pass_to_whom_it_concerns(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
         self.end_leases(now, out);
         // A backup that hears its master puts off its own time, and that is all.
         self.has_only_heard = matches!(event, Event::Packet(..)) && !self.has_more_to_look_after();

@@ -381,3 +381,27 @@ fn instances_that_are_due_together_act_in_one_wake_up() {
     assert_eq!(out.iter().filter(|action| matches!(action, Action::Vrrp(_, Order::Send(_)))).count(), 50);
     assert_eq!(engine.deadline(), Some(due + Duration::from_secs(1)));
 }
+
+#[test]
+fn masters_that_began_together_advertise_in_groups_and_none_of_them_late() {
+    let mut engine =
+        started((1..=255).map(|vrid| multicast(vrid, &[&format!("10.0.1.{vrid}")])).collect::<Vec<_>>());
+    let interval = engine.model().instances[0].advert_interval.duration();
+    let (mut times, mut groups) = (FxHashMap::<InstanceId, Vec<Instant>>::default(), Vec::new());
+    while groups.iter().sum::<usize>() < 255 * 10 {
+        let (now, mut out) = (engine.deadline().unwrap(), Vec::new());
+        engine.handle(now, Event::Due, &mut out);
+        let sent = out.iter().filter_map(|order| match order {
+            Action::Vrrp(id, vrrp::Action::Send(_)) => Some(*id),
+            _ => None,
+        });
+        sent.clone().for_each(|id| times.entry(id).or_default().push(now));
+        groups.push(sent.count());
+    }
+    assert!(groups.ends_with(&[63, 64, 64, 64]), "{groups:?}");
+    for times in times.values() {
+        let gaps: Vec<Duration> = times.windows(2).map(|pair| pair[1].since(pair[0])).collect();
+        assert!((interval * 9 / 10..=interval).contains(&gaps[0]), "{gaps:?}");
+        assert_eq!(gaps[1..], [interval; 8]);
+    }
+}

@@ -191,6 +191,7 @@ impl Engine {
     }
 
     /// Whether any member of the group is MASTER.
+    #[inline]
     pub(super) fn is_split(&self, slot: usize) -> bool {
         let members = self.routers[slot].group.map(|group| &self.groups[group].members);
         members.into_iter().flatten().any(|slot| self.routers[*slot].instance.state() == State::Master)

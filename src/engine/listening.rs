@@ -48,7 +48,6 @@ impl Engine {
             return;
         };
         match self.addressee(listen, vrid, datagram) {
-            Addressee::Here(slot) if self.hears_again(now, slot, datagram) => {}
             Addressee::Here(slot) => {
                 let how = StepDown::Silent;
                 self.order_member(now, slot, how, out, |instance, orders| {
@@ -60,9 +59,11 @@ impl Engine {
         }
     }
 
-    /// Whether the instance has just heard what it heard last, and that concerns nobody else.
-    fn hears_again(&mut self, now: Instant, slot: usize, datagram: &Datagram<'_>) -> bool {
-        let is_heard = self.has_only_heard
+    /// Whether an instance has just heard what it heard last, and that concerns nobody else.
+    pub(super) fn only_hear_again(&mut self, now: Instant, listen: Listen, datagram: &Datagram<'_>) -> bool {
+        let addressee = vrid(datagram.payload).map(|vrid| self.addressee(listen, vrid, datagram));
+        let Ok(Addressee::Here(slot)) = addressee else { return false };
+        let is_heard = !self.has_more_to_look_after()
             && !self.is_split(slot)
             && self.routers[slot].instance.hear_again(now, datagram);
         if is_heard {

@@ -130,3 +130,22 @@ fn a_stop_or_another_reload_finds_no_instance_halfway() {
         assert_eq!(kernel, HashSet::new());
     }
 }
+
+#[test]
+fn instances_stay_who_they_are_in_whatever_order_the_next_file_has_them() {
+    let all = |vrids: &[u8]| vrids.iter().map(|vrid| owner(*vrid, 1, *vrid)).collect::<Vec<_>>();
+    for after in [&[1, 2, 3, 4, 5][..], &[5, 4, 3, 2, 1], &[1, 9, 4, 2], &[8, 1, 2, 3, 4, 5, 9], &[1, 2], &[]]
+    {
+        let mut engine = started(all(&[1, 2, 3, 4, 5]));
+        let (before, mut kernel) = (engine.ids().collect::<Vec<_>>(), held(&engine));
+        let model = Model { instances: all(after).into_iter().map(Arc::new).collect(), ..Model::default() };
+        let mut out = Vec::new();
+        engine.handle(at(0), Event::Reload(Box::new(model)), &mut out);
+        engine.finish_reload(at(0), &mut out);
+        carry_out(&mut kernel, &out);
+        assert_eq!(kernel, after.iter().map(|vrid| IpAddr::from([10, 0, 1, *vrid])).collect(), "{after:?}");
+        let places: Vec<_> = engine.ids().map(|id| before.iter().position(|known| *known == id)).collect();
+        let want: Vec<_> = after.iter().map(|vrid| (*vrid <= 5).then(|| usize::from(*vrid) - 1)).collect();
+        assert_eq!(places, want, "{after:?}");
+    }
+}

@@ -55,6 +55,17 @@ impl Schedule {
         self.row.front().map(|&(at, slot)| (slot, at))
     }
 
+    /// How many whole groups of so many are due at the very time of the first slot, besides that one.
+    #[inline]
+    pub(super) fn groups_behind_first(&self, size: usize) -> usize {
+        match (self.row.get(size), self.row.front()) {
+            (Some((other, _)), Some((first, _))) if other == first => {
+                (self.row.partition_point(|(at, _)| at == first) - 1) / size
+            }
+            _ => 0,
+        }
+    }
+
     /// The slot that is due first, if that time has come.
     pub(super) fn due(&self, now: Instant) -> Option<usize> {
         self.first().filter(|(_, at)| *at <= now).map(|(slot, _)| slot)

@@ -239,6 +239,7 @@ fn ipv4(address: libc::in_addr) -> IpAddr {
 ///
 /// # Safety
 /// There is a header, with as many bytes behind it as it says, and `T` is plain numbers.
+#[inline]
 unsafe fn contents<T: Copy>(message: *const libc::cmsghdr) -> Option<T> {
     // SAFETY: as the caller says; the contents need not be aligned.
     unsafe {

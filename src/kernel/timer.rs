@@ -109,6 +109,7 @@ impl OthersAlarm {
     }
 
     /// It need not ring before this.
+    #[inline]
     pub fn put_off(&self, until: Instant) {
         if until.since(self.at.get()) >= Self::STEP {
             // One that is not put off wakes somebody for nothing.

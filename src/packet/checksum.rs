@@ -15,10 +15,12 @@ impl Sum {
     pub(super) fn add(mut self, bytes: &[u8]) -> Self {
         // Two words at a time: what is carried is the same in the end.
         let (fours, rest) = bytes.as_chunks::<4>();
-        self.0 += fours.iter().map(|four| u64::from(u32::from_be_bytes(*four))).sum::<u64>();
-        let (pairs, last) = rest.as_chunks::<2>();
-        self.0 += pairs.iter().map(|pair| u64::from(u16::from_be_bytes(*pair))).sum::<u64>();
-        self.0 += last.first().map_or(0, |&byte| u64::from(byte) << 8);
+        for four in fours {
+            self.0 += u64::from(u32::from_be_bytes(*four));
+        }
+        if !rest.is_empty() {
+            self.0 += rest.iter().zip([8, 0, 8]).map(|(byte, shift)| u64::from(*byte) << shift).sum::<u64>();
+        }
         self
     }
 

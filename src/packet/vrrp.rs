@@ -230,6 +230,16 @@ struct Header {
     checksum: u16,
 }
 
+impl Header {
+    /// What version and count say.
+    fn message_len(&self, family: Family) -> usize {
+        let authenticated = self.version == Version::V2.number() && family == Family::V4;
+        HEADER_LEN
+            + usize::from(self.count) * family.address_len()
+            + if authenticated { AUTH_DATA_LEN } else { 0 }
+    }
+}
+
 fn header(payload: &[u8]) -> Result<(&[u8], Header), DecodeError> {
     let fields = take::<_, _, ()>(HEADER_LEN).parse(payload);
     let Ok((rest, &[first, vrid, priority, count, fifth, sixth, high, low])) = fields else {
@@ -266,6 +276,16 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
     let addresses = rest.get(..usize::from(header.count) * family.address_len())?;
     let listing = Listing::new(family, addresses);
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
+}
+
+/// Whether it is just as long as it says, and its checksum is wrong in every form that a multicast may have: no instance takes
+/// such a one.
+pub(crate) fn is_garbled(datagram: &Datagram<'_>) -> bool {
+    let Datagram { source, destination, payload, .. } = *datagram;
+    let alone = Sum::default().add(payload);
+    let is_right = alone.is_right() || alone.pseudo_header(source, destination, payload.len()).is_right();
+    !is_right
+        && header(payload).is_ok_and(|(_, header)| header.message_len(Family::of(source)) == payload.len())
 }
 
 /// Checks a packet against `demands`, in keepalived's order, so that a packet with several faults counts as the same one.
@@ -329,11 +349,7 @@ fn message<'a>(
     header: &Header,
     demands: &Demands<'_>,
 ) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
-    let family = demands.family;
-    let authenticated = header.version == Version::V2.number() && family == Family::V4;
-    let want = HEADER_LEN
-        + usize::from(header.count) * family.address_len()
-        + if authenticated { AUTH_DATA_LEN } else { 0 };
+    let want = header.message_len(demands.family);
     let got = payload.len();
     match payload.split_at_checked(want) {
         Some((message, trailer))

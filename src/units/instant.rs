@@ -31,12 +31,11 @@ impl Instant {
     /// The earliest of these.
     #[inline]
     pub fn earliest(times: &[Option<Self>]) -> Option<Self> {
-        let mut first = None;
+        let mut first: Option<Self> = None;
         // Asked for with each advert: the iterators that say the same take four times as many instructions.
         for &time in times {
-            if time.is_some() && (first.is_none() || time < first) {
-                first = time;
-            }
+            let Some(time) = time else { continue };
+            first = Some(first.map_or(time, |first| first.min(time)));
         }
         first
     }

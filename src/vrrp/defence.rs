@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::units::{Backoff, Instant};
+use crate::units::Instant;
 
 /// From the first defence to the second.
 const SHORTEST: Duration = Duration::from_millis(100);
@@ -17,7 +17,8 @@ const LONGEST: Duration = Duration::from_secs(10);
 pub(super) struct Defence {
     /// When the next answer may leave; `None` before the first.
     free_at: Option<Instant>,
-    gaps: Backoff,
+    /// The time after the last answer; zero before the first.
+    gap: Duration,
     /// Rounds of announcements that wait until then.
     waiting: u32,
 }
@@ -25,7 +26,7 @@ pub(super) struct Defence {
 impl Defence {
     /// Nobody has said anything.
     pub(super) const fn new() -> Self {
-        Self { free_at: None, gaps: Backoff::new(SHORTEST, LONGEST), waiting: 0 }
+        Self { free_at: None, gap: Duration::ZERO, waiting: 0 }
     }
 
     /// Somebody spoke for our addresses; answers how many of the `rounds` are to be announced now.
@@ -40,7 +41,7 @@ impl Defence {
                 return 0;
             }
             Some(free_at) if now < free_at + LONGEST => {}
-            Some(_) | None => self.gaps.reset(),
+            Some(_) | None => self.gap = Duration::ZERO,
         }
         self.speak(now, rounds)
     }
@@ -63,11 +64,12 @@ impl Defence {
 
     /// Whether the other one has insisted for so long that no blip can be the reason.
     pub(super) fn is_a_fight(&self) -> bool {
-        self.gaps.is_longest()
+        self.gap == LONGEST
     }
 
     fn speak(&mut self, now: Instant, rounds: u32) -> u32 {
-        self.free_at = Some(now + self.gaps.next_pause());
+        self.gap = (self.gap * 2).clamp(SHORTEST, LONGEST);
+        self.free_at = Some(now + self.gap);
         rounds
     }
 }

@@ -15,10 +15,13 @@ use crate::units::{Instant, Priority, WirePriority};
 impl Instance {
     /// Does what [`Self::due`] does where that is to advertise and nothing else. Answers when it has something to do again;
     /// `None` when there was more than that, and nothing is done.
+    ///
+    /// The next advert comes `ahead` of so many groups of others that would be due with it: early, once, and never late.
     #[inline]
-    pub fn only_advertise(&mut self, now: Instant, out: impl FnMut(Action)) -> Option<Instant> {
+    pub fn only_advertise(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
-        let next = master.next_advert + self.settings.advert_interval.duration();
+        let interval = self.settings.advert_interval.duration();
+        let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
         let others = Instant::earliest(&[master.bursts.deadline(), self.conflicts_end_at()]);
         // Who is later than by a whole interval may have been stalled.
         let is_ordinary = !master.listening && master.next_advert <= now && now < next;
@@ -167,6 +170,16 @@ impl Instance {
             reason: self.reason,
         }));
     }
+}
+
+/// Time for so many groups of adverts; less than half of the interval.
+fn lead(groups: usize, interval: Duration) -> Duration {
+    /// Where intervals are long enough.
+    const A_GROUP: Duration = Duration::from_millis(2);
+    const PLACES: u32 = 64;
+    let (place, round) = (groups as u32 % PLACES, groups as u32 / PLACES);
+    // Two groups at the very same time would be taken for one, and moved again.
+    A_GROUP.min(interval / (2 * PLACES)) * place + Duration::from_nanos(round.into())
 }
 
 /// The configuration keeps to one family and to what fits a packet; what does not is left out rather than sent wrong.

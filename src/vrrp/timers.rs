@@ -14,7 +14,7 @@ pub fn skew(priority: Priority, master_interval: AdvertInterval) -> Duration {
         Version::V2 => Duration::from_secs(1),
         Version::V3 => master_interval.duration(),
     };
-    whole * (256 - u32::from(priority.get())) / 256
+    Duration::from_nanos(whole.as_nanos() as u64 * (256 - u64::from(priority.get())) / 256)
 }
 
 /// Master_Down_Interval: `adverts` intervals of the master, then [`skew`] (RFC 9568 §6.1; `down_timer_adverts`, 3).

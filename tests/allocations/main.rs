@@ -23,7 +23,7 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// Instances of each kind; each sends an advert a second.
-const EACH: usize = 10;
+const EACH: usize = 12;
 /// Seconds after which everything has the size that it keeps: the second burst of announcements is out, over IPv6 too.
 const WARM_UP: usize = 5;
 /// Seconds that are measured; in the middle of them a worker that signs adverts reports to its supervisor.

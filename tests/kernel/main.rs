@@ -9,6 +9,7 @@ mod allocations;
 mod announcements;
 mod dumps;
 mod firewall;
+mod floods;
 mod links;
 mod namespace;
 mod packets;

@@ -12,10 +12,10 @@ use vrrpd::vrrp::Transmission;
 use crate::namespace::{Namespace, alone, index, ip, wait, with_link, with_peer};
 use crate::wire::{Wire, bytes, is_vrrp};
 
-const GROUP4: &str = "224.0.0.18";
-const GROUP6: &str = "ff02::12";
+pub(crate) const GROUP4: &str = "224.0.0.18";
+pub(crate) const GROUP6: &str = "ff02::12";
 
-fn transmission(device: Option<&str>, source: &str, destination: &str) -> Transmission {
+pub(crate) fn transmission(device: Option<&str>, source: &str, destination: &str) -> Transmission {
     let source: IpAddr = source.parse().unwrap();
     let (vrid, interval, addresses): (u8, _, &[&str]) = match Family::of(source) {
         Family::V4 => (51, AdvertInterval::V2(Seconds::new(1).unwrap()), &["10.0.0.100"]),
@@ -43,7 +43,7 @@ fn transmission(device: Option<&str>, source: &str, destination: &str) -> Transm
     }
 }
 
-fn group(device: &str, group: &str) -> Listen {
+pub(crate) fn group(device: &str, group: &str) -> Listen {
     let group: IpAddr = group.parse().unwrap();
     Listen {
         family: Family::of(group),
@@ -66,13 +66,13 @@ fn send(from: &Namespace, transmission: impl FnOnce() -> Transmission + Send + '
 
 /// What of a received packet the tests look at.
 #[derive(Debug, PartialEq)]
-struct Heard {
+pub(crate) struct Heard {
     listen: Listen,
     source: String,
     destination: String,
     hop_limit: Option<u8>,
     claimed_len: usize,
-    payload: Vec<u8>,
+    pub(crate) payload: Vec<u8>,
 }
 
 fn try_hear(sockets: &mut VrrpSockets) -> Option<Heard> {
@@ -88,7 +88,7 @@ fn try_hear(sockets: &mut VrrpSockets) -> Option<Heard> {
     })
 }
 
-fn hear(sockets: &mut VrrpSockets) -> Heard {
+pub(crate) fn hear(sockets: &mut VrrpSockets) -> Heard {
     loop {
         if let Some(heard) = try_hear(sockets) {
             return heard;
@@ -330,50 +330,6 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
             }
         });
     });
-}
-
-#[test]
-fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_own_packet() {
-    /// What a socket has room for.
-    const AT_ONCE: usize = 200;
-    for (group_address, source, known) in [(GROUP4, "10.0.0.2", 51), (GROUP6, "fe80::2", 61)] {
-        with_peer(move |peer| {
-            wait(async {
-                let mut sockets = VrrpSockets::new().unwrap();
-                sockets.listen(&group("hv0", group_address)).unwrap();
-                let wanted = || Some([Vrid::new(known).unwrap()].into());
-                // How many of the others are heard; the last packet is for an instance here.
-                let heard = |sockets: &mut VrrpSockets| {
-                    peer.run(move || {
-                        wait(async {
-                            let mut sockets = VrrpSockets::new().unwrap();
-                            let own = transmission(Some("peer0"), source, group_address);
-                            let mut other = own.clone();
-                            other.advert.vrid = Vrid::new(77).unwrap();
-                            (0..AT_ONCE).for_each(|_| sockets.send(&other).unwrap());
-                            sockets.send(&own).unwrap();
-                        });
-                    });
-                    let is_own = |heard: &Heard| heard.payload[1] == known;
-                    std::iter::from_fn(|| Some(hear(sockets))).take_while(|heard| !is_own(heard)).count()
-                };
-                sockets.want(wanted());
-                assert_eq!(heard(&mut sockets), AT_ONCE);
-                // A machine that is busy takes longer to send enough of them within a second.
-                assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
-                // Who joins may be the one that was unknown.
-                sockets.want(None);
-                assert_eq!(heard(&mut sockets), AT_ONCE);
-                sockets.want(wanted());
-                assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
-                let until = kernel::now() + Duration::from_millis(1_100);
-                while kernel::now() < until {
-                    sockets.wait(kernel::now(), until).unwrap();
-                }
-                assert_eq!(heard(&mut sockets), AT_ONCE, "a second later");
-            });
-        });
-    }
 }
 
 #[test]

@@ -14,6 +14,7 @@ pub(in crate::config) struct Text {
 
 impl Text {
     /// The part of `self` in `range`, which must lie on character boundaries inside it.
+    #[inline]
     pub(in crate::config) fn slice(&self, range: Range<usize>) -> Self {
         let start = self.start + offset(range.start);
         Self { whole: Rc::clone(&self.whole), start, end: self.start + offset(range.end) }

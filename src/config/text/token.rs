@@ -28,6 +28,7 @@ pub(in crate::config) fn tokens(line: &str) -> impl Iterator<Item = (usize, Toke
 }
 
 /// The token that `text` begins with, and its length in bytes with its quotes; `None` at the end.
+#[inline]
 fn token(text: &str) -> Option<(Token<'_>, usize)> {
     match text.as_bytes().first()? {
         b'{' => Some((Token::Open, 1)),

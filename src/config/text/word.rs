@@ -14,6 +14,7 @@ pub(in crate::config) struct Word {
 
 impl Deref for Word {
     type Target = str;
+    #[inline]
     fn deref(&self) -> &str {
         &self.text
     }

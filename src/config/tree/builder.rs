@@ -196,7 +196,7 @@ impl<'l> Tree<'l> {
                 Token::Word(word) => {
                     if words.is_empty() {
                         // Hardly a line has more; a large file has many lines.
-                        words.reserve_exact(3);
+                        words = Vec::with_capacity(3);
                     }
                     let start = word.as_ptr() as usize - line.as_ptr() as usize;
                     words.push(Word { text: line.slice(start..start + word.len()), place: here });

@@ -62,7 +62,7 @@ fn board() -> Board {
     ]);
     board.note_daemon(Daemon { workers: 2, configured: at(50), reload: Some((at(60), false)) });
     let mut delays = AdvertDelays::default();
-    delays.count(Duration::from_micros(1500));
+    delays.count(Duration::from_micros(1500), 1);
     let check =
         |name: &str, passes, kills| CheckStatus { name: name.to_owned(), passes, counts: true, kills };
     let checks =

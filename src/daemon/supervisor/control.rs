@@ -151,8 +151,11 @@ impl Control {
 
     /// Instances changed their states.
     pub(in crate::daemon) fn changed(&mut self, changes: Vec<Changed>) {
-        self.history.add(&changes);
+        let took_much = self.history.add(&changes);
         self.tell(&News::Changes(changes));
+        if took_much {
+            os::give_memory_back();
+        }
     }
 
     /// Packets were dropped that managers are told of.

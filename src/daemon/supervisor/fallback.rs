@@ -18,6 +18,7 @@ use nix::unistd::{Pid, dup2_stdout};
 use serde::{Deserialize, Serialize};
 
 use super::handover::Handover;
+use super::json;
 use crate::cli::exit;
 use crate::daemon::process::os::{self, Forked};
 use crate::daemon::process::role::{self, Role};
@@ -48,7 +49,7 @@ pub(super) fn post(handover: &mut Handover, left: &mut exec::LeftOpen, version: 
     let successor = Successor { process: Pid::this().as_raw(), version: version.to_owned() };
     let (mut command, mut line) = Role::Fallback(successor).command()?;
     handover.open.fallback = Some(left.leave(&line)?);
-    let letter = exec::letter(&serde_json::to_vec(handover)?)?;
+    let letter = exec::letter(&json::text(handover)?)?;
     let mut child = command.as_std_mut().stdout(Stdio::from(letter.try_clone()?)).spawn()?;
     // Its own child is who waits, so that systemd sees the end of that one if it comes to serve.
     child.wait()?;
@@ -129,5 +130,5 @@ fn go_on(letter: &[u8], why: &str) -> io::Result<()> {
     text["failed"] = format!("{why}; the daemon is process {} now", std::process::id()).into();
     text["open"]["fallback"] = serde_json::Value::Null;
     dup2_stdout(File::open("/dev/null")?)?;
-    Err(exec::become_program(open.program, &exec::letter(&serde_json::to_vec(&text)?)?))
+    Err(exec::become_program(open.program, &exec::letter(&json::text(&text)?)?))
 }

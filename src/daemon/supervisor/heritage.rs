@@ -22,6 +22,7 @@ use super::candidate::Found;
 use super::doors::Doors;
 use super::fallback;
 use super::handover::{Handover, OpenBfd, VERSION};
+use super::json;
 use crate::control::{Changed, Outcome, tell_outcome};
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::{exec, os, signals};
@@ -161,7 +162,7 @@ impl Heritage {
             if self.before.open.worker.is_none() {
                 text["open"]["worker"] = serde_json::Value::Null;
             }
-            let letter = exec::letter(&serde_json::to_vec(&text)?)?;
+            let letter = exec::letter(&json::text(&text)?)?;
             self.open.values().try_for_each(|open| exec::keep_open(open, true))?;
             Err::<(), _>(exec::become_program(self.before.open.program, &letter))
         };

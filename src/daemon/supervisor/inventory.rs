@@ -2,12 +2,13 @@
 //! of an instance that has left the configuration when the next daemon starts must go as well.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io;
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use super::bare::{self, bare};
+use super::json;
 use crate::config::model::Model;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::vrrp_worker::protocol::PackedConfig;
@@ -72,17 +73,16 @@ fn tell(file: Option<&RunFile>, write: impl FnOnce(&RunFile) -> io::Result<()>) 
     }
 }
 
-fn write_to(file: &File, models: Vec<Model>, settings: &[ChangedSetting]) -> io::Result<()> {
+fn write_to(mut file: &File, models: Vec<Model>, settings: &[ChangedSetting]) -> io::Result<()> {
     let models = models.into_iter().map(bare).collect();
     let inventory = Inventory { here: here(), models, settings: settings.to_vec() };
-    let mut file = BufWriter::new(file);
     // With names, unlike what our own processes say to each other: the reader may be another build.
-    serde_json::to_writer(&mut file, &inventory)?;
-    file.flush()
+    json::write(&mut file, &inventory)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
     use std::sync::Arc;
 
     use super::*;

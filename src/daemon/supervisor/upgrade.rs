@@ -13,6 +13,7 @@ use super::bare::bare;
 use super::candidate::{Found, Tried, try_out};
 use super::fallback;
 use super::handover::{Handover, OpenFifo};
+use super::json;
 use super::moment;
 use super::reload::Reload;
 use super::steering::{OrderNumber, Who};
@@ -141,7 +142,7 @@ impl Supervisor<'_> {
 
     /// What the next program will be told, as far as it is known before.
     fn draft(&self) -> io::Result<Vec<u8>> {
-        Ok(serde_json::to_vec(&self.handover(&self.current.unpack().whole()))?)
+        json::text(&self.handover(&self.current.unpack().whole()))
     }
 
     fn handover(&self, config: &WorkerConfig) -> Handover {
@@ -232,7 +233,7 @@ impl Supervisor<'_> {
         let letter = if tried.dismisses {
             fallback::post(&mut handover, &mut left, &tried.version)
         } else {
-            serde_json::to_vec(&handover).map_err(io::Error::from).and_then(|text| exec::letter(&text))
+            json::text(&handover).and_then(|text| exec::letter(&text))
         };
         let failed = match letter {
             Ok(letter) => exec::become_program(handover.open.successor, &letter),

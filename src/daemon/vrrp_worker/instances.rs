@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 
+use super::state_file::number;
 use crate::config::model::{Model, NotifyScripts, VrrpInstance};
 use crate::daemon::process::packed::{PackedList, unpack};
 
@@ -24,14 +25,26 @@ impl Instances {
 
     /// All of them again.
     pub(in crate::daemon) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
-        self.unpack_after(&Self::default(), &[])
+        self.unpack_unknown(std::iter::repeat(None))
     }
 
-    /// The same for who has unpacked `before` to `known`: what has not changed is not there twice.
-    pub(in crate::daemon) fn unpack_after(
+    /// By which the next reload knows each of them. Another one has the same by a chance of 1 to 2^64.
+    pub(super) fn fingerprints(&self) -> Vec<u64> {
+        self.0.each().map(|bytes| number(&bytes)).collect()
+    }
+
+    /// All of them and their fingerprints, for who has some by theirs: what has not changed is not there twice.
+    pub(super) fn unpack_after(
         &self,
-        before: &Self,
-        known: &[Arc<VrrpInstance>],
+        known: &FxHashMap<u64, Arc<VrrpInstance>>,
+    ) -> (Vec<Arc<VrrpInstance>>, Vec<u64>) {
+        let fingerprints = self.fingerprints();
+        (self.unpack_unknown(fingerprints.iter().map(|one| known.get(one).cloned())), fingerprints)
+    }
+
+    fn unpack_unknown(
+        &self,
+        known: impl Iterator<Item = Option<Arc<VrrpInstance>>>,
     ) -> Vec<Arc<VrrpInstance>> {
         let mut hooks = Arc::<NotifyScripts>::default();
         let mut new = |bytes| {
@@ -43,21 +56,15 @@ impl Instances {
             hooks = instance.notify.clone();
             Arc::new(instance)
         };
-        let old = |place: Option<usize>| known.get(place?).cloned();
-        self.places_in(before).map(|(bytes, place)| old(place).unwrap_or_else(|| new(bytes))).collect()
+        self.0.each().zip(known).map(|(bytes, known)| known.unwrap_or_else(|| new(bytes))).collect()
     }
 
     /// Those that differ from all `before`.
     pub(in crate::daemon) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
-        let new = self.places_in(before).filter(|(_, place)| place.is_none());
-        new.map(|(bytes, _)| Arc::new(unpack(bytes))).collect()
-    }
-
-    fn places_in<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = (&'a [u8], Option<usize>)> {
-        let mut places = FxHashMap::default();
-        places.reserve(before.0.each().count());
-        places.extend(before.0.each().zip(0..));
-        self.0.each().map(move |bytes| (bytes, places.get(bytes).copied()))
+        let mut known = FxHashSet::default();
+        known.reserve(before.0.each().count());
+        known.extend(before.0.each());
+        self.0.each().filter(|bytes| !known.contains(bytes)).map(|bytes| Arc::new(unpack(bytes))).collect()
     }
 }
 
@@ -83,7 +90,8 @@ mod tests {
         let (before, after) = (packed(&old), packed(&new));
         let known = before.unpack();
         assert_eq!(known, old);
-        let unpacked = after.unpack_after(&before, &known);
+        let (unpacked, _) =
+            after.unpack_after(&before.fingerprints().into_iter().zip(known.clone()).collect());
         assert_eq!(unpacked, new);
         let places = unpacked.iter().map(|one| known.iter().position(|known| Arc::ptr_eq(known, one)));
         assert_eq!(places.collect::<Vec<_>>(), [Some(2), None, None, Some(0)]);

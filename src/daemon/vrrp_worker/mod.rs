@@ -16,6 +16,8 @@ pub(super) mod protocol;
 mod quiet;
 mod reload;
 mod reports;
+mod row;
+mod spare_memory;
 pub(super) mod state_file;
 mod state_records;
 mod stop;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::auto_priority::AutoPriority;
 use super::complaints::Complaints;
 use super::executor::send;
-use super::reports::note_advert;
+use super::row::Row;
 use super::state_file::StateWriter;
 use super::worker::{DUE_A_TURN, PACKETS_A_TURN};
 use crate::control::AdvertDelays;
@@ -21,8 +21,8 @@ use crate::report::HeldLog;
 use crate::units::Instant;
 use crate::vrrp;
 
-/// A wait that ends sooner did not sleep: packets come faster than they are heard.
-const AWAKE: Duration = Duration::from_micros(20);
+/// Adverts that leave between two looks at the clock; they take some microseconds each.
+const AT_ONE_TIME: usize = 8;
 
 /// Who wakes up so much later than planned may have missed an advert of those that come most often.
 pub(super) const HELD_UP: Duration = Duration::from_micros(500);
@@ -57,18 +57,21 @@ impl Quiet<'_> {
     #[inline(never)]
     pub(super) fn adverts(&mut self, patience: Duration) -> io::Result<bool> {
         let mut now = kernel::now();
-        let until = now + patience;
+        let (until, mut row) = (now + patience, Row::default());
         self.deadline = self.engine.deadline();
         while now < until {
             // An advert that comes soon after the end of its time wakes it anyway.
             let latest = if patience < heartbeat::INTERVAL { until } else { now + heartbeat::INTERVAL };
-            let deadline = Instant::earliest(&[self.deadline, self.others, Some(latest)]).unwrap_or(latest);
+            let deadline = latest.min(self.deadline.unwrap_or(latest)).min(self.others.unwrap_or(latest));
             let began = now;
+            if let Some(pause) = row.pause(now, deadline) {
+                std::thread::sleep(pause);
+            }
             let runtime_waits = self.sockets.wait(now, deadline).doing("wait for adverts")?;
             now = kernel::now();
-            let slept = now.since(began) > AWAKE;
-            *self.held_up = now.since(deadline.max(began));
-            if !self.turn(&mut now, slept) || self.is_watched {
+            let planned = deadline.max(began);
+            *self.held_up = if now < planned + HELD_UP { Duration::ZERO } else { now.since(planned) };
+            if !self.turn(&mut row, began, &mut now) || self.is_watched {
                 return Ok(false);
             }
             if runtime_waits {
@@ -78,15 +81,16 @@ impl Quiet<'_> {
         Ok(true)
     }
 
-    /// Answers whether all is done. What comes first is what the wait has found, which ended at `now`.
-    fn turn(&mut self, now: &mut Instant, slept: bool) -> bool {
+    /// Answers whether all is done. What comes first is what the wait has found, which `began` and ended at `now`.
+    fn turn(&mut self, row: &mut Row, began: Instant, now: &mut Instant) -> bool {
         if self.wall_clock.has_news(*now) {
             return false;
         }
-        let Some(heard) = self.hear(now, VrrpSockets::receive_found) else { return false };
+        let mut drained = !self.sockets.has_found();
+        let waited = if drained { Some(Duration::ZERO) } else { self.hear(now, VrrpSockets::receive_found) };
+        let Some(waited) = waited else { return false };
         // Where packets come one by one, the next wait finds whether there is another.
-        let mut drained = heard == 0;
-        if !drained && !slept {
+        if row.woken(began, (!drained).then(|| *now - waited)) {
             if self.hear(now, VrrpSockets::try_receive).is_none() {
                 return false;
             }
@@ -130,12 +134,13 @@ impl Quiet<'_> {
         !has_lines && !self.engine.has_news() && self.others.is_none_or(|others| others > *now)
     }
 
-    /// Hears what `next` hands out, and answers how much that was; `None` when there is more to do than that.
+    /// Hears what `next` hands out, and answers how long the last one had waited; `None` when there is more to do than that.
     fn hear(
         &mut self,
         now: &mut Instant,
         next: fn(&mut VrrpSockets) -> Option<Received<'_>>,
-    ) -> Option<usize> {
+    ) -> Option<Duration> {
+        let mut waited = Duration::ZERO;
         for heard in 0..PACKETS_A_TURN {
             let Some(received) = next(self.sockets) else {
                 if heard > 0 {
@@ -144,11 +149,12 @@ impl Quiet<'_> {
                 if let Some(listen) = self.sockets.take_broken() {
                     self.outcomes.push_back(Event::ListenFailed(listen));
                 }
-                return self.outcomes.is_empty().then_some(heard);
+                return self.outcomes.is_empty().then_some(waited);
             };
             if heard > 0 {
                 *now = kernel::now();
             }
+            waited = received.waited;
             if let Ok(datagram) = received.datagram() {
                 self.engine.handle(*now, Event::Packet(received.listen, datagram), self.actions);
             }
@@ -160,17 +166,20 @@ impl Quiet<'_> {
         None
     }
 
-    /// Carries out what is ordered if that is nothing but adverts. It is `now` then, as after each of them.
+    /// Carries out what is ordered if that is nothing but adverts. It is `now` afterwards.
     fn send(&mut self, now: &mut Instant) -> bool {
         if !self.actions.iter().all(|action| matches!(action, Action::Vrrp(_, vrrp::Action::Send(_)))) {
             return false;
         }
-        for action in self.actions.iter() {
-            if let Action::Vrrp(id, vrrp::Action::Send(transmission)) = action {
-                note_advert(self.states, self.delays, *self.due, *now, *id);
-                send(self.sockets, self.complaints, *id, transmission);
-                *now = kernel::now();
+        for some in self.actions.chunks(AT_ONE_TIME) {
+            self.due.iter().for_each(|due| self.delays.count(now.since(*due), some.len() as u32));
+            for action in some {
+                if let Action::Vrrp(id, vrrp::Action::Send(transmission)) = action {
+                    self.states.advertised(*id, *now);
+                    send(self.sockets, self.complaints, *id, transmission);
+                }
             }
+            *now = kernel::now();
         }
         self.actions.clear();
         true

@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tracing::error;
 
-use super::instances::Instances;
 use super::protocol::{PackedConfig, Report, WorkerConfig, listeners};
 use super::worker::Worker;
 use crate::config::model::OwnInterface;
@@ -27,7 +26,7 @@ const READING_PATIENCE: Duration = Duration::from_secs(10);
 /// A configuration that can be run.
 pub(super) struct Unpacked {
     config: WorkerConfig,
-    packed: Instances,
+    fingerprints: Vec<u64>,
     /// What it tracks, with the numbers of the moment.
     files: (FileWatch, Vec<FileFact>),
 }
@@ -35,12 +34,14 @@ pub(super) struct Unpacked {
 impl Worker {
     /// May take long, and so happens on another thread.
     pub(super) fn unpack(&mut self, packed: PackedConfig) {
-        let (before, known) = (self.packed.clone(), self.engine.model().instances.clone());
+        let (before, known) = (self.fingerprints.clone(), self.engine.model().instances.clone());
         let unpack = move || {
             let mut config = packed.without_instances();
-            config.model.instances = packed.instances.unpack_after(&before, &known);
+            let (instances, fingerprints) =
+                packed.instances.unpack_after(&before.into_iter().zip(known).collect());
+            config.model.instances = instances;
             let files = FileWatch::start(&config.model.track_files);
-            Unpacked { config, packed: packed.instances, files }
+            Unpacked { config, fingerprints, files }
         };
         self.unpacking = Some((kernel::now() + READING_PATIENCE, spawn_blocking(unpack)));
     }
@@ -62,8 +63,9 @@ impl Worker {
     }
 
     pub(super) fn reload(&mut self, unpacked: Unpacked) -> io::Result<()> {
-        let Unpacked { config: WorkerConfig { model, permissions, fifos, .. }, packed, files } = unpacked;
-        self.packed = packed;
+        let Unpacked { config: WorkerConfig { model, permissions, fifos, .. }, fingerprints, files } =
+            unpacked;
+        self.fingerprints = fingerprints;
         self.executor.reload(permissions);
         self.executor.watch_routing(&model);
         self.executor.firewall.reconfigure(&model.global.firewall);

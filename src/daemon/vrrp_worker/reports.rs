@@ -3,15 +3,14 @@
 use tracing::{debug, warn};
 
 use super::protocol::Report;
-use super::state_file::StateWriter;
 use super::worker::Worker;
 use crate::bfd::News;
-use crate::control::{AdvertDelays, Changed, CheckStatus, Overall, Slice};
+use crate::control::{Changed, CheckStatus, Overall, Slice};
 use crate::engine::{Action, Event, InstanceId};
 use crate::script::end_orphans;
 use crate::track::{Check, Verdict};
 use crate::vrrp::{Instance, Memory, Notice, NoticeKind, State, Subject};
-use crate::{kernel, units, vrrp};
+use crate::{kernel, vrrp};
 
 impl Worker {
     /// Writes down what a successor must know, before it is done: so no kill comes between.
@@ -19,7 +18,9 @@ impl Worker {
         let Action::Vrrp(id, action) = action else { return };
         match action {
             vrrp::Action::Send(_) => {
-                note_advert(&self.executor.states, &mut self.delays, self.due, kernel::now(), *id);
+                let now = kernel::now();
+                self.executor.states.advertised(*id, now);
+                self.due.into_iter().for_each(|due| self.delays.count(now.since(due), 1));
             }
             vrrp::Action::Remember(..) => drop(self.remembered.insert(*id)),
             vrrp::Action::Reject(rejection) if self.engine.model().global.snmp.traps => {
@@ -29,6 +30,7 @@ impl Worker {
                 match kind {
                     NoticeKind::Entered(state) => {
                         let (name, at) = (name.clone(), kernel::now());
+                        self.spare_memory.state_changed(at);
                         self.changes.push(Changed { name, at, state: *state, reason: *reason });
                         self.executor.states.entered(*id, *state, true);
                         self.remembered.insert(*id);
@@ -226,19 +228,6 @@ impl Worker {
             self.tell();
         }
     }
-}
-
-/// An advert is about to leave, which was `due` then if it was at all.
-#[inline]
-pub(super) fn note_advert(
-    states: &StateWriter,
-    delays: &mut AdvertDelays,
-    due: Option<units::Instant>,
-    now: units::Instant,
-    id: InstanceId,
-) {
-    states.advertised(id, now);
-    due.into_iter().for_each(|due| delays.count(now.since(due)));
 }
 
 fn status_of(check: &Check) -> CheckStatus {

@@ -156,7 +156,8 @@ impl StateWriter {
         left: &[(String, u64)],
     ) -> io::Result<()> {
         let known = Records::read(&whole(&self.file)?, here()).unwrap_or_default();
-        self.places.clear();
+        let before = std::mem::take(&mut self.places);
+        self.places.reserve(instances.len());
         self.sessions.clear();
         self.services.clear();
         self.leases.clear();
@@ -165,6 +166,11 @@ impl StateWriter {
         self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
         for (nth, (id, key)) in instances.iter().enumerate() {
             let place = HEAD + nth * RECORD;
+            self.places.insert(*id, place);
+            if before.get(id) == Some(&place) {
+                // An instance keeps its key, and after a reload most stand where they stood.
+                continue;
+            }
             let record = known.of(key).copied();
             // Whoever reads this half written finds an instance in INIT.
             self.words[place + 2].store(0, Ordering::Release);
@@ -172,7 +178,6 @@ impl StateWriter {
             let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
             self.words[place + 1].store(last_advert, Ordering::Release);
             self.words[place + 2].store(record.as_ref().map_or(0, word), Ordering::Release);
-            self.places.insert(*id, place);
         }
         for (nth, name) in sessions.iter().enumerate() {
             let place = HEAD + (instances.len() + nth) * RECORD;

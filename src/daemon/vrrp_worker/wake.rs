@@ -23,6 +23,7 @@ use crate::kernel::Fact;
 use crate::notify::HookEnded;
 use crate::report::Dump;
 use crate::script::Progress;
+use crate::units::Instant;
 
 /// The runtime's own tasks, hooks and checks, have timers, short ones at their start: it gets its turn after twice this
 /// time, then after twice as long again.
@@ -52,7 +53,7 @@ impl Worker {
     pub(super) async fn wake(&mut self, orders: &mut Receiver<Order>) -> io::Result<Wake> {
         // Neither packets that never end nor thousands of addresses may hide everything else.
         let never_waits = self.flooded || self.has_lines || self.executor.has_work() || self.has_reloaded();
-        let others = self.executor.deadline();
+        let others = Instant::earliest(&[self.executor.deadline(), self.spare_memory.deadline()]);
         let Executor {
             sockets,
             complaints,

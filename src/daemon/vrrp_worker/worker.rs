@@ -10,12 +10,12 @@ use tokio::task::JoinHandle;
 
 use super::auto_priority::AutoPriority;
 use super::executor::Executor;
-use super::instances::Instances;
 use super::outbox::Outbox;
 use super::privileges;
 use super::protocol::{Order, Report, Start, WorkerConfig, listeners};
 use super::quiet::HELD_UP;
 use super::reload::{self, Unpacked};
+use super::spare_memory::SpareMemory;
 use super::state_file::StateWriter;
 use super::wake::Wake;
 use super::watches::Watches;
@@ -87,6 +87,7 @@ pub(super) struct Worker {
     pub(super) outbox: Outbox,
     pub(super) wall_clock: WallClock,
     pub(super) auto_priority: AutoPriority,
+    pub(super) spare_memory: SpareMemory,
     pub(super) dumps: DumpWriter,
     /// Lines of a turn are written at its end, after everything that somebody waits for.
     pub(super) log: Option<HeldLog>,
@@ -104,8 +105,8 @@ pub(super) struct Worker {
     pub(super) rejections: Vec<Rejection>,
     /// After that, so that the last lines are written.
     pub(super) _log_aside: Option<LogAside>,
-    /// The instances of the engine as they came, by which a reload knows those that have not changed.
-    pub(super) packed: Instances,
+    /// Those of the instances of the engine, by which a reload knows those that have not changed.
+    pub(super) fingerprints: Vec<u64>,
     /// A configuration on its way: to unpack one of ten thousand instances takes as long as some adverts may wait, and to
     /// read what it tracks takes for ever when a file server is dead.
     pub(super) unpacking: Option<(Instant, JoinHandle<Unpacked>)>,
@@ -133,7 +134,7 @@ impl Worker {
         alarm: OthersAlarm,
     ) -> io::Result<Self> {
         let Start { config, past, settings, proven, duties, on_trial } = start;
-        let (mut config, packed) = (config.unpack(), config.instances);
+        let (mut config, fingerprints) = (config.unpack(), config.instances.fingerprints());
         config.model.trust(&proven);
         os::apply("vrrp", &config.model.global.process.of_worker());
         privileges::keep_needed(&config);
@@ -160,6 +161,7 @@ impl Worker {
             reports,
             outbox: Outbox::default(),
             wall_clock: WallClock::default(),
+            spare_memory: SpareMemory::default(),
             dumps: DumpWriter::default(),
             log,
             has_lines: false,
@@ -169,7 +171,7 @@ impl Worker {
             changes: Vec::new(),
             rejections: Vec::new(),
             _log_aside: log_aside,
-            packed,
+            fingerprints,
             unpacking: None,
             reload: None,
             is_reloading: false,
@@ -313,6 +315,9 @@ impl Worker {
         self.tell();
         self.executor.states.alive(now);
         self.has_lines = self.log.as_ref().is_some_and(HeldLog::write_some);
+        if self.spare_memory.is_due(now) {
+            os::give_memory_back();
+        }
         Ok(())
     }
 

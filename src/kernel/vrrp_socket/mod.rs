@@ -5,6 +5,7 @@
 //! Never here: what a packet says, who it is for, timers.
 
 mod control;
+mod filter;
 mod receive_set;
 mod receive_socket;
 mod send_ipv4;
@@ -110,7 +111,7 @@ impl VrrpSockets {
     /// The virtual routers that somebody here takes part in: a flood of others' packets need not be heard. While that may
     /// change it is `None`, and everything is heard.
     pub fn want(&mut self, vrids: Option<BTreeSet<Vrid>>) {
-        self.receive.want(vrids);
+        self.receive.want(vrids.map(unwanted::Wanted::of));
     }
 
     /// Stops to receive there. Packets that wait in that socket are lost.
@@ -145,6 +146,11 @@ impl VrrpSockets {
     #[inline]
     pub fn wait(&mut self, now: Instant, deadline: Instant) -> io::Result<bool> {
         self.receive.wait(now, deadline)
+    }
+
+    /// Whether the last wait has found a socket to be read.
+    pub fn has_found(&self) -> bool {
+        self.receive.has_found()
     }
 
     /// The next packet in the sockets that the last wait has found, one of each.

@@ -4,7 +4,6 @@
 //! does so by one system call, without a turn of the runtime for each. A look drains what waits at any moment, before
 //! timers are judged.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::OwnedFd;
 
@@ -13,20 +12,21 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTime
 use rustc_hash::FxHashMap;
 use tracing::{debug, warn};
 
-use super::receive_socket::{Arrival, Header, ReceiveSocket};
-use super::unwanted::WINDOW;
-use super::{Contents, Received};
+use super::Received;
+use super::receive_socket::{Arrival, ReceiveSocket};
+use super::unwanted::{WINDOW, Wanted};
 use crate::engine::Listen;
 use crate::kernel::clock;
 use crate::kernel::sys::runtime_descriptor;
 use crate::kernel::timer::Alarm;
-use crate::packet::Datagram;
-use crate::units::{Instant, Vrid};
+use crate::units::Instant;
 
 /// No IP packet is larger.
 const BUFFER: usize = 64 * 1024;
 /// Sockets that one look names; those that did not fit come with the next.
 const LOOK: usize = 64;
+/// Times that the only socket which a look has found is read again before the next look: the adverts of a link come in a row.
+const AGAIN: u8 = 32;
 /// Errors in a row after which a socket is left alone: it would keep the worker awake for ever.
 const GIVE_UP_AFTER: u32 = 16;
 /// Tokens that no socket gets.
@@ -41,7 +41,7 @@ pub(super) struct ReceiveSet {
     sockets: FxHashMap<u64, ReceiveSocket>,
     tokens: FxHashMap<Listen, u64>,
     /// The virtual routers of this host; `None` while they may change, when everything is heard.
-    wanted: Option<BTreeSet<Vrid>>,
+    wanted: Option<Wanted>,
     /// When everything is heard again.
     guarded_until: Option<Instant>,
     /// Those given up that nobody has been told of.
@@ -51,6 +51,8 @@ pub(super) struct ReceiveSet {
     ready: [EpollEvent; LOOK],
     /// The part of `ready` that is still to be read: from, to.
     turn: (usize, usize),
+    /// What is left of [`AGAIN`].
+    again: u8,
     buffer: Box<[u8]>,
 }
 
@@ -81,6 +83,7 @@ impl ReceiveSet {
             next_token: 0,
             ready: [EpollEvent::empty(); LOOK],
             turn: (0, 0),
+            again: 0,
             buffer: vec![0; BUFFER].into(),
         })
     }
@@ -109,7 +112,7 @@ impl ReceiveSet {
         socket.map_or(Ok(()), |socket| socket.set_buffer(bytes))
     }
 
-    pub(super) fn want(&mut self, wanted: Option<BTreeSet<Vrid>>) {
+    pub(super) fn want(&mut self, wanted: Option<Wanted>) {
         self.open_up();
         self.wanted = wanted;
     }
@@ -136,6 +139,10 @@ impl ReceiveSet {
         Ok(self.look(EpollTimeout::NONE)?.runtime)
     }
 
+    pub(super) fn has_found(&self) -> bool {
+        self.turn.0 < self.turn.1
+    }
+
     pub(super) fn try_receive(&mut self) -> Option<Received<'_>> {
         let next = self.receive_next()?;
         self.received(next)
@@ -149,16 +156,7 @@ impl ReceiveSet {
 
     #[inline]
     fn received(&self, (listen, arrival): (Listen, Arrival)) -> Option<Received<'_>> {
-        let Arrival { length, waited, header } = arrival;
-        let bytes = self.buffer.get(..length)?;
-        let contents = match header {
-            Header::Ipv4 => Contents::Ipv4(bytes),
-            Header::Ipv6 { source, destination, hop_limit } => Contents::Ipv6(Datagram {
-                hop_limit,
-                ..Datagram::new(source.into(), destination.into(), bytes)
-            }),
-        };
-        Some(Received { listen, contents, waited })
+        Some(arrival.of(listen, self.buffer.get(..arrival.length)?))
     }
 
     /// Reads one packet into the buffer; one of each ready socket before the second of any.
@@ -166,6 +164,12 @@ impl ReceiveSet {
         loop {
             if let Some(received) = self.receive_ready() {
                 return Some(received);
+            }
+            if self.turn == (1, 1) && self.again > 0 {
+                self.again -= 1;
+                if let Some(received) = self.receive_from(self.ready[0].data()) {
+                    return Some(received);
+                }
             }
             let found = self.look(EpollTimeout::ZERO);
             let found = found.inspect_err(|error| debug!(%error, "cannot ask which sockets are ready"));
@@ -194,7 +198,7 @@ impl ReceiveSet {
 
     /// Asks which sockets are ready, and what else is there.
     fn look(&mut self, timeout: EpollTimeout) -> io::Result<Found> {
-        self.turn = (0, 0);
+        (self.turn, self.again) = ((0, 0), AGAIN);
         let count = loop {
             match self.epoll.wait(&mut self.ready, timeout) {
                 Err(Errno::EINTR) => {}
@@ -220,7 +224,7 @@ impl ReceiveSet {
             Ok(arrival) => {
                 socket.errors = 0;
                 if let Some(wanted) = &self.wanted
-                    && socket.guard(&self.buffer[..arrival.length], wanted)
+                    && socket.guard(&self.buffer[..arrival.length], &arrival, wanted)
                 {
                     self.guarded_until = Some(clock::now() + WINDOW);
                 }

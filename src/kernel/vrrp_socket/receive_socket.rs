@@ -1,6 +1,5 @@
 //! One receive socket: what is bound, and what one packet of it is.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
@@ -11,13 +10,15 @@ use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
 use tracing::debug;
 
+use super::filter::filter;
 use super::send_ipv6::scope;
-use super::unwanted::{self, Unwanted};
-use super::{AUTHENTICATION_HEADER, VRRP, if_known};
+use super::unwanted::{self, Unwanted, Wanted};
+use super::{AUTHENTICATION_HEADER, Contents, Received, VRRP, if_known};
 use crate::engine::{Listen, ListenTo};
 use crate::kernel::sys::{Message, receive};
 use crate::kernel::{clock, device};
-use crate::units::{Family, IfIndex, Vrid};
+use crate::packet::Datagram;
+use crate::units::{Family, IfIndex};
 
 /// Packets thrown away at most before a new socket is bound.
 const STRAYS_MOST: usize = 1000;
@@ -52,6 +53,21 @@ pub(super) enum Header {
     Ipv6 { source: Ipv6Addr, destination: Ipv6Addr, hop_limit: Option<u8> },
 }
 
+impl Arrival {
+    /// Together with its bytes.
+    #[inline]
+    pub(super) fn of(self, listen: Listen, bytes: &[u8]) -> Received<'_> {
+        let contents = match self.header {
+            Header::Ipv4 => Contents::Ipv4(bytes),
+            Header::Ipv6 { source, destination, hop_limit } => Contents::Ipv6(Datagram {
+                hop_limit,
+                ..Datagram::new(source.into(), destination.into(), bytes)
+            }),
+        };
+        Received { listen, contents, waited: self.waited }
+    }
+}
+
 impl ReceiveSocket {
     pub(super) fn open(listen: Listen) -> io::Result<Self> {
         let address = match (listen.to, listen.family) {
@@ -70,7 +86,7 @@ impl ReceiveSocket {
             IpAddr::V6(_) => prepare_v6(&socket)?,
         }
         if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
-            socket.attach_filter(&unwanted::filter(listen, None))?;
+            socket.attach_filter(&filter(listen, None))?;
         }
         // Without a time stamp a packet counts from its reading.
         let stamped = setsockopt(&socket, sockopt::ReceiveTimestampns, &true);
@@ -98,14 +114,17 @@ impl ReceiveSocket {
         Ok(Arrival { length, waited, header })
     }
 
-    /// Looks at a packet that was received: a flood of those that only others than `wanted` are concerned by is kept away
-    /// from now on. Answers whether that has just begun.
-    pub(super) fn guard(&mut self, packet: &[u8], wanted: &BTreeSet<Vrid>) -> bool {
-        let Some(vrid) = unwanted::vrid(self.listen, packet) else { return false };
-        if self.is_guarded || Vrid::new(vrid).is_some_and(|vrid| wanted.contains(&vrid)) {
+    /// Looks at a packet that was received: a flood of those that none of `wanted` would take is kept away from now on. Answers
+    /// whether that has just begun.
+    #[inline]
+    pub(super) fn guard(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
+        let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_guarded) else {
             return false;
-        }
-        self.is_guarded = self.unwanted.is_flood(clock::now()) && self.let_through(Some(wanted));
+        };
+        let more =
+            if wanted.has(vrid) { self.unwanted.garbled(|| arrival.of(self.listen, packet)) } else { 1 };
+        self.is_guarded =
+            more > 0 && self.unwanted.is_flood(clock::now(), more) && self.let_through(Some(wanted));
         self.is_guarded
     }
 
@@ -116,8 +135,12 @@ impl ReceiveSocket {
         }
     }
 
-    fn let_through(&self, only: Option<&BTreeSet<Vrid>>) -> bool {
-        let set = self.socket.attach_filter(&unwanted::filter(self.listen, only));
+    fn let_through(&self, only: Option<&Wanted>) -> bool {
+        let set = match only {
+            // Over IPv6 wrong checksums would stay away, and not be counted, under a filter that takes everything.
+            None if self.listen.to != ListenTo::Unicast => self.socket.detach_filter(),
+            _ => self.socket.attach_filter(&filter(self.listen, only)),
+        };
         set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot change what is heard")).is_ok()
     }
 

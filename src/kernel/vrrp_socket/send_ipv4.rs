@@ -22,6 +22,8 @@ pub(super) struct SendIpv4 {
     socket: Socket,
     /// Where multicasts leave without being told one by one, which most often is the same for the next.
     multicast_by: Option<IfIndex>,
+    /// The same of the destination.
+    to: (Ipv4Addr, SockAddr),
     packet: Vec<u8>,
 }
 
@@ -32,7 +34,7 @@ impl SendIpv4 {
         socket.set_header_included_v4(true)?;
         socket.set_multicast_loop_v4(false)?;
         receive_nothing(&socket)?;
-        Ok(Self { socket, multicast_by: None, packet: Vec::new() })
+        Ok(Self { socket, multicast_by: None, to: address(Ipv4Addr::UNSPECIFIED), packet: Vec::new() })
     }
 
     pub(super) fn send(
@@ -42,18 +44,20 @@ impl SendIpv4 {
         destination: Ipv4Addr,
     ) -> io::Result<()> {
         self.build(transmission, source, destination)?;
-        let to = SockAddr::from(SocketAddrV4::new(destination, 0));
+        if self.to.0 != destination {
+            self.to = address(destination);
+        }
         // A multicast goes to the link itself, whatever the routes say; a unicast peer may be behind a router.
         let flags = if destination.is_multicast() { libc::MSG_DONTROUTE } else { 0 };
         if destination.is_multicast() && self.multicasts_leave_by(transmission.interface) {
-            return self.socket.send_to_with_flags(&self.packet, &to, flags).map(|_| ());
+            return self.socket.send_to_with_flags(&self.packet, &self.to.1, flags).map(|_| ());
         }
         let mut control = Control::new();
         if let Some(interface) = transmission.interface {
             control.push(libc::IPPROTO_IP, libc::IP_PKTINFO, &packet_info(interface));
         }
         let parts = [IoSlice::new(&self.packet)];
-        let message = MsgHdr::new().with_addr(&to).with_buffers(&parts).with_control(control.bytes());
+        let message = MsgHdr::new().with_addr(&self.to.1).with_buffers(&parts).with_control(control.bytes());
         self.socket.sendmsg(&message, flags).map(|_| ())
     }
 
@@ -80,9 +84,9 @@ impl SendIpv4 {
             Some(_) => (authentication_header::PROTOCOL, HEADER + authentication_header::LEN),
             None => (VRRP as u8, HEADER),
         };
-        self.packet.clear();
-        self.packet.extend_from_slice(&[0; HEADER + authentication_header::LEN]);
-        self.packet.truncate(headers);
+        // The IP header is written over as a whole.
+        self.packet.truncate(HEADER);
+        self.packet.resize(headers, 0);
         transmission.advert.encode(
             &transmission.authentication,
             transmission.checksum,
@@ -93,12 +97,16 @@ impl SendIpv4 {
         let total = u16::try_from(self.packet.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
         let ttl = transmission.hop_limit.unwrap_or(TTL);
         let header = header(total, transmission.id, ttl, protocol, source, destination);
-        self.packet[..HEADER].copy_from_slice(&header);
+        *self.packet.first_chunk_mut().ok_or(io::ErrorKind::InvalidInput)? = header;
         if let Some(seal) = seal {
             seal.fill(&mut self.packet);
         }
         Ok(())
     }
+}
+
+fn address(destination: Ipv4Addr) -> (Ipv4Addr, SockAddr) {
+    (destination, SocketAddrV4::new(destination, 0).into())
 }
 
 /// The header as keepalived sends it: no fragmentation flags; the kernel fills in the checksum.

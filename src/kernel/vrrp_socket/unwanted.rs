@@ -1,36 +1,69 @@
-//! Packets of virtual routers that nobody here takes part in: they are heard, since they may have our addresses, but a flood
-//! of them is kept away by the kernel, for which each costs a tenth of what it costs us.
+//! Packets that no instance here wants. Those of other virtual routers are heard, since they may have our addresses, and those
+//! with a wrong checksum are counted; but a flood of them is kept away by the kernel, for which each costs a tenth of what it
+//! costs us.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use socket2::SockFilter;
-
+use super::Received;
 use crate::engine::{Listen, ListenTo};
+use crate::packet::vrrp::is_garbled;
 use crate::units::{Family, Instant, Vrid};
 
 /// What is heard of them within a [`WINDOW`]: more than all virtual routers of a link say at the usual interval.
-pub(super) const MOST: u32 = 1_000;
+const MOST: u32 = 1_000;
 /// How long the kernel keeps them away, and how long they are counted.
 pub(super) const WINDOW: Duration = Duration::from_secs(1);
+/// One checksum of so many is looked at: nearly all are right, and a flood shows in a sample too.
+const SAMPLE: u32 = 16;
+
+/// The virtual routers of this host.
+pub(super) struct Wanted([bool; 256]);
+
+impl Wanted {
+    pub(super) fn of(vrids: impl IntoIterator<Item = Vrid>) -> Self {
+        let mut wanted = [false; 256];
+        vrids.into_iter().for_each(|vrid| wanted[usize::from(vrid.get())] = true);
+        Self(wanted)
+    }
+
+    pub(super) fn has(&self, vrid: u8) -> bool {
+        self.0[usize::from(vrid)]
+    }
+}
 
 /// Those that one socket has heard.
 #[derive(Debug)]
 pub(super) struct Unwanted {
     since: Instant,
     count: u32,
+    /// Packets since the last sample.
+    unseen: u32,
 }
 
 impl Unwanted {
-    pub(super) const NONE: Self = Self { since: Instant::ZERO, count: 0 };
+    pub(super) const NONE: Self = Self { since: Instant::ZERO, count: 0, unseen: 0 };
 
-    /// One more, at `now`; answers whether that is a flood.
-    pub(super) fn is_flood(&mut self, now: Instant) -> bool {
+    /// For how many with a wrong checksum this packet stands.
+    #[inline]
+    pub(super) fn garbled<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
+        self.unseen = (self.unseen + 1) % SAMPLE;
+        let is_one = |packet: Received<'_>| {
+            packet.listen.to != ListenTo::Unicast
+                && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram))
+        };
+        if self.unseen == 0 && is_one(packet()) { SAMPLE } else { 0 }
+    }
+
+    /// So many more, at `now`; answers whether that is a flood.
+    pub(super) fn is_flood(&mut self, now: Instant, more: u32) -> bool {
         if now.since(self.since) >= WINDOW {
-            *self = Self { since: now, count: 0 };
+            (self.since, self.count) = (now, 0);
         }
-        self.count += 1;
-        self.count >= MOST
+        self.count += more;
+        let is_flood = self.count >= MOST;
+        // A kernel that refuses the filter is not asked again for each packet.
+        self.count %= MOST;
+        is_flood
     }
 }
 
@@ -43,40 +76,4 @@ pub(super) fn vrid(listen: Listen, packet: &[u8]) -> Option<u8> {
         Family::V6 => 0,
     };
     packet.get(header + 1).copied()
-}
-
-const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
-const LOAD_BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
-const LOAD_BEHIND: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
-const LENGTH_OF_HEADER: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
-const SKIP_UNLESS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
-const PASS: SockFilter = SockFilter::new(RETURN, 0, 0, u32::MAX);
-const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
-
-/// What the kernel lets through to a socket: everything, or these virtual routers only.
-pub(super) fn filter(listen: Listen, only: Option<&BTreeSet<Vrid>>) -> Vec<SockFilter> {
-    let mut program = Vec::new();
-    if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
-        program.extend(no_group());
-    }
-    if let Some(only) = only {
-        match listen.family {
-            Family::V4 => program
-                .extend([SockFilter::new(LENGTH_OF_HEADER, 0, 0, 0), SockFilter::new(LOAD_BEHIND, 0, 0, 1)]),
-            Family::V6 => program.push(SockFilter::new(LOAD_BYTE, 0, 0, 1)),
-        }
-        let pass = |vrid: &Vrid| [SockFilter::new(SKIP_UNLESS, 0, 1, vrid.get().into()), PASS];
-        program.extend(only.iter().flat_map(pass));
-    }
-    program.push(if only.is_some() { DROP } else { PASS });
-    program
-}
-
-/// A raw IPv6 socket without an address hears every group that anybody on this host has joined, whatever it was told.
-fn no_group() -> [SockFilter; 3] {
-    /// Where the destination begins in the IPv6 header.
-    const DESTINATION: u32 = (libc::SKF_NET_OFF + 24).cast_unsigned();
-    /// Of every multicast address (RFC 4291 §2.7).
-    const FIRST_BYTE: u32 = 0xff;
-    [SockFilter::new(LOAD_BYTE, 0, 0, DESTINATION), SockFilter::new(SKIP_UNLESS, 0, 1, FIRST_BYTE), DROP]
 }

@@ -8,6 +8,7 @@ use tracing::warn;
 
 use crate::daemon::checkers_worker::protocol::Traces;
 use crate::daemon::process::run_files::RunFile;
+use crate::daemon::supervisor::json;
 use crate::daemon::vrrp_worker::state_file::here;
 
 /// The file as it is written, with names: its reader may be another build.
@@ -44,7 +45,7 @@ impl TraceFile {
             return file.remove();
         }
         let written = Written { here: here(), traces: traces.clone() };
-        let text = serde_json::to_vec(&written).map_err(io::Error::from);
+        let text = json::text(&written);
         if let Err(error) = text.and_then(|text| file.replace(&text)) {
             warn!("cannot write {file}: {error}");
         }

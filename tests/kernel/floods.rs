@@ -1,0 +1,163 @@
+//! What the kernel keeps from the receive sockets during a flood, and what it must not.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use socket2::{Domain, Protocol, Socket, Type};
+use vrrpd::kernel::{self, VrrpSockets};
+use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
+use vrrpd::units::{AdvertInterval, Centiseconds, Family, Seconds, Vrid};
+
+use crate::namespace::{Namespace, ip, wait, with_peer};
+use crate::packets::{GROUP4, GROUP6, Heard, group, hear, transmission};
+
+/// What a socket has room for.
+const AT_ONCE: usize = 200;
+
+#[test]
+fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_own_packet() {
+    for (group_address, source, known) in [(GROUP4, "10.0.0.2", 51), (GROUP6, "fe80::2", 61)] {
+        with_peer(move |peer| {
+            wait(async {
+                let mut sockets = VrrpSockets::new().unwrap();
+                sockets.listen(&group("hv0", group_address)).unwrap();
+                let wanted = || Some([Vrid::new(known).unwrap()].into());
+                // How many of the others are heard; the last packet is for an instance here.
+                let heard = |sockets: &mut VrrpSockets| {
+                    peer.run(move || {
+                        wait(async {
+                            let mut sockets = VrrpSockets::new().unwrap();
+                            let own = transmission(Some("peer0"), source, group_address);
+                            let mut other = own.clone();
+                            other.advert.vrid = Vrid::new(77).unwrap();
+                            (0..AT_ONCE).for_each(|_| sockets.send(&other).unwrap());
+                            sockets.send(&own).unwrap();
+                        });
+                    });
+                    let is_own = |heard: &Heard| heard.payload[1] == known;
+                    std::iter::from_fn(|| Some(hear(sockets))).take_while(|heard| !is_own(heard)).count()
+                };
+                sockets.want(wanted());
+                assert_eq!(heard(&mut sockets), AT_ONCE);
+                // A machine that is busy takes longer to send enough of them within a second.
+                assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
+                // Who joins may be the one that was unknown.
+                sockets.want(None);
+                assert_eq!(heard(&mut sockets), AT_ONCE);
+                sockets.want(wanted());
+                assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
+                let until = kernel::now() + Duration::from_millis(1_100);
+                while kernel::now() < until {
+                    sockets.wait(kernel::now(), until).unwrap();
+                }
+                assert_eq!(heard(&mut sockets), AT_ONCE, "a second later");
+            });
+        });
+    }
+}
+
+/// Somebody at the other end of the link who sends any bytes, and our sockets.
+struct Link {
+    sender: Socket,
+    way: [IpAddr; 2],
+    usual: Advert,
+    sockets: VrrpSockets,
+}
+
+impl Link {
+    fn new(peer: &Namespace, source: &str, to: &str) -> Self {
+        let usual = transmission(None, source, to);
+        let from = SocketAddr::new(usual.source, 0);
+        let sender = peer.run(move || {
+            ip(&format!("address add {} dev peer0{}", from.ip(), if from.is_ipv6() { " nodad" } else { "" }));
+            let socket =
+                Socket::new(Domain::for_address(from), Type::RAW, Some(Protocol::from(112))).unwrap();
+            socket.bind_device(Some(b"peer0")).unwrap();
+            socket.bind(&from.into()).unwrap();
+            socket
+        });
+        let mut sockets = VrrpSockets::new().unwrap();
+        sockets.listen(&group("hv0", to)).unwrap();
+        // The longest filter that there is.
+        sockets.want(Some((1..=255).filter_map(Vrid::new).collect()));
+        Self { sender, way: [usual.source, usual.destination], usual: usual.advert, sockets }
+    }
+
+    fn encode(&self, advert: &Advert, form: ChecksumForm) -> Vec<u8> {
+        let mut message = Vec::new();
+        advert.encode(&Authentication::None, form, self.way[0], self.way[1], &mut message);
+        message
+    }
+
+    /// Those of these that come through.
+    fn heard(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
+        let last = self.encode(&self.usual, ChecksumForm::PseudoHeader);
+        for message in messages.iter().chain([&last]) {
+            self.sender.send_to(message, &SocketAddr::new(self.way[1], 0).into()).unwrap();
+        }
+        std::iter::repeat_with(|| hear(&mut self.sockets).payload)
+            .take_while(|heard| *heard != last)
+            .collect()
+    }
+
+    fn flood(&mut self) -> usize {
+        let garbled = garbled(&self.encode(&self.usual, ChecksumForm::PseudoHeader));
+        self.heard(&vec![garbled; AT_ONCE]).len()
+    }
+
+    /// The same as [`Self::heard`] under the filter, which goes after a second.
+    fn heard_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
+        let mut attempt = || {
+            let (before, heard, after) = (self.flood(), self.heard(messages), self.flood());
+            (before == 0 && after == 0).then_some(heard)
+        };
+        (0..1_000).find_map(|_| attempt()).expect("the flood is not kept away")
+    }
+}
+
+fn garbled(message: &[u8]) -> Vec<u8> {
+    let mut garbled = message.to_vec();
+    *garbled.last_mut().unwrap() ^= 1;
+    garbled
+}
+
+#[test]
+fn a_flood_of_wrong_checksums_is_kept_away_and_each_is_heard_again_afterwards() {
+    for (to, source) in [(GROUP4, "10.0.0.2"), (GROUP6, "fe80::2")] {
+        with_peer(move |peer| {
+            wait(async {
+                let mut link = Link::new(&peer, source, to);
+                assert_eq!(link.flood(), AT_ONCE, "{to}");
+                assert!((0..1_000).any(|_| link.flood() == 0), "{to}");
+                link.sockets.want(None);
+                assert_eq!(link.flood(), AT_ONCE, "{to}");
+            });
+        });
+    }
+}
+
+#[test]
+fn no_advert_of_any_length_or_form_is_lost_in_a_flood_of_wrong_checksums() {
+    let (v2, v3) =
+        (AdvertInterval::V2(Seconds::new(1).unwrap()), AdvertInterval::V3(Centiseconds::new(7).unwrap()));
+    let forms =
+        [(v2, ChecksumForm::PseudoHeader), (v3, ChecksumForm::PseudoHeader), (v3, ChecksumForm::MessageOnly)];
+    with_peer(move |peer| {
+        wait(async {
+            let mut link = Link::new(&peer, "10.0.0.2", GROUP4);
+            for (count, (interval, form)) in
+                (0..=30).chain([255]).flat_map(|count| forms.map(|form| (count, form)))
+            {
+                let addresses =
+                    Addresses::new(Family::V4, (0..count).map(|nth| [223, 255, count, 255 - nth].into()))
+                        .unwrap();
+                let right = link.encode(&Advert { interval, addresses, ..link.usual.clone() }, form);
+                // Neither padding nor a trailer is a part of the sum.
+                let [padded, signed] = [2, 28].map(|more| [right.clone(), vec![0x5a; more]].concat());
+                let all = [right.clone(), padded, signed, garbled(&right)];
+                let through = if right.len() <= 96 { &all[..3] } else { &all };
+                assert_eq!(link.heard_in_a_flood(&all), through, "{count} addresses, {interval:?}, {form:?}");
+            }
+        });
+    });
+}
