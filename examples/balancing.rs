@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use lan::contest::{Contestant, contestants, median};
 use lan::observer::Observer;
-use lan::{Daemon, Host, guest, own_time, processor_time, two_hosts};
+use lan::{Daemon, Host, guest, own_time, processor_time, table, two_hosts};
 use vrrpd::config::model::virtual_server::{Forwarding, Protocol};
 use vrrpd::kernel::Ipvs;
 use vrrpd::units::Family;
@@ -90,10 +90,10 @@ fn measure(rounds: usize) -> io::Result<()> {
             figures.push(judge(contestant)?);
         }
     }
-    guest::head([contestants[0].name, contestants[1].name])?;
+    table::head()?;
     ROWS.iter().try_for_each(|(name, column, bound)| {
         let medians = figures.each_ref().map(|figures| median(figures.iter().map(column)));
-        guest::compare(name, medians, *bound)
+        table::compare(name, medians, *bound)
     })
 }
 

@@ -48,7 +48,7 @@ fn compare(all: bool) {
     // What is checked must not touch this machine's network, whatever it does.
     unshare(CloneFlags::CLONE_NEWNET).expect("a network namespace needs root");
     let keepalived = std::env::var_os("KEEPALIVED").unwrap_or_else(|| "keepalived".into());
-    let vrrpd = beside_this("vrrpd");
+    let vrrpd = std::env::var_os("VRRPD").map_or_else(|| beside_this("vrrpd"), PathBuf::from);
     let folder = tempfile::tempdir().unwrap();
     println!("             vrrpd --check-config        keepalived -t          our share of");
     println!("instances      CPU s    peak MB       CPU s    peak MB      CPU    memory");

@@ -1,6 +1,6 @@
-//! What a daemon takes of its host: memory, wake-ups, time to start and to stop. vrrpd beside keepalived.
+//! What a daemon takes of its host: memory, time to start and to stop. vrrpd beside keepalived.
 //!
-//! `KEEPALIVED=PATH VRRPD=PATH cargo run --release --example footprint`. Without `VRRPD` this program is the daemon too;
+//! `KEEPALIVED=PATH VRRPD=PATH cargo run --release --example footprint [quick]`. Without `VRRPD` this program is the daemon too;
 //! what packages ship is `target/dist/vrrpd`. Needs root, or a kernel that lets everybody make user namespaces.
 //!
 //! Memory is the proportional set size of all processes: a page that several map counts once. Each daemon runs from a
@@ -23,14 +23,13 @@ const A_LINK: u32 = 255;
 const STARTS: usize = 20;
 /// For the start itself and both bursts of announcements.
 const SETTLES: Duration = Duration::from_secs(7);
-const IDLE: Duration = Duration::from_secs(20);
 const LIMIT: Duration = Duration::from_secs(60);
 
 fn main() -> ExitCode {
-    lan::daemon_or("footprint", |_| measure())
+    lan::daemon_or("footprint", |first| measure(first.as_deref() == Some(lan::QUICK)))
 }
 
-fn measure() -> io::Result<()> {
+fn measure(quick: bool) -> io::Result<()> {
     let mut contestants = contestants()?;
     for contestant in &mut contestants {
         contestant.keep_to_itself()?;
@@ -38,15 +37,13 @@ fn measure() -> io::Result<()> {
     }
     let names = [contestants[0].name, contestants[1].name];
     say(&format!("{:<40}{:>12}{:>12}{:>8}", "", names[0], names[1], "ratio"))?;
-    for instances in SIZES {
+    for instances in SIZES.into_iter().take(if quick { 1 } else { SIZES.len() }) {
         let [own, theirs] = both(&contestants, |contestant| masters(contestant, instances))?;
         let row = |what: &str| format!("{instances} masters: {what}");
         report(&row("PSS, MB"), own.shared, theirs.shared)?;
         report(&row("private and written, MB"), own.private, theirs.private)?;
         report(&row("stop, s"), own.stop, theirs.stop)?;
     }
-    let [own, theirs] = both(&contestants, wake_ups)?;
-    report("wake-ups a second of one idle master", own, theirs)?;
     let mut starts = [Vec::new(), Vec::new()];
     for _ in 0..STARTS {
         for (contestant, starts) in contestants.iter().zip(&mut starts) {
@@ -89,18 +86,6 @@ fn masters(contestant: &Contestant, instances: u32) -> io::Result<Footprint> {
     let began = Instant::now();
     daemon.stop()?;
     Ok(Footprint { shared, private, stop: began.elapsed().as_secs_f64() })
-}
-
-/// How often any thread of an idle daemon goes to sleep, a second.
-fn wake_ups(contestant: &Contestant) -> io::Result<f64> {
-    let host = &contestant.hosts[1];
-    let mut daemon = contestant.start(&configuration(1, 255))?;
-    sleep(SETTLES);
-    let before = host.sleeps();
-    sleep(IDLE);
-    let seen = host.sleeps() - before;
-    daemon.stop()?;
-    Ok(seen / IDLE.as_secs_f64())
 }
 
 /// Milliseconds from before the start of a daemon to the advert of its only instance.

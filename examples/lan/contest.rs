@@ -26,14 +26,19 @@ pub(crate) fn contestants() -> io::Result<[Contestant; 2]> {
     let contestant = |name, program, first| -> io::Result<_> {
         Ok(Contestant { name, program, first, hosts: two_hosts()?, directory: tempfile::tempdir()? })
     };
-    let keepalived = std::env::var_os("KEEPALIVED").unwrap_or_else(|| "keepalived".into());
     Ok([
         match std::env::var_os("VRRPD") {
             Some(vrrpd) => contestant("vrrpd", vrrpd, &[])?,
             None => contestant("vrrpd", std::env::current_exe()?.into(), &["daemon"])?,
         },
-        contestant("keepalived", keepalived, &[])?,
+        contestant("keepalived", keepalived()?.into(), &[])?,
     ])
+}
+
+/// The one that `KEEPALIVED` names, or that is on the path.
+pub(crate) fn keepalived() -> io::Result<PathBuf> {
+    let named = std::env::var_os("KEEPALIVED").unwrap_or_else(|| "keepalived".into());
+    find(&named).ok_or_else(|| io::Error::other("no keepalived to compare with; KEEPALIVED names one"))
 }
 
 impl Contestant {

@@ -20,9 +20,7 @@ const CLOCK: &str = "-smp 1 -icount shift=0,sleep=off -rtc clock=vm";
 /// # Errors
 /// Something is missing, or not all could be measured in time.
 pub(crate) fn run(words: &str, limit: Duration) -> io::Result<()> {
-    let keepalived = std::env::var_os("KEEPALIVED").unwrap_or_else(|| "keepalived".into());
-    let keepalived = contest::find(&keepalived)
-        .ok_or_else(|| io::Error::other("no keepalived to compare with; KEEPALIVED names one"))?;
+    let keepalived = contest::keepalived()?;
     let vrrpd = std::env::var_os("VRRPD").map(PathBuf::from);
     if let Some(missing) = vrrpd.as_ref().filter(|vrrpd| !vrrpd.is_file()) {
         return Err(io::Error::other(format!("VRRPD names no program: {}", missing.display())));
@@ -51,22 +49,8 @@ fn with(guest: &mut Command, name: &str, program: &Path) {
     guest.arg("--with").arg(format!("{name}={}", program.display()));
 }
 
-/// Says a line from inside.
+/// Says a line for the user, also from inside.
 pub(crate) fn row(line: &str) -> io::Result<()> {
-    say(&format!("{ROW}{line}"))
-}
-
-/// The names above the columns of [`compare`].
-pub(crate) fn head(names: [&str; 2]) -> io::Result<()> {
-    row(&format!("{:<46}{:>12}{:>12}{:>8}{:>9}", "", names[0], names[1], "ratio", "at most"))
-}
-
-/// A row of a table: ours, theirs, and what our share of theirs should be at most. What could not be measured is NaN, and
-/// has no ratio.
-pub(crate) fn compare(name: &str, [own, theirs]: [f64; 2], bound: Option<f64>) -> io::Result<()> {
-    if own.is_nan() || theirs.is_nan() {
-        return row(&format!("{name:<46}{own:>12.2}{theirs:>12.2}  too few samples"));
-    }
-    let judged = bound.map_or(String::new(), |bound| format!("{:>8.2}{bound:>9.1}", own / theirs));
-    row(&format!("{name:<46}{own:>12.2}{theirs:>12.2}{judged}"))
+    let is_inside = std::env::args().nth(1).is_some_and(|first| first == INSIDE);
+    say(&format!("{}{}", if is_inside { ROW } else { "" }, line.trim_end()))
 }

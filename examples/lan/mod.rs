@@ -9,6 +9,7 @@ pub(crate) mod contest;
 pub(crate) mod guest;
 pub(crate) mod observer;
 pub(crate) mod switch;
+pub(crate) mod table;
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -46,6 +47,8 @@ pub(crate) fn daemon_or(name: &str, work: impl FnOnce(Option<String>) -> io::Res
     }
 }
 
+/// The word that asks an example for less.
+pub(crate) const QUICK: &str = "quick";
 /// Folder beside a configuration with the libraries that a daemon keeps to itself, if it does.
 const LIBRARIES: &str = "libraries";
 
@@ -203,6 +206,8 @@ impl Host {
         for (option, suffix) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers"), ("-b", "bfd")] {
             command.arg(option).arg(file(suffix));
         }
+        // Where dumps go.
+        command.env("TMPDIR", directory);
         let libraries = directory.join(LIBRARIES);
         command.envs(libraries.exists().then_some(("LD_LIBRARY_PATH", libraries)));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(file("log"))?);

@@ -66,23 +66,13 @@ pub(crate) struct Observer {
 
 impl Observer {
     pub(crate) fn new(host: &Host) -> io::Result<Self> {
-        Self::resting(host, Duration::ZERO)
-    }
-
-    /// One that lets frames wait for so long: on a host with one processor whoever looks at the first of many keeps the
-    /// daemon from sending the others.
-    pub(crate) fn resting(host: &Host, rest: Duration) -> io::Result<Self> {
         let (frames, wire, addresses) = host.inside(|| {
             let mut addresses = Socket::new(NETLINK_ROUTE)?;
             addresses.bind(&SocketAddr::new(0, IPV4_ADDRESSES))?;
-            Ok((packet_socket()?, packet_socket()?, addresses))
+            Ok((listening("eth0")?, packet_socket("eth0")?, addresses))
         })?;
-        setsockopt(&frames, ReceiveTimestampns, &true)?;
-        if !rest.is_zero() {
-            setsockopt(&frames, RcvBufForce, &ROOM)?;
-        }
         let (sender, seen) = channel();
-        thread::spawn(move || watch(&frames, &addresses, rest, &sender));
+        thread::spawn(move || watch(&frames, &addresses, &sender));
         Ok(Self { seen, wire })
     }
 
@@ -115,7 +105,39 @@ impl Observer {
     }
 }
 
-fn watch(frames: &OwnedFd, addresses: &Socket, rest: Duration, sender: &Sender<Seen>) {
+/// One link of a host, whose frames wait until somebody asks: who looked at the first of many would keep a daemon on the same
+/// processor from sending the others.
+pub(crate) struct Tap(OwnedFd);
+
+impl Tap {
+    pub(crate) fn on(host: &Host, link: &str) -> io::Result<Self> {
+        host.inside(|| listening(link)).map(Self)
+    }
+
+    /// All since the last time.
+    pub(crate) fn seen(&self) -> Vec<Seen> {
+        let (mut bytes, mut seen) = ([0; 1514], Vec::new());
+        while let Ok((at, length)) = receive(&self.0, &mut bytes) {
+            seen.extend(judge_frame(&bytes[..length]).map(|what| Seen { at, what }));
+        }
+        seen
+    }
+
+    /// Sends a whole Ethernet frame.
+    pub(crate) fn send(&self, frame: &[u8]) -> io::Result<()> {
+        send(self.0.as_raw_fd(), frame, MsgFlags::empty())?;
+        Ok(())
+    }
+}
+
+fn listening(link: &str) -> io::Result<OwnedFd> {
+    let frames = packet_socket(link)?;
+    setsockopt(&frames, ReceiveTimestampns, &true)?;
+    let _only_for_root = setsockopt(&frames, RcvBufForce, &ROOM);
+    Ok(frames)
+}
+
+fn watch(frames: &OwnedFd, addresses: &Socket, sender: &Sender<Seen>) {
     let mut bytes = vec![0; 65536];
     loop {
         let mut waiting =
@@ -127,7 +149,6 @@ fn watch(frames: &OwnedFd, addresses: &Socket, rest: Duration, sender: &Sender<S
             seen.extend(judge_message(&message).map(|what| Seen { at: now(), what }));
         }
         if frame {
-            thread::sleep(rest);
             while let Ok((at, length)) = receive(frames, &mut bytes) {
                 seen.extend(judge_frame(&bytes[..length]).map(|what| Seen { at, what }));
             }
@@ -184,12 +205,13 @@ fn local(message: &AddressMessage) -> Option<Ipv4Addr> {
     })
 }
 
-/// A socket for all frames of `eth0`.
-fn packet_socket() -> io::Result<OwnedFd> {
-    let socket = socket(AddressFamily::Packet, SockType::Raw, SockFlag::SOCK_CLOEXEC, SockProtocol::EthAll)?;
-    let links =
-        getifaddrs()?.filter(|found| found.interface_name == "eth0").filter_map(|found| found.address);
+/// A socket for all frames of a link.
+fn packet_socket(name: &str) -> io::Result<OwnedFd> {
+    let links = getifaddrs()?.filter(|found| found.interface_name == name).filter_map(|found| found.address);
     let link: Option<LinkAddr> = links.filter_map(|address| address.as_link_addr().copied()).next();
-    bind(socket.as_raw_fd(), &link.ok_or_else(|| io::Error::other("no eth0"))?)?;
+    let socket = socket(AddressFamily::Packet, SockType::Raw, SockFlag::SOCK_CLOEXEC, SockProtocol::EthAll)?;
+    bind(socket.as_raw_fd(), &link.ok_or_else(|| io::Error::other(format!("no {name}")))?)?;
+    // Until now it heard every link.
+    while receive(&socket, &mut []).is_ok() {}
     Ok(socket)
 }
