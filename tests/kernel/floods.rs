@@ -65,11 +65,11 @@ struct Link {
 }
 
 impl Link {
-    fn new(peer: &Namespace, source: &str, to: &str) -> Self {
-        let usual = transmission(None, source, to);
+    fn new(peer: &Namespace) -> Self {
+        let usual = transmission(None, "10.0.0.2", GROUP4);
         let from = SocketAddr::new(usual.source, 0);
         let sender = peer.run(move || {
-            ip(&format!("address add {} dev peer0{}", from.ip(), if from.is_ipv6() { " nodad" } else { "" }));
+            ip("address add 10.0.0.2 dev peer0");
             let socket =
                 Socket::new(Domain::for_address(from), Type::RAW, Some(Protocol::from(112))).unwrap();
             socket.bind_device(Some(b"peer0")).unwrap();
@@ -77,7 +77,7 @@ impl Link {
             socket
         });
         let mut sockets = VrrpSockets::new().unwrap();
-        sockets.listen(&group("hv0", to)).unwrap();
+        sockets.listen(&group("hv0", GROUP4)).unwrap();
         // The longest filter that there is.
         sockets.want(Some((1..=255).filter_map(Vrid::new).collect()));
         Self { sender, way: [usual.source, usual.destination], usual: usual.advert, sockets }
@@ -123,17 +123,15 @@ fn garbled(message: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_flood_of_wrong_checksums_is_kept_away_and_each_is_heard_again_afterwards() {
-    for (to, source) in [(GROUP4, "10.0.0.2"), (GROUP6, "fe80::2")] {
-        with_peer(move |peer| {
-            wait(async {
-                let mut link = Link::new(&peer, source, to);
-                assert_eq!(link.flood(), AT_ONCE, "{to}");
-                assert!((0..1_000).any(|_| link.flood() == 0), "{to}");
-                link.sockets.want(None);
-                assert_eq!(link.flood(), AT_ONCE, "{to}");
-            });
+    with_peer(|peer| {
+        wait(async {
+            let mut link = Link::new(&peer);
+            assert_eq!(link.flood(), AT_ONCE);
+            assert!((0..1_000).any(|_| link.flood() == 0));
+            link.sockets.want(None);
+            assert_eq!(link.flood(), AT_ONCE);
         });
-    }
+    });
 }
 
 #[test]
@@ -144,7 +142,7 @@ fn no_advert_of_any_length_or_form_is_lost_in_a_flood_of_wrong_checksums() {
         [(v2, ChecksumForm::PseudoHeader), (v3, ChecksumForm::PseudoHeader), (v3, ChecksumForm::MessageOnly)];
     with_peer(move |peer| {
         wait(async {
-            let mut link = Link::new(&peer, "10.0.0.2", GROUP4);
+            let mut link = Link::new(&peer);
             for (count, (interval, form)) in
                 (0..=30).chain([255]).flat_map(|count| forms.map(|form| (count, form)))
             {

@@ -3,7 +3,7 @@
 use socket2::SockFilter;
 
 use super::VRRP;
-use super::unwanted::Wanted;
+use super::unwanted::{Wanted, judges_checksums};
 use crate::engine::{Listen, ListenTo};
 use crate::units::Family;
 
@@ -28,16 +28,14 @@ const SKIP_UNLESS_KEPT: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u
 const PASS: SockFilter = SockFilter::new(RETURN, 0, 0, u32::MAX);
 const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
 
-/// What the kernel lets through to a socket: everything, or what these virtual routers may take. Over IPv6 it looks at
-/// the checksum by itself as soon as there is a filter.
+/// What the kernel lets through to a socket: everything, or what these virtual routers may take.
 pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
     let mut program = Vec::new();
     if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
         program.extend(no_group());
     }
     if let Some(only) = only {
-        // A unicast may have the checksum for a group that only its instance knows.
-        if listen.family == Family::V4 && listen.to != ListenTo::Unicast {
+        if judges_checksums(listen) {
             program.extend(not_garbled());
         }
         match listen.family {

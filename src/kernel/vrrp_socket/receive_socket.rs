@@ -136,11 +136,7 @@ impl ReceiveSocket {
     }
 
     fn let_through(&self, only: Option<&Wanted>) -> bool {
-        let set = match only {
-            // Over IPv6 wrong checksums would stay away, and not be counted, under a filter that takes everything.
-            None if self.listen.to != ListenTo::Unicast => self.socket.detach_filter(),
-            _ => self.socket.attach_filter(&filter(self.listen, only)),
-        };
+        let set = self.socket.attach_filter(&filter(self.listen, only));
         set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot change what is heard")).is_ok()
     }
 

@@ -48,8 +48,7 @@ impl Unwanted {
     pub(super) fn garbled<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
         self.unseen = (self.unseen + 1) % SAMPLE;
         let is_one = |packet: Received<'_>| {
-            packet.listen.to != ListenTo::Unicast
-                && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram))
+            judges_checksums(packet.listen) && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram))
         };
         if self.unseen == 0 && is_one(packet()) { SAMPLE } else { 0 }
     }
@@ -65,6 +64,12 @@ impl Unwanted {
         self.count %= MOST;
         is_flood
     }
+}
+
+/// Whether the filter of this socket does. A unicast may have the checksum for a group that only its instance knows, and IPv6
+/// addresses are too long for a sum without loops.
+pub(super) fn judges_checksums(listen: Listen) -> bool {
+    listen.family == Family::V4 && listen.to != ListenTo::Unicast
 }
 
 /// The number of the virtual router that a packet of this socket is about, as far as the kernel can tell it as well: it does
