@@ -25,10 +25,11 @@ state() {
 # eventually WHAT COMMAND PATTERN: within a minute; an emulated processor on a busy machine is slow.
 eventually() {
     late=$(($(cut -d . -f 1 /proc/uptime) + 60))
-    while [ $(cut -d . -f 1 /proc/uptime) -lt $late ] && ! $2 2>&1 | grep -qE -e "$3"; do
+    # What ends the wait is what is judged: a scheduler may answer otherwise the next time.
+    until awaited=$($2 2>&1); echo "$awaited" | grep -qE -e "$3" || [ $(cut -d . -f 1 /proc/uptime) -ge $late ]; do
         sleep 0.5
     done
-    check "$1" "$($2 2>&1)" "$3"
+    check "$1" "$awaited" "$3"
 }
 
 # A host with eth0 in a namespace, in a VRF for each table named, and what its link sees.

@@ -63,8 +63,10 @@ fn only_root_and_the_group_of_the_file_may_steer() {
         assert!(said.contains("root and members of the group daemon"), "{said}");
         assert_eq!(ask_as(&node, 65_534, 65_534, &["status"]).0, Some(0), "everybody may ask");
         let (status, said) = ask_as(&node, 65_534, 1, &["announce", "web"]);
-        assert_eq!((status, node.said("asked for by nobody (uid 65534)")), (Some(0), 1), "{said}");
+        assert_eq!(status, Some(0), "{said}");
         assert_eq!(ask(&node, &["announce", "--all"]).0, Some(1), "less than a second later");
+        // The log is written after the answer.
+        lab.wait(LIMIT, "it says who asked", || node.said("asked for by nobody (uid 65534)") == 1);
         let (status, said) = ask(&node, &["announce", "wbe"]);
         assert_eq!(status, Some(2));
         assert!(said.contains("did you mean \"web\""), "{said}");
