@@ -1,19 +1,20 @@
 //! Addresses in subnets in which the node has no address of its own, as far as the file says which it has.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 
 use super::Finding;
-use crate::config::model::{Model, Prefix, VirtualAddress, VrrpInstance};
-use crate::units::IfName;
+use crate::config::model::{Model, Prefix};
+use crate::units::{Family, IfName};
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    let known = known(model);
     for instance in &model.instances {
         let Some(home) = &instance.interface else { continue };
-        let device = |address: &VirtualAddress| address.dev.clone().unwrap_or_else(|| home.clone());
         let mut global = instance.all_addresses().filter(|address| !is_link_local(address.prefix.address()));
         let lost = global.find_map(|address| {
-            let device = device(address);
-            let known = known(model, &device, address.prefix);
+            let device = address.dev.as_ref().unwrap_or(home);
+            let known = known.get(&(device, address.prefix.family()))?;
             let is_there = known.iter().any(|own| reaches(*own, address.prefix));
             known.first().filter(|_| !is_there).map(|own| (address.prefix, device, *own))
         });
@@ -32,16 +33,20 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// Addresses that the node has on an interface whoever is master; those whose subnet nobody says come as hosts.
-fn known(model: &Model, device: &IfName, like: Prefix) -> Vec<Prefix> {
-    let is_there = |instance: &&VrrpInstance| instance.interface.as_ref() == Some(device);
-    let instances = model.instances.iter().map(|instance| &**instance).filter(is_there);
-    let sources = instances.filter_map(|instance| instance.source).map(Prefix::host);
-    let statics = model.statics.addresses.iter().filter(|address| address.dev.as_ref() == Some(device));
-    let all = statics.map(|address| address.prefix).chain(sources);
+/// Addresses that the node has on each interface whoever is master; those whose subnet nobody says come as hosts.
+fn known(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>> {
+    let sources = model
+        .instances
+        .iter()
+        .filter_map(|instance| instance.interface.as_ref().zip(instance.source.map(Prefix::host)));
+    let statics =
+        model.statics.addresses.iter().filter_map(|address| Some((address.dev.as_ref()?, address.prefix)));
+    let mut known: HashMap<_, Vec<_>> = HashMap::new();
     // Nobody needs a link-local address to be in the network of others.
-    let counts = |own: &Prefix| own.family() == like.family() && !is_link_local(own.address());
-    all.filter(counts).collect()
+    for (device, own) in statics.chain(sources).filter(|(_, own)| !is_link_local(own.address())) {
+        known.entry((device, own.family())).or_default().push(own);
+    }
+    known
 }
 
 fn is_link_local(address: IpAddr) -> bool {
