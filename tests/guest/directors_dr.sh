@@ -30,4 +30,5 @@ kill $(cat /tmp/$name-d1.p)
 eventually "the other director takes over" "ip -n d2 -o address" "10.0.0.100/24"
 eventually "and balances" answers "^rs2 $"
 kill $(cat /tmp/$name-d2.p)
-eventually "both stop" "is_gone $name-d1" gone
+eventually "the first has stopped" "is_gone $name-d1" gone
+eventually "the second stops" "is_gone $name-d2" gone

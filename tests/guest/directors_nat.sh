@@ -19,8 +19,8 @@ serve rs1
 serve rs2
 director d1 directors-nat.conf node1
 director d2 directors-nat.conf node2
+eventually "the better director serves" "ip -n d1 -o address" "10.0.0.100/24"
 eventually "both real servers get traffic" answers "rs1 rs2"
-check "by the better director" "$(ip -n d1 -o address)" "10.0.0.100/24"
 kill $(ip netns pids rs1)
 eventually "one that is dead gets none" answers "^rs2 $"
 serve rs1

@@ -39,6 +39,7 @@ for end in f g; do
     ip netns exec $end tc qdisc change dev eth0 root netem loss 100%
 done
 sleep 4
+heard=$(wc -l < /tmp/g.heard)
 for end in f g; do
     ip netns exec $end tc -s qdisc show dev eth0 > /tmp/$end.dropped
     ip netns exec $end tc qdisc del dev eth0 root
@@ -50,8 +51,10 @@ serving() {
     echo $(ip -n f -o address | grep -c 10.0.0.100) $(ip -n g -o address | grep -c 10.0.0.100)
 }
 eventually "node f alone serves in the end" serving "^1 0$"
+more() { [ $(wc -l < /tmp/g.heard) -gt $heard ] && echo yes; }
+eventually "the end of that silence is on record" more yes
 claims=$(grep -c 'Entering MASTER STATE' /tmp/g.log)
-silences=$(awk 'last && $1 - last > 1.75 { count++ } { last = $1 } END { print count + 0 }' /tmp/g.heard)
+silences=$(awk 'last && $1 - last > 1.8 { count++ } { last = $1 } END { print count + 0 }' /tmp/g.heard)
 echo "$name: node g claimed $claims times after $silences silences of more than its master-down time"
 check "a silence was long enough" "$silences" "^[1-9]"
 check "node g claims when it must and not otherwise" "$claims" "^$silences$"

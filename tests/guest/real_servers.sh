@@ -49,7 +49,7 @@ silence() {
     kill $(ip netns pids $1)
 }
 
-# ask ADDRESS PORT: what the client gets from there; nothing when nobody answers within two seconds.
+# ask ADDRESS PORT [SECONDS]: what the client gets from there; nothing when nobody answers within so many seconds, or two.
 ask() {
-    printf 'GET / HTTP/1.0\r\n\r\n' | ip netns exec cl timeout 2 nc $1 $2 | tail -n 1
+    printf 'GET / HTTP/1.0\r\n\r\n' | ip netns exec cl timeout ${3:-2} nc $1 $2 | tail -n 1
 }

@@ -114,6 +114,8 @@ mount -t tmpfs run /run
 mkdir -p /run/netns
 # All at once, scenarios would ask for the same module, and one that is half loaded counts as unknown.
 for module in veth dummy macvlan ipvlan vrf 8021q bridge sch_netem af_packet nf_tables; do modprobe $module; done
+# One that runs alone shows that a daemon has these loaded.
+[ $(ls /scenarios | wc -l) = 1 ] || for module in ip_vs ip_vs_rr ip_vs_wrr ip_vs_wlc; do modprobe $module; done
 for scenario in /scenarios/*; do
     unshare -m -n sh /scenario $scenario &
     running="$running $!"

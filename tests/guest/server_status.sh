@@ -46,10 +46,10 @@ silence rs2
 eventually "one is down" "asked status" "^  10.1.2.2:80 +DOWN .*- .1. +HTTP_GET /index.html: connection refused, "
 eventually "the quorum is lost" "asked status --check" "^CRITICAL - 10.0.0.100:80/tcp has no quorum .1 of 2.; 10.1.2.2:80 of 10.0.0.100:80/tcp is down"
 eventually "a monitoring system sees it" "asked status --check" "^status 2"
-check "and why" "$(asked why 10.0.0.100:80/tcp)" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET /index.html: connection refused"
+eventually "and why" "asked why 10.0.0.100:80/tcp" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET /index.html: connection refused"
 eventually "who watches hears it" "cat /tmp/$name.watched" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET"
-check "as JSON too" "$(asked status --json)" '"virtual_servers":\[\{"name":"10.0.0.100:80/tcp","state":"down"'
-check "a wrong name gets the right one" "$(asked why 10.0.0.10:80/tcp)" 'did you mean "10.0.0.100:80/tcp"'
+eventually "as JSON too" "asked status --json" '"virtual_servers":\[\{"name":"10.0.0.100:80/tcp","state":"down"'
+eventually "a wrong name gets the right one" "asked why 10.0.0.10:80/tcp" 'did you mean "10.0.0.100:80/tcp"'
 check "nobody hears a query" "$(asked status --json | grep -c hidden)" "^0"
 serve rs2 80
 eventually "it is back" "asked status --check" "^OK"

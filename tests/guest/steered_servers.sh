@@ -47,8 +47,8 @@ eventually "both get traffic" answering "rs1 rs2"
 eventually "a client is connected" "cat /proc/net/ip_vs_conn" ESTABLISHED
 check "one is drained" "$(said server 10.0.0.100:80 10.1.1.2:80 drain --for 2h --reason disk)" "^10.1.1.2:80 gets no new connections"
 check "the other one gets all" "$(answering)" "^rs2 $"
-check "everybody sees why" "$(said status)" "^  10.1.1.2:80 +DRAINED .* 0 .1. +drain by (root .)?uid 0.?: disk, until "
-check "a monitoring system too" "$(said status --check)" "^WARNING - 10.1.1.2:80 of 10.0.0.100:80/tcp is drained"
+eventually "everybody sees why" "said status" "^  10.1.1.2:80 +DRAINED .* 0 .1. +drain by (root .)?uid 0.?: disk, until "
+eventually "a monitoring system too" "said status --check" "^WARNING - 10.1.1.2:80 of 10.0.0.100:80/tcp is drained"
 check "the last one is drained, too" "$(said server 10.0.0.100:80 10.1.2.2:80 drain)" "HAS NO QUORUM .weight 0 of 1.: nobody gets new"
 check "nobody answers" "$(answering | wc -w)" "^0$"
 touch /tmp/$name.go

@@ -16,6 +16,8 @@ virtual() {
 }
 
 run() {
+    # Here, or the words of the daemon before it may be read.
+    : > /tmp/$name.log
     daemon $options -n -l -D -f /work/$name.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
     eventually "$1" "$2" "$3"
 }
@@ -23,6 +25,13 @@ run() {
 reload() {
     kill -HUP $(cat /tmp/$name.p)
     eventually "$1" "$2" "$3"
+}
+
+# The process that balances has done all that it was told; until then it may take a minute without counting as hung.
+settled() {
+    dumps=$(grep -c Printing.checker.data /tmp/$name.log)
+    kill -USR1 $(cat /tmp/$name.p)
+    eventually "it has settled" "grep -c Printing.checker.data /tmp/$name.log" "^$((dumps + 1))$"
 }
 
 # successor SIGNAL: the process that balances gets it, and another one takes its place.
@@ -58,6 +67,7 @@ check "lvs_timeouts: what is not given stays" "$(timeouts)" ": 100 121 50"
 check "lvs_sync_daemon: both ends run" "$(ends)" "^backup sync daemon .mcast=rs2, syncid=7master .*, syncid=7"
 kill -KILL $(cat /tmp/$name.p) $(cat /tmp/$name.r) $(cat /tmp/$name.c)
 run "the next daemon starts when all processes were killed" "cat /tmp/$name.log" "Startup complete"
+settled
 check "and finds the synchronisation" "$(ends)$(grep -c 'already run' /tmp/$name.log)" "^backup .*, syncid=7master .*, syncid=70$"
 ipvsadm -A -t 10.0.0.100:99 -s rr
 successor KILL
@@ -66,11 +76,13 @@ lvs_timeouts tcpfin 60" "$(virtual '10.0.0.100 80')"
 reload "a reload changes timeouts, from those before the first" timeouts ": 901 60 301"
 eventually "and ends the synchronisation" "empty ends" empty
 check "who did not begin flushes nothing" "$(table | wc -l)" "^4$"
+settled
 kill -STOP $(cat /tmp/$name.c)
 configure "lvs_flush_on_stop VS
 lvs_timeouts tcpfin 60" "$(virtual '10.0.0.100 81')"
 reload "a reload counts for the successor of one that hangs" table "-t 10.0.0.100:81 -r 10.1.2.2:80"
 check "and what the file no longer has is gone" "$(table_without '100:80 ')" none
+settled
 kill -STOP $(cat /tmp/$name.c)
 configure "" "vrrp_instance A {
 virtual_router_id 51
@@ -80,6 +92,7 @@ reload "so it is when the file has no virtual servers any more" "table_without :
 configure "lvs_flush_on_stop VS
 lvs_timeouts tcpfin 60" "$(virtual '10.0.0.100 80')"
 reload "and when it has some again" table "-t 10.0.0.100:80 -r 10.1.2.2:80"
+settled
 successor STOP
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone
@@ -89,7 +102,7 @@ check "lvs_flush_on_stop VS: only its own service is gone" "$(table)" "^-A -t 10
 serve rs1 80
 serve rs2 80
 answers() {
-    for request in 1 2 3; do ask $1 $2; done | sort | uniq | tr '\n' ' '
+    for request in 1 2 3; do ask $1 $2 20; done | sort | uniq | tr '\n' ' '
 }
 group="virtual_server_group G {
 10.0.0.100 80
@@ -113,6 +126,7 @@ $(virtual 'group G')"
 reload "a reload gives the next mark" marks "ip mine .*10.0.0.100 . 82 : 0x000003e9"
 check "and leaves that of another group" "$(marks)" "10.0.0.100 . 80 : 0x000003e8"
 check "the old table is gone" "$(marks | grep -c keepalived_ipvs)" "^0$"
+eventually "the new group has its service" table "^-a -f 1001 -r 10.1.2.2:80"
 check "both are served" "$(answers 10.0.0.100 80)$(answers 10.0.0.100 82)" "^rs1 rs2 rs1 rs2 $"
 configure "nftables_ipvs mine" "virtual_server_group H {
 10.0.0.100 82

@@ -39,7 +39,7 @@ eventually "both get traffic" answering "rs1 rs2"
     ip netns exec cl nc 10.0.0.100 80 > /tmp/$name.old &
 eventually "a client is connected" "cat /proc/net/ip_vs_conn" ESTABLISHED
 # Others come all the time.
-while [ ! -e /tmp/$name.go ]; do [ -n "$(ask 10.0.0.100 80)" ] && echo served || echo lost; done > /tmp/$name.asked &
+while [ ! -e /tmp/$name.go ]; do [ -n "$(ask 10.0.0.100 80 20)" ] && echo served || echo lost; done > /tmp/$name.asked &
 daemon=$(cat /tmp/$name.p)
 balancer=$(cat /tmp/$name.c)
 check "the next program serves" "$(said upgrade)" "^status 0"

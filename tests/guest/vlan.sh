@@ -18,8 +18,9 @@ eventually "the virtual address is on the VLAN" "ip -n d -o address show dev eth
 eventually "adverts bear its tag" "cat /tmp/d.seen" "vlan 100.* 10.1.0.1 > 224.0.0.18"
 ip -n d link set eth0 down
 eventually "without the parent the instance is in FAULT" "cat /tmp/d.log" "Entering FAULT STATE"
-eventually "and has no address" "ip -n d -o address" "eth0 +inet 10.0.0.1"
-check "the address is gone" "$(ip -n d -o address | grep -c 10.1.0.100)" "^0$"
+held() { ip -n d -o address | grep -c 10.1.0.100; }
+eventually "the address is gone" held "^0$"
+check "its own stays" "$(ip -n d -o address)" "eth0 +inet 10.0.0.1"
 ip -n d link set eth0 up
 ip -n d link set eth0.100 up
 eventually "with it, it serves again" "ip -n d -o address show dev eth0.100" "10.1.0.100/24"
