@@ -23,7 +23,7 @@ use super::statics;
 use super::steering::{Ordered, Steering};
 use super::strangers::Strangers;
 use super::takeovers::Takeovers;
-use super::{Action, Event, InstanceId, Listen, ScriptId, Unserved};
+use super::{Action, Balanced, Event, InstanceId, Listen, ScriptId};
 use crate::config::model::{Model, OwnInterface, Test, TrackProcess};
 use crate::track::{Check, Interfaces, LinkDelays, Quorum, ScriptAction};
 use crate::units::{IfName, Instant, LogLimit};
@@ -77,8 +77,8 @@ pub struct Engine {
     pub(super) malformed: u64,
     /// What has succeeded for the first time and counts from now on.
     pub(super) proven: Vec<Test>,
-    /// Why the kernel cannot balance.
-    pub(super) cannot_balance: Option<Unserved>,
+    /// Whether the kernel serves the virtual servers.
+    pub(super) balanced: Balanced,
     /// What is left to do of a reload.
     pub(super) reload_steps: VecDeque<Step>,
     /// What operators have ordered.
@@ -159,7 +159,7 @@ impl Engine {
             swept: LogLimit::new(SWEPT_INTERVAL),
             malformed: 0,
             proven: Vec::new(),
-            cannot_balance: None,
+            balanced: Balanced::All,
             reload_steps: VecDeque::new(),
             steering: Steering::default(),
             takeovers: Takeovers::default(),
@@ -278,8 +278,8 @@ impl Engine {
             Event::HeldUp(time) => self.held_up(now, time),
             Event::Slept(time) => self.slept(now, time, out),
             Event::Clock(unix_at_zero) => self.set_clock(now, unix_at_zero, out),
-            Event::CannotBalance(unserved) => {
-                self.cannot_balance = unserved;
+            Event::Balanced(balanced) => {
+                self.balanced = balanced;
                 self.reassess_all(now, (0..self.routers.len()).collect(), out);
             }
             Event::Reload(model) => self.reload(now, *model, out),

@@ -85,9 +85,9 @@ pub enum Event<'a> {
     Slept(Duration),
     /// The wall clock was set: its time since the Unix epoch at [`crate::units::Instant::ZERO`].
     Clock(Duration),
-    /// The kernel does not serve these virtual servers, or serves all again: whoever holds their addresses must not draw
-    /// traffic meanwhile.
-    CannotBalance(Option<Unserved>),
+    /// What the kernel makes of the virtual servers: whoever holds the address of one that it does not serve must not draw
+    /// traffic.
+    Balanced(Balanced),
     /// Run this configuration from now on.
     Reload(Box<Model>),
     /// An operator orders something; [`super::Engine::take_answers`] has what came of it.
@@ -96,6 +96,24 @@ pub enum Event<'a> {
     ClearCounters,
     /// Give everything up.
     Stop,
+}
+
+/// Whether the kernel serves the virtual servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Balanced {
+    /// Its table is being filled for the first time.
+    NotYet,
+    /// Nothing is known to be refused.
+    #[default]
+    All,
+    /// Not these.
+    Except(Unserved),
+}
+
+impl From<Option<Unserved>> for Balanced {
+    fn from(unserved: Option<Unserved>) -> Self {
+        unserved.map_or(Self::All, Self::Except)
+    }
 }
 
 /// Virtual servers that the kernel does not serve.

@@ -39,7 +39,7 @@ mod troubles;
 pub use action::{Action, InstanceId, Listen, ListenTo, ScriptId};
 pub use contribution::{Contribution, Tracked};
 pub use engine::Engine;
-pub use event::{Event, Unserved};
+pub use event::{Balanced, Event, Unserved};
 pub use leases::{KnownLease, ToStore};
 pub use own_interfaces::Make;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use super::assess::{self, Facts};
 use super::contribution::{self, Contribution};
 use super::engine::{Engine, Router, Stage};
-use super::{Action, Unserved};
+use super::{Action, Balanced, Unserved};
 use crate::units::{IfName, Instant};
 use crate::vrrp::{self, Fault, StepDown};
 
@@ -94,11 +94,16 @@ impl Engine {
             settings.all_addresses().any(|own| addresses.contains(&own.prefix.address()))
         };
         // Also where single addresses are told: nobody says that the last virtual server is served when it is gone.
-        let concerns = |unserved: &&Unserved| {
+        let concerns = |unserved: &Unserved| {
             self.index.is_balanced(settings) && unserved.addresses.as_ref().is_none_or(holds_one)
         };
-        if let Some(unserved) = self.cannot_balance.as_ref().filter(concerns) {
-            own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
+        match &self.balanced {
+            // An owner would claim at once, and take the address from a node that can balance.
+            Balanced::NotYet => own.waiting |= self.index.is_balanced(settings),
+            Balanced::Except(unserved) if concerns(unserved) => {
+                own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
+            }
+            Balanced::All | Balanced::Except(_) => {}
         }
         own
     }

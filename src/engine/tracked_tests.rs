@@ -4,7 +4,7 @@ use super::*;
 use crate::bfd::News;
 use crate::config::model::VirtualServer;
 use crate::config::model::virtual_server::Service;
-use crate::engine::Unserved;
+use crate::engine::{Balanced, Unserved};
 
 fn tracked(name: &str, weight: i16, reverse: bool) -> Tracked {
     Tracked { name: name.into(), weight: Weight::new(weight).unwrap(), reverse }
@@ -39,11 +39,32 @@ fn who_holds_the_address_of_a_virtual_server_that_the_kernel_refuses_is_in_fault
     let mut host =
         Host::started(Model { virtual_servers: vec![VirtualServer::of(service)], ..without.clone() });
     let unserved = Unserved { reason: "no scheduler".into(), addresses: Some(vec![ip("10.0.2.100")]) };
-    assert_eq!(host.tell(1, Event::CannotBalance(Some(unserved.clone()))), ["V2 FAULT"]);
-    assert_eq!(host.tell(2, Event::CannotBalance(None)), ["V2 BACKUP"]);
+    assert_eq!(host.tell(1, Event::Balanced(Balanced::Except(unserved.clone()))), ["V2 FAULT"]);
+    assert_eq!(host.tell(2, Event::Balanced(Balanced::All)), ["V2 BACKUP"]);
     // When the last virtual server is gone, so is who would say that all are served.
-    assert_eq!(host.tell(3, Event::CannotBalance(Some(unserved))), ["V2 FAULT"]);
+    assert_eq!(host.tell(3, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
     assert_eq!(host.tell(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
+}
+
+#[test]
+fn an_owner_claims_the_address_of_a_virtual_server_only_when_the_kernel_has_taken_that() {
+    let begun = |past: &[Past]| {
+        let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
+        let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
+        let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
+        host.tell(0, Event::Balanced(Balanced::NotYet));
+        let said = host.tell(0, Event::Start(past));
+        (host, said.into_iter().filter(|word| word.contains("says")).collect::<Vec<_>>())
+    };
+    let (mut host, said) = begun(&[]);
+    assert_eq!(said, ["V1 says 255"]);
+    assert_eq!(host.tell(1, Event::Balanced(Balanced::All))[0], "V2 says 255");
+    let unserved = Unserved { reason: "no IPVS".into(), addresses: None };
+    assert_eq!(begun(&[]).0.tell(1, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
+    // The table of a daemon that was killed is still there.
+    let (key, memory) = (member(2, 255).key(), Default::default());
+    let past = Past { key, state: vrrp::State::Master, last_advert: at(0), hooks_wait: false, memory };
+    assert_eq!(begun(&[past]).1, ["V2 says 255", "V1 says 255"]);
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub struct Circumstances {
     pub path: Option<Path>,
     /// What keeps the instance in FAULT; empty when nothing does.
     pub faults: Vec<Fault>,
-    /// A tracked script whose failure would be a fault has not had its first result.
+    /// Something that may turn out to be a fault is not known yet, as the first result of a tracked script.
     pub waiting: bool,
     /// Effective priority: the configured one with every weight added.
     pub priority: Priority,

@@ -46,7 +46,8 @@ rest="until it is installed real servers are not judged by this"
 eventually "what regex needs is named" log "regex: cannot load libpcre2-8.so.0 .Debian: libpcre2-8-0.; $rest"
 eventually "what SSL_GET needs is named" log "SSL_GET: cannot load libssl.so.3 .Debian: libssl3 or libssl3t64.; $rest"
 check "who had traffic keeps it, and who has to pass first gets none" "$(servers)" "^10.1.1.2:80 10.1.2.2:443 $"
-cp /usr/bin/libpcre2-8.so.0 /lib/
+# As a package does: half a library would end who loads it.
+cp /usr/bin/libpcre2-8.so.0 /lib/pcre.new && mv /lib/pcre.new /lib/libpcre2-8.so.0
 eventually "with the library they are judged" servers "^10.1.2.2:443 10.1.2.2:80 $"
 check "each was named once" "$(grep -c "$rest" /tmp/$name.log)" "^2$"
 kill $(cat /tmp/$name.p)
@@ -64,9 +65,11 @@ write() {
 addresses() { ip -br address show rs1; }
 write fo
 daemon -n -l -D -f /work/$name.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
-eventually "an instance whose virtual server is refused says why" log "A.* Scheduler or persistence engine not found.2. .10.0.0.101:tcp:80."
+eventually "an instance whose virtual server is refused says why" log \
+    "[(]A[)] Entering FAULT .* Scheduler or persistence engine not found.2. .10.0.0.101:tcp:80."
 eventually "the other one serves" addresses "10.0.0.102/32"
 check "and this one does not" "$(addresses | grep -c 10.0.0.101)" "^0$"
+check "nor did it for a moment" "$(log | grep -c '(A) Entering MASTER')" "^0$"
 write rr
 kill -HUP $(cat /tmp/$name.p)
 eventually "until the kernel takes it" addresses "10.0.0.101/32"

@@ -26,6 +26,10 @@ fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
     lab.wait(LIMIT, "the other address is served, and this one only by who balances", || {
         node.has("10.0.0.101/24") && node.has("10.0.0.100/24") == balances()
     });
+    if !balances() {
+        lab.wait(LIMIT, "the instance says so", || node.said("(BALANCES) Entering FAULT") > 0);
+        assert_eq!(node.said("(BALANCES) Entering MASTER"), 0, "not for a moment");
+    }
     node.rewrite(&instance("BALANCES", 51, "10.0.0.100/24"));
     node.signal(nix::sys::signal::Signal::SIGHUP);
     lab.wait(LIMIT, "without the virtual server it is served", || node.has("10.0.0.100/24"));

@@ -27,6 +27,7 @@ use crate::daemon::process::signals::Signals;
 use crate::daemon::systemd;
 use crate::daemon::vrrp_worker::protocol::{StoredConfig, WorkerConfig};
 use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
+use crate::engine::Balanced;
 use crate::kernel::{self, DeadlineTimer, LocalIgmp};
 use crate::notify::{Alerts, Envelope, FifoFiles, Mailer};
 use crate::report::{DumpWriter, LogHandle, LogSettings};
@@ -106,6 +107,8 @@ impl<'a> Supervisor<'a> {
         )?;
         let before = heritage.as_ref().map(|heritage| &heritage.before);
         before.iter().for_each(|before| checkers.succeed(&config, before));
+        // The program before this one has left its table.
+        let is_filled = heritage.is_some() || config.model.virtual_servers.is_empty();
         Ok(Self {
             options,
             mailer: Mailer::start(envelope),
@@ -121,7 +124,7 @@ impl<'a> Supervisor<'a> {
             steering,
             duties: Duties::of(&pid_files.paths().worker),
             waiting: Waiting::default(),
-            cannot_balance: None,
+            balanced: if is_filled { Balanced::All } else { Balanced::NotYet },
             inventory,
             resumed,
             watchdog_at: systemd::watchdog().map(|_| kernel::now()),

@@ -25,7 +25,7 @@ use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::vrrp_worker::protocol::{WorkerConfig, listeners};
 use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
-use crate::engine::Unserved;
+use crate::engine::{Balanced, Unserved};
 use crate::kernel;
 use crate::notify::Alert;
 use crate::report::{Dump, LogSettings};
@@ -56,6 +56,8 @@ pub(in crate::daemon) struct Checkers {
     marks: FirewallMarks,
     /// One has balanced and was not told to end: another one is its successor.
     has_served: bool,
+    /// One has died before any said whether it can balance: instances are not to wait for that for ever.
+    has_died_silent: bool,
     /// One of a supervisor that was killed.
     orphan: Option<i32>,
     /// What it may have left.
@@ -88,7 +90,7 @@ pub(in crate::daemon) enum Wanted {
     /// Send a mail.
     Mail(Alert),
     /// Let nobody draw traffic for these virtual servers, or let them again.
-    CannotBalance(Option<Unserved>),
+    Balanced(Balanced),
     /// Pass on how virtual servers are.
     Answer(Part),
     /// Pass on what has turned.
@@ -120,6 +122,7 @@ impl Checkers {
             leaves_table: config.model.global.process.keep_table,
             marks: FirewallMarks::default(),
             has_served: false,
+            has_died_silent: false,
             orphan: orphan_named_in(pid_file),
             traces,
             trace_file,
@@ -292,7 +295,9 @@ impl Checkers {
 
     /// It had lived for so long; answers whether another one is to start at once. The kernel goes on balancing by its table.
     fn died(&mut self, lived: Duration) -> bool {
-        self.restarts.always_after(kernel::now(), lived, "the healthcheck process")
+        let at_once = self.restarts.always_after(kernel::now(), lived, "the healthcheck process");
+        self.has_died_silent = !self.has_served && self.fault.is_none();
+        at_once
     }
 
     /// Waits for something that the supervisor has to do; for ever while nothing balances. Cancel-safe.
@@ -300,6 +305,9 @@ impl Checkers {
         loop {
             if !self.lost.is_empty() {
                 return Wanted::Ordered(std::mem::take(&mut self.lost), LATER.to_owned());
+            }
+            if std::mem::take(&mut self.has_died_silent) {
+                return Wanted::Balanced(Balanced::All);
             }
             let event = match (&mut self.child, self.restarts.at()) {
                 (Some(child), _) => {
@@ -325,12 +333,12 @@ impl Checkers {
                 (None, None) => return pending().await,
             };
             match event {
-                ChildEvent::Report(Report::Refused(unserved)) => return Wanted::CannotBalance(unserved),
+                ChildEvent::Report(Report::Refused(unserved)) => return Wanted::Balanced(unserved.into()),
                 ChildEvent::Report(Report::Runs(unserved)) => {
                     self.has_served = true;
                     self.served = self.config.clone().or(self.served.take());
                     self.fault = None;
-                    return Wanted::CannotBalance(unserved);
+                    return Wanted::Balanced(unserved.into());
                 }
                 // Those that a successor finds are not the first ones.
                 ChildEvent::Report(Report::Timeouts(timeouts)) => {
@@ -340,7 +348,7 @@ impl Checkers {
                 ChildEvent::Report(Report::CannotBalance(reason)) => {
                     self.fault = Some(reason.clone());
                     let unserved = Unserved { reason: reason.into(), addresses: None };
-                    return Wanted::CannotBalance(Some(unserved));
+                    return Wanted::Balanced(Balanced::Except(unserved));
                 }
                 ChildEvent::Report(Report::Mail(alert)) => return Wanted::Mail(alert),
                 ChildEvent::Report(Report::Servers(part)) => return Wanted::Answer(part),

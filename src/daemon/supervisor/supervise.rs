@@ -35,7 +35,7 @@ use crate::daemon::process::run_files::RunFile;
 use crate::daemon::process::signals::{self, Signalled, Signals};
 use crate::daemon::vrrp_worker::protocol::{Order, Report, StoredConfig, WorkerConfig};
 use crate::daemon::{dumps, systemd};
-use crate::engine::{InstanceId, Unserved};
+use crate::engine::{Balanced, InstanceId};
 use crate::kernel::{self, DeadlineTimer, LocalIgmp};
 use crate::notify::{Alerts, FifoFiles, Mailer};
 use crate::report::{Dump, DumpFile, DumpWriter, LogAside, LogHandle};
@@ -57,8 +57,8 @@ pub(in crate::daemon) struct Supervisor<'a> {
     pub(super) vrrp: VrrpProcess,
     pub(super) checkers: Checkers,
     pub(super) bfd: Bfd,
-    /// Why virtual servers are not served.
-    pub(super) cannot_balance: Option<Unserved>,
+    /// What the worker knows of virtual servers.
+    pub(super) balanced: Balanced,
     /// Where it is written what may stand in the kernel.
     pub(super) inventory: Option<RunFile>,
     /// Masterships of a daemon that was killed as a whole.
@@ -249,10 +249,10 @@ impl Supervisor<'_> {
                     .into_iter()
                     .for_each(|number| self.steering.answer(number, Outcome::Done(told.clone())));
             }
-            Wanted::CannotBalance(reason) if reason == self.cannot_balance => {}
-            Wanted::CannotBalance(reason) => {
-                self.vrrp.child.order(&Order::CannotBalance(reason.clone()));
-                self.cannot_balance = reason;
+            Wanted::Balanced(balanced) if balanced == self.balanced => {}
+            Wanted::Balanced(balanced) => {
+                self.vrrp.child.order(&Order::Balanced(balanced.clone()));
+                self.balanced = balanced;
             }
         }
     }
@@ -437,10 +437,7 @@ impl Supervisor<'_> {
         if !self.vrrp.has_served && !self.has_fallback() {
             systemd::extend(heartbeat::PATIENCE_AT_START);
         }
-        self.vrrp.run(&self.current, past, self.duties.kept(), self.has_fallback());
-        if self.cannot_balance.is_some() {
-            self.vrrp.child.order(&Order::CannotBalance(self.cannot_balance.clone()));
-        }
+        self.vrrp.run(&self.current, past, self.duties.kept(), self.balanced.clone(), self.has_fallback());
         self.write_inventory();
     }
 

@@ -18,7 +18,7 @@ use crate::daemon::process::respawn::{Next, Restarts};
 use crate::daemon::process::role::Role;
 use crate::daemon::vrrp_worker::protocol::{Order, Report, Start, StoredConfig};
 use crate::daemon::vrrp_worker::state_file::{Records, StateFile, number};
-use crate::engine::Ordered;
+use crate::engine::{Balanced, Ordered};
 use crate::kernel::{self, ChangedSetting, DeadlineTimer};
 use crate::report::LogSettings;
 use crate::vrrp::{Memory, Past, State};
@@ -83,11 +83,12 @@ impl VrrpProcess {
         config: &StoredConfig,
         past: Vec<Past>,
         duties: Vec<(InstanceKey, Ordered)>,
+        balanced: Balanced,
         on_trial: bool,
     ) {
         let (settings, proven) = (self.settings.clone(), self.proven.clone());
         let config = config.config.clone();
-        self.child.order(&Order::Run(Start { config, past, settings, proven, duties, on_trial }));
+        self.child.order(&Order::Run(Start { config, past, settings, proven, duties, balanced, on_trial }));
     }
 
     /// What another program must know of the instances of `config` to go on where this one is.

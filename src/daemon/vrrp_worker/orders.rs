@@ -11,7 +11,7 @@ impl Worker {
     pub(super) fn order(&mut self, order: Order) {
         match order {
             Order::Reload(config) => self.unpack(config),
-            Order::CannotBalance(unserved) => self.handle(Event::CannotBalance(unserved)),
+            Order::Balanced(balanced) => self.handle(Event::Balanced(balanced)),
             Order::Dump(dump) => self.dump(dump),
             Order::Look(first) => self.report_statuses(first),
             Order::Steer(order) => self.handle(Event::Steer(order)),

@@ -13,7 +13,7 @@ use crate::config::model::{
 };
 use crate::control::{Changed, Slice};
 use crate::daemon::process::packed::Packed;
-use crate::engine::{InstanceId, Ordered, Steer, Steered, Unserved};
+use crate::engine::{Balanced, InstanceId, Ordered, Steer, Steered};
 use crate::kernel::{self, ChangedSetting};
 use crate::notify::FifoFiles;
 use crate::report::Dump;
@@ -217,6 +217,8 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) proven: Vec<Test>,
     /// What [`Report::Duties`] told.
     pub(in crate::daemon) duties: Vec<(InstanceKey, Ordered)>,
+    /// As [`Order::Balanced`].
+    pub(in crate::daemon) balanced: Balanced,
     /// If the supervisor ends before [`Order::Stay`] the program before it goes on with what is there.
     pub(in crate::daemon) on_trial: bool,
 }
@@ -230,8 +232,8 @@ pub(in crate::daemon) enum Order {
     Stay,
     /// Run this from now on.
     Reload(PackedConfig),
-    /// The kernel does not serve these virtual servers, or serves all again.
-    CannotBalance(Option<Unserved>),
+    /// What the kernel makes of the virtual servers from now on.
+    Balanced(Balanced),
     /// Write this.
     Dump(Dump),
     /// Tell how some instances are, from this place on in file order.
