@@ -1,8 +1,9 @@
 //! Instances whose address does not move when it should, or moves when it should not.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
+
+use rustc_hash::FxHashMap;
 
 use super::Finding;
 use super::checks::seconds;
@@ -13,7 +14,8 @@ use crate::units::Priority;
 const SHORT: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
-    let mut owners: HashMap<IpAddr, &str> = HashMap::new();
+    let mut owners: FxHashMap<IpAddr, &str> = FxHashMap::default();
+    owners.reserve(model.instances.iter().map(|instance| instance.all_addresses().count()).sum());
     for instance in &model.instances {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "vrrp_instance", name: instance.name.clone(), keyword, text });

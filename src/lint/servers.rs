@@ -10,6 +10,9 @@ use crate::config::model::Model;
 use crate::config::model::virtual_server::{Checker, RealServer, Service, VirtualServer};
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    if model.virtual_servers.is_empty() {
+        return;
+    }
     let held: HashSet<IpAddr> = model
         .instances
         .iter()

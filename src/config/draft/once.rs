@@ -1,7 +1,8 @@
 //! What may stand only once.
 
-use std::collections::HashSet;
 use std::hash::Hash;
+
+use rustc_hash::FxHashSet;
 
 use crate::config::text::Position;
 
@@ -12,7 +13,7 @@ const FEW: usize = 16;
 #[derive(Debug)]
 pub(in crate::config) enum Once<T> {
     Few(Vec<T>),
-    Many(HashSet<T>),
+    Many(FxHashSet<T>),
 }
 
 impl<T> Default for Once<T> {

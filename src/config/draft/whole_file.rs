@@ -1,6 +1,6 @@
 //! What all blocks of a configuration said.
 
-use std::collections::HashMap;
+use rustc_hash::FxHashMap;
 
 use super::global_defs::GlobalDraft;
 use super::located::Located;
@@ -42,6 +42,6 @@ pub(in crate::config) struct Draft {
     /// The last `SSL` block.
     pub(in crate::config) ssl: Option<Position>,
     /// Names of the instances, with the places of their blocks.
-    pub(in crate::config) instance_names: HashMap<String, Position>,
+    pub(in crate::config) instance_names: FxHashMap<String, Position>,
     pub(in crate::config) seen_in_global: Seen,
 }

@@ -244,9 +244,9 @@ impl Lines {
 
     fn note_global_defs(&mut self, text: &str) {
         const NAMES: [&str; 2] = ["global_defs", "net_namespace"];
-        let start = text.trim_start_matches(|c| is_blank(c) || c == '"');
-        let braces = text.contains(['{', '}']);
-        if NAMES.iter().any(|name| start.starts_with(name) || (braces && text.contains(name))) {
+        let mut starts =
+            text.split(['{', '}']).map(|part| part.trim_start_matches(|c| is_blank(c) || c == '"'));
+        if starts.any(|start| NAMES.iter().any(|name| start.starts_with(name))) {
             self.last_global_defs = Some(offset(self.lines.len()));
         }
     }

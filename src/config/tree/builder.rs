@@ -327,7 +327,8 @@ impl<'l> Tree<'l> {
         if depth == DEEPEST {
             self.problems.add(statement.place(), Fault::NestedTooDeep { most: DEEPEST });
         }
-        let (statements, alike, unchanged, candidate) = (Vec::new(), None, None, None);
+        // Most blocks need no more, and a large file has many.
+        let (statements, alike, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
         self.open.push(Frame {
             statement,
             statements,

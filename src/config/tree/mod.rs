@@ -21,6 +21,7 @@ pub(super) struct Statement {
 
 impl Statement {
     /// The first word.
+    #[inline]
     pub(super) fn keyword(&self) -> &str {
         self.words.first().map(|word| &**word).unwrap_or_default()
     }
