@@ -84,20 +84,33 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
     }
 }
 
-/// Without the settings of each address family on the link, which nobody here asks for and which take longer to read than all the
-/// rest: a host may have a VMAC for each of thousands of instances.
+/// The attributes of a link that anybody here asks for. The forty others take ten times the time and the room, and a host may have
+/// a VMAC for each of thousands of instances.
+const OF_A_LINK: [u16; 8] = [
+    libc::IFLA_ADDRESS,
+    libc::IFLA_IFNAME,
+    libc::IFLA_MTU,
+    libc::IFLA_LINK,
+    libc::IFLA_MASTER,
+    libc::IFLA_LINKINFO,
+    libc::IFLA_GROUP,
+    libc::IFLA_LINK_NETNSID,
+];
+
 fn link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
     const HEAD: usize = 16;
-    let mut at = HEAD;
-    for attribute in NlasIterator::new(payload.get(HEAD..).unwrap_or_default()).map_while(Result::ok) {
-        let end = at + usize::from(attribute.length()).next_multiple_of(4);
-        if attribute.kind() == libc::IFLA_AF_SPEC {
-            let around = [payload.get(..at), payload.get(end..)].map(Option::unwrap_or_default);
-            return LinkMessage::parse(&around.concat()[..]);
+    let Some((head, attributes)) = payload.split_at_checked(HEAD) else { return LinkMessage::parse(payload) };
+    let mut wanted = Vec::with_capacity(payload.len());
+    wanted.extend_from_slice(head);
+    for attribute in NlasIterator::new(attributes) {
+        let attribute = attribute?;
+        if OF_A_LINK.contains(&attribute.kind()) {
+            let length = usize::from(attribute.length());
+            wanted.extend(attribute.into_inner().iter().take(length));
+            wanted.resize(wanted.len().next_multiple_of(4), 0);
         }
-        at = end;
     }
-    LinkMessage::parse(payload)
+    LinkMessage::parse(&wanted[..])
 }
 
 impl From<RouteNetlinkMessage> for NetlinkPayload<RouteNetlinkMessage> {

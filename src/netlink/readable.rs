@@ -1,6 +1,6 @@
 //! What can be read of a message in which something cannot.
 //!
-//! Users write into some attributes whatever they like (the alias of an interface need not be UTF-8), and newer kernels
+//! Users write into some attributes whatever they like (the name of an interface need not be UTF-8), and newer kernels
 //! may write others in another way. None of that may hide that a link went down.
 
 use rtnetlink::packet_core::{NetlinkMessage, NlaBuffer, NlasIterator};
@@ -87,8 +87,8 @@ mod tests {
     fn what_is_cut_off_or_nonsense_is_no_message() {
         let head =
             |length: u32| [&length.to_ne_bytes()[..], &libc::RTM_NEWLINK.to_ne_bytes(), &[0; 10]].concat();
-        let alias_that_is_no_text = [6, 0, 20, 0, 0xe9, 0, 0, 0];
-        let whole = [&head(40)[..], &[0; 16], &alias_that_is_no_text].concat();
+        let name_that_is_no_text = [6, 0, 3, 0, 0xe9, 0, 0, 0];
+        let whole = [&head(40)[..], &[0; 16], &name_that_is_no_text].concat();
         assert!(Message::deserialize(&whole).is_err() && readable(&whole).is_some());
         for end in 0..HEADER + 16 {
             assert!(readable(&whole[..end]).is_none(), "{end} bytes");
