@@ -149,9 +149,9 @@ impl Alarm {
         Ok(())
     }
 
-    /// It has become readable.
-    pub(super) fn rang(&mut self) {
-        self.armed = None;
+    /// It has become readable; answers for when it was set.
+    pub(super) fn rang(&mut self) -> Option<Instant> {
+        self.armed.take()
     }
 }
 

@@ -115,6 +115,22 @@ fn wake_ups_in_vain(sockets: &mut VrrpSockets) -> u32 {
 }
 
 #[test]
+fn a_wait_vouches_for_its_deadline_only_when_it_has_lasted_until_then() {
+    wait(async {
+        let mut sockets = VrrpSockets::new().unwrap();
+        let soon = kernel::now() + Duration::from_millis(20);
+        while sockets.looked() < soon {
+            sockets.wait(kernel::now(), soon).unwrap();
+            assert!(sockets.looked() <= kernel::now());
+        }
+        // The runtime has something to do, which ends the next one at once.
+        let (_writable, began) = (tokio::net::UnixStream::pair().unwrap(), kernel::now());
+        assert!(sockets.wait(began, began + Duration::from_secs(20)).unwrap());
+        assert_eq!(sockets.looked(), began);
+    });
+}
+
+#[test]
 fn an_ipv4_advert_on_the_wire_is_keepalived_s_byte_by_byte() {
     with_peer(|peer| {
         let wire = peer.run(Wire::tap);

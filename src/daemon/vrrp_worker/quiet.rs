@@ -86,11 +86,14 @@ impl Quiet<'_> {
         if self.wall_clock.has_news(*now) {
             return false;
         }
-        let mut drained = !self.sockets.has_found();
-        let waited = if drained { Some(Duration::ZERO) } else { self.hear(now, VrrpSockets::receive_found) };
+        let has_found = self.sockets.has_found();
+        // Who was not scheduled when its wait had ended knows nothing of what came meanwhile.
+        let mut drained = !has_found && *now < self.sockets.looked() + HELD_UP;
+        let waited =
+            if has_found { self.hear(now, VrrpSockets::receive_found) } else { Some(Duration::ZERO) };
         let Some(waited) = waited else { return false };
         // Where packets come one by one, the next wait finds whether there is another.
-        if row.woken(began, (!drained).then(|| *now - waited)) {
+        if row.woken(began, has_found.then(|| *now - waited)) {
             if self.hear(now, VrrpSockets::try_receive).is_none() {
                 return false;
             }

@@ -153,6 +153,11 @@ impl VrrpSockets {
         self.receive.has_found()
     }
 
+    /// What came before this the last wait has found. Its caller may have run again much later.
+    pub fn looked(&self) -> Instant {
+        self.receive.looked()
+    }
+
     /// The next packet in the sockets that the last wait has found, one of each.
     #[inline]
     pub fn receive_found(&mut self) -> Option<Received<'_>> {

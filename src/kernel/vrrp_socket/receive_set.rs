@@ -36,6 +36,8 @@ const RUNTIME: u64 = u64::MAX - 1;
 pub(super) struct ReceiveSet {
     epoll: Epoll,
     alarm: Alarm,
+    /// The last wait has ended no earlier.
+    looked: Instant,
     /// Readable while the runtime has something to do.
     _runtime: OwnedFd,
     sockets: FxHashMap<u64, ReceiveSocket>,
@@ -74,6 +76,7 @@ impl ReceiveSet {
         Ok(Self {
             epoll,
             alarm,
+            looked: Instant::ZERO,
             _runtime: runtime,
             sockets: FxHashMap::default(),
             tokens: FxHashMap::default(),
@@ -131,6 +134,7 @@ impl ReceiveSet {
         if self.guarded_until.is_some_and(|until| until <= now) {
             self.open_up();
         }
+        self.looked = now;
         let deadline = self.guarded_until.map_or(deadline, |until| until.min(deadline));
         if deadline <= now {
             return Ok(self.look(EpollTimeout::ZERO)?.runtime);
@@ -141,6 +145,10 @@ impl ReceiveSet {
 
     pub(super) fn has_found(&self) -> bool {
         self.turn.0 < self.turn.1
+    }
+
+    pub(super) fn looked(&self) -> Instant {
+        self.looked
     }
 
     pub(super) fn try_receive(&mut self) -> Option<Received<'_>> {
@@ -208,7 +216,7 @@ impl ReceiveSet {
         let mut found = Found::default();
         for event in &self.ready[..count] {
             match event.data() {
-                ALARM => self.alarm.rang(),
+                ALARM => self.looked = self.alarm.rang().unwrap_or(self.looked),
                 RUNTIME => found.runtime = true,
                 _ => found.packets = true,
             }
