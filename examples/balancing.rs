@@ -94,7 +94,8 @@ fn measure(rounds: usize) -> io::Result<()> {
     ROWS.iter().try_for_each(|(name, column, bound)| {
         let medians = figures.each_ref().map(|figures| median(figures.iter().map(column)));
         table::compare(name, medians, *bound)
-    })
+    })?;
+    table::end()
 }
 
 fn judge(contestant: &Contestant) -> io::Result<Figures> {

@@ -1,8 +1,12 @@
 //! Figures of vrrpd beside those of keepalived, a row each.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::guest::row;
+
+/// A row could not be measured. The others are still worth their minutes.
+static IS_SHORT: AtomicBool = AtomicBool::new(false);
 
 /// The names above the columns of [`compare`].
 pub(crate) fn head() -> io::Result<()> {
@@ -21,12 +25,18 @@ pub(crate) fn above_floor(
     bound: Option<f64>,
     floor: Option<f64>,
 ) -> io::Result<()> {
-    if own.is_nan() || theirs.is_nan() {
+    if own.is_nan() || theirs.is_nan() || floor.is_some_and(f64::is_nan) {
+        IS_SHORT.store(true, Ordering::Relaxed);
         return row(&format!("{name:<48}{own:>11.2}{theirs:>11.2}  too few samples"));
     }
     let ratio = (theirs > 0.0).then(|| own / theirs);
     let cell = |value: Option<f64>| value.map_or(String::new(), |value| format!("{value:.2}"));
     line(name, [Some(own), Some(theirs), ratio, bound, floor].map(cell))
+}
+
+/// Fails when a row had too few samples.
+pub(crate) fn end() -> io::Result<()> {
+    if IS_SHORT.load(Ordering::Relaxed) { Err(io::Error::other("a row had too few samples")) } else { Ok(()) }
 }
 
 fn line(name: &str, [own, theirs, ratio, bound, floor]: [String; 5]) -> io::Result<()> {

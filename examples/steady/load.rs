@@ -91,9 +91,14 @@ pub(crate) fn every(
 
 /// What a host takes of a processor while `work` goes on elsewhere.
 pub(crate) fn during(host: &Host, work: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
-    let before = host.processor_time();
+    let (who, before) = (host.processes(), host.processor_time());
     work()?;
-    Ok(host.processor_time().saturating_sub(before))
+    let (after, left) = (host.processor_time(), host.processes());
+    if who.is_empty() || !who.iter().all(|process| left.contains(process)) {
+        // Its time has gone with it, which would make the best figure of all.
+        return Err(io::Error::other("a process of the daemon ended while it was measured"));
+    }
+    Ok(after.saturating_sub(before))
 }
 
 pub(crate) fn micros(time: Duration) -> f64 {

@@ -79,7 +79,7 @@ fn measure(quick: bool, here: bool) -> io::Result<()> {
     if (at_last / at_first - 1.0).abs() > 0.1 {
         guest::row(&format!("a noisy machine: at the end the loop of the first row took {at_last:.2} us"))?;
     }
-    Ok(())
+    table::end()
 }
 
 struct Pair([Contestant; 2]);
