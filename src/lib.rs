@@ -133,7 +133,7 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
         let _version = args.next();
         return ExitCode::from(daemon::run_candidate(name, args));
     }
-    ExitCode::from(if daemon::has_role() { daemon::run_role(name, args) } else { command(name, args) })
+    ExitCode::from(if daemon::has_role() { daemon::run_role(name) } else { command(name, args) })
 }
 
 fn command(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {

@@ -5,15 +5,14 @@ use nix::unistd::Pid;
 
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
-use super::supervisor::configuration::in_place;
+use super::supervisor::command_line::CommandLine;
 use crate::cli::{Options, Outcome, exit};
-use crate::config::model::Model;
 use crate::control::{self, Verb};
 
 /// Alive are a supervisor that holds its pid file and the worker that it wrote down. The configuration is not read: one
 /// that somebody is writing just now says nothing about the daemon.
 pub fn alive(options: &Options) -> Outcome {
-    let global = in_place(Model::default(), options).global;
+    let global = CommandLine::alone(options);
     let paths = PidPaths::of(options, &global);
     for path in [&paths.daemon, &paths.worker] {
         if !pid_file::holder(path).is_some_and(runs) {
@@ -26,7 +25,7 @@ pub fn alive(options: &Options) -> Outcome {
 
 /// Asks the running daemon something and shows its answer; answers the exit status.
 pub fn ask(options: &Options, verb: &Verb) -> u8 {
-    let global = in_place(Model::default(), options).global;
+    let global = CommandLine::alone(options);
     control::run(verb, &PidPaths::of(options, &global).control_socket())
 }
 

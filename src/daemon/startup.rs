@@ -17,7 +17,8 @@ use super::process::pid_paths::PidPaths;
 use super::process::run_files::RunFile;
 use super::process::signals;
 use super::supervisor::candidate::Found;
-use super::supervisor::configuration::{Findings, Wanted, in_place};
+use super::supervisor::command_line::CommandLine;
+use super::supervisor::configuration::{Findings, Wanted};
 use super::supervisor::global_script;
 use super::supervisor::heritage::Heritage;
 use super::supervisor::predecessor::Predecessor;
@@ -216,7 +217,7 @@ fn read(options: &Options) -> Result<Option<Findings>, u8> {
 /// Nobody is to serve, so what a daemon that was killed has left must not stay. Where its files are only the command line
 /// can say.
 fn tidy_up(options: &Options) {
-    let global = in_place(Model::default(), options).global;
+    let global = CommandLine::alone(options);
     if options.keep_at_stop || enter_namespace(&global.place).is_err() {
         return;
     }

@@ -57,11 +57,12 @@ impl<Order: Serialize, Report: DeserializeOwned> Child<Order, Report> {
         output: Stdio,
         enclosed: &[BorrowedFd<'_>],
     ) -> io::Result<Self> {
-        let (mut command, socket) = role.command()?;
-        if !enclosed.is_empty() {
-            os::put_descriptors(&socket, enclosed)?;
-        }
-        let process = command.stdout(output).spawn()?;
+        let (process, socket) = role.start(|mut command, socket| {
+            if !enclosed.is_empty() {
+                os::put_descriptors(socket, enclosed)?;
+            }
+            command.stdout(output).spawn()
+        })?;
         let pid = process.id().unwrap_or_default();
         match role {
             // As often as somebody asks, or a store is tried.

@@ -30,7 +30,6 @@ use nix::sys::stat::Mode;
 use nix::unistd::{ForkResult, Pid, daemon, fork};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tokio::process::Command;
 use tracing::{info, warn};
 
 use super::signals;
@@ -104,16 +103,6 @@ pub(in crate::daemon) fn split() -> io::Result<Forked> {
         ForkResult::Parent { child } => Ok(Forked::Parent(child)),
         ForkResult::Child => Ok(Forked::Child),
     }
-}
-
-/// Lets signals wait for a child until it lets them through. What starts it would else let them end it before it has run.
-pub(in crate::daemon) fn hold_signals_back(child: &mut Command) {
-    let hold_back = || {
-        signals::hold_back();
-        Ok(())
-    };
-    // SAFETY: between fork and exec it makes one system call, and touches no memory that another thread could hold.
-    unsafe { child.pre_exec(hold_back) };
 }
 
 /// Waits for a signal; all of them are blocked. Its number, since nix has none of real time.

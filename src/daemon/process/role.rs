@@ -1,7 +1,6 @@
 //! What a process that the supervisor starts is to be. It hears that on its standard input before anything else, so that
 //! it can have the command line of the daemon itself: `ps`, `pgrep` and `pidof` show what they show of keepalived.
 
-use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -12,9 +11,8 @@ use nix::sys::socket::{MsgFlags, recv};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
-use super::channel;
-use super::os;
-use crate::cli::{self, ProgramName, exit};
+use super::{channel, signals};
+use crate::cli::{ProgramName, exit};
 use crate::daemon::supervisor::configuration::Wanted;
 use crate::daemon::supervisor::fallback::{self, Successor};
 use crate::daemon::supervisor::reader;
@@ -50,18 +48,15 @@ pub fn has_role() -> bool {
     recv(io::stdin().as_raw_fd(), &mut seen, look) == Ok(MARK.len()) && seen == *MARK
 }
 
-/// Does what the supervisor started this process for; `name` and `args` are its command line, as [`crate::main`] has it.
-pub fn run_role(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> u8 {
+/// Does what the supervisor started this process for; `name` is that of its command line.
+pub fn run_role(name: ProgramName) -> u8 {
     match Role::hear() {
         Ok(Role::Worker(log)) => vrrp_worker::run(name, &log),
         Ok(Role::Checkers(log)) => checkers_worker::run(name, &log),
         Ok(Role::Bfd(log)) => bfd_worker::run(name, &log),
         Ok(Role::Control(log)) => control_worker::run(name, &log),
         Ok(Role::Store) => store_worker::run(),
-        Ok(Role::Reader(wanted)) => match cli::parse(name, args) {
-            Ok(asked) => reader::run(wanted, asked.options),
-            Err(outcome) => outcome.tell(),
-        },
+        Ok(Role::Reader(wanted)) => reader::run(wanted),
         Ok(Role::Fallback(successor)) => fallback::run(&successor),
         // The supervisor is gone.
         Err(_) => exit::FATAL,
@@ -76,8 +71,12 @@ impl Role {
         channel::read(&mut stream)
     }
 
-    /// A command that starts ourselves in this role, and the socket that is its standard input.
-    pub(in crate::daemon) fn command(&self) -> io::Result<(Command, UnixStream)> {
+    /// Starts ourselves in this role, by `spawn`; answers the child and the socket that is its standard input, which `spawn`
+    /// may say more to before.
+    pub(in crate::daemon) fn start<Child>(
+        &self,
+        spawn: impl FnOnce(Command, &UnixStream) -> io::Result<Child>,
+    ) -> io::Result<(Child, UnixStream)> {
         let (mut ours, theirs) = UnixStream::pair()?;
         ours.write_all(MARK)?;
         channel::write(&mut ours, self)?;
@@ -88,9 +87,7 @@ impl Role {
             command.arg0(name);
         }
         command.args(words).stdin(Stdio::from(OwnedFd::from(theirs)));
-        let mut command = Command::from(command);
-        os::hold_signals_back(&mut command);
-        Ok((command, ours))
+        Ok((signals::held_back_for(|| spawn(command.into(), &ours))?, ours))
     }
 }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use nix::poll::ppoll;
-use nix::sys::signal::{SigSet, Signal as Number, raise};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal as Number, raise};
 use nix::unistd::Pid;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -50,6 +50,16 @@ const LAST_ONES: Duration = Duration::from_millis(5);
 pub fn hold_back() {
     // The only failure is a wrong argument.
     let _ = SigSet::all().thread_block();
+}
+
+/// Starts a child for which they wait until it lets them through, or one could end it before it has run. It inherits that from this
+/// thread: to say so between fork and exec would take a fork, which copies the page tables of this process.
+pub(in crate::daemon) fn held_back_for<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+    let started = start();
+    // The only failure is a wrong argument.
+    let _ = before.thread_set_mask();
+    started
 }
 
 /// Lets all of them do what they do to any program.

@@ -225,7 +225,7 @@ fn find(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<(
     }
     let wanted = Wanted::for_reload(&asked.options, &GlobalDefs::default(), before.readings + 1);
     wanted.settle();
-    let findings = wanted.read(asked.options, || {});
+    let findings = wanted.read(|| {});
     let (remarks, place) = (findings.lines(), before.place);
     let usable = findings.for_reload(&GlobalDefs { place, ..GlobalDefs::default() }, &[]);
     let Findings { model, pools, permissions, envelope, .. } = usable

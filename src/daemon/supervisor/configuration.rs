@@ -14,9 +14,10 @@ use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
 
+use super::command_line::CommandLine;
 use crate::cli::{MessageFormat, Options, told};
 use crate::config::model::{GlobalDefs, Model, VirtualServer};
-use crate::config::{Fingerprint, Level, Origin, Problem, Reading, Request, read_again};
+use crate::config::{Fingerprint, Origin, Problem, Reading, read_again};
 use crate::daemon::process::os;
 use crate::daemon::vrrp_worker::instances::Instances;
 use crate::daemon::vrrp_worker::protocol::{Pool, Pools, StoredConfig};
@@ -31,13 +32,10 @@ const CLOSED: Duration = Duration::from_millis(30);
 /// After this time a file is taken as it is, whoever still writes to it.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What to read; the command line says the rest.
+/// What to read, and what for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct Wanted {
-    /// `-f`, which may be relative to a folder that the daemon has left.
-    file: OsString,
-    /// `-i`: the name of the host may have changed.
-    config_id: String,
+    given: CommandLine,
     purpose: Purpose,
     /// They go by themselves, since there may be many.
     #[serde(skip)]
@@ -117,12 +115,7 @@ impl Wanted {
     }
 
     fn new(options: &Options, purpose: Purpose) -> Self {
-        Self {
-            file: options.file.clone().into(),
-            config_id: options.config_id.clone(),
-            purpose,
-            texts: Texts::new(),
-        }
+        Self { given: CommandLine::of(options), purpose, texts: Texts::new() }
     }
 
     pub(in crate::daemon) fn take_texts(&mut self) -> Texts {
@@ -143,17 +136,16 @@ impl Wanted {
         let until = Instant::now() + PATIENCE;
         if matches!(self.purpose, Purpose::Reload { .. }) {
             while let Some(rest) =
-                unsettled(Path::new(&self.file), until.saturating_duration_since(Instant::now()))
+                unsettled(self.given.file(), until.saturating_duration_since(Instant::now()))
             {
                 thread::sleep(rest);
             }
         }
     }
 
-    /// Reads it, for a daemon with these options. `then` is called between that and the look-ups.
-    pub(in crate::daemon) fn read(self, options: Options, then: impl FnOnce()) -> Findings {
-        let options = Options { file: self.file.into(), config_id: self.config_id, ..options };
-        let mut reading = read_all(&options, &self.texts);
+    /// Reads it. `then` is called between that and the look-ups.
+    pub(in crate::daemon) fn read(self, then: impl FnOnce()) -> Findings {
+        let mut reading = read_again(&self.given.request(), &self.texts);
         let origins = std::mem::take(&mut reading.origins);
         let global = reading.model.as_ref().map(|model| model.global.clone()).unwrap_or_default();
         let mut remarks: Vec<(String, bool)> =
@@ -195,7 +187,7 @@ impl Wanted {
             Ok(model) => (model, None),
             Err(refusal) => (Model { global, ..Model::default() }, Some(refusal)),
         };
-        let mut model = in_place(model, &options);
+        let mut model = self.given.overrule(model);
         remarks.extend(find_group(&mut model.global).err().map(|line| (line, false)));
         let (permissions, envelope) = (ScriptPermissions::of(&model), Envelope::new(&model.global));
         let found = take_servers(&mut model, origins);
@@ -302,36 +294,6 @@ fn unsettled(file: &Path, left: Duration) -> Option<Duration> {
     let is_closed = age < QUIET && fs::File::open(file).is_ok_and(|file| os::nobody_writes(&file));
     let quiet = if is_closed { CLOSED } else { QUIET };
     quiet.checked_sub(age).map(|rest| rest.min(left)).filter(|rest| !rest.is_zero())
-}
-
-fn read_all(options: &Options, before: &[Option<Fingerprint>]) -> Reading {
-    let request = Request {
-        file: &options.file,
-        config_id: &options.config_id,
-        strict_includes: options.strict_includes,
-        level: Level::Host,
-        vrrp_only: options.vrrp_only,
-        namespace: options.namespace.as_deref(),
-    };
-    read_again(&request, before)
-}
-
-/// What the command line says counts more than the file.
-pub(in crate::daemon) fn in_place(mut model: Model, options: &Options) -> Model {
-    let place = &mut model.global.place;
-    place.net_namespace = options.namespace.clone().or(place.net_namespace.take());
-    if options.snmp {
-        model.global.snmp.show_everything();
-    }
-    let socket = &mut model.global.snmp.socket;
-    *socket = options.snmp_socket.clone().or(socket.take());
-    model.global.process.keep_at_stop = options.keep_at_stop;
-    model.global.process.keep_table = options.keep_ipvs;
-    if options.without_vrrp {
-        let Model { global, bfd_instances, virtual_server_groups, virtual_servers, .. } = model;
-        return Model { global, bfd_instances, virtual_server_groups, virtual_servers, ..Model::default() };
-    }
-    model
 }
 
 /// `reload_check_config`: whatever `-t` would report goes here.

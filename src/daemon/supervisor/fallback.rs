@@ -47,10 +47,11 @@ pub(in crate::daemon) struct Successor {
 /// Lets one wait while `version` takes over, which is told the same as `handover`; answers the text of that.
 pub(super) fn post(handover: &mut Handover, left: &mut exec::LeftOpen, version: &str) -> io::Result<File> {
     let successor = Successor { process: Pid::this().as_raw(), version: version.to_owned() };
-    let (mut command, mut line) = Role::Fallback(successor).command()?;
-    handover.open.fallback = Some(left.leave(&line)?);
-    let letter = exec::letter(&json::text(handover)?)?;
-    let mut child = command.as_std_mut().stdout(Stdio::from(letter.try_clone()?)).spawn()?;
+    let ((mut child, letter), mut line) = Role::Fallback(successor).start(|mut command, line| {
+        handover.open.fallback = Some(left.leave(line)?);
+        let letter = exec::letter(&json::text(handover)?)?;
+        Ok((command.as_std_mut().stdout(Stdio::from(letter.try_clone()?)).spawn()?, letter))
+    })?;
     // Its own child is who waits, so that systemd sees the end of that one if it comes to serve.
     child.wait()?;
     line.set_read_timeout(Some(START))?;

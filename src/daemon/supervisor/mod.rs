@@ -10,6 +10,7 @@ mod bfd;
 mod bus_orders;
 pub(super) mod candidate;
 mod checkers;
+pub(super) mod command_line;
 pub(super) mod configuration;
 mod connections;
 mod control;

@@ -15,7 +15,7 @@ use tokio::process::Child;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::configuration::{Findings, Texts, Wanted};
-use crate::cli::{Options, exit};
+use crate::cli::exit;
 use crate::daemon::process::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::{self, Role};
 use crate::daemon::systemd;
@@ -75,8 +75,8 @@ impl Reader {
     pub(in crate::daemon) fn start(mut wanted: Wanted) -> Result<Self, ReadError> {
         let texts = wanted.take_texts();
         let patience = patience_for(&wanted);
-        let (mut command, socket) = Role::Reader(wanted).command()?;
-        let child = command.stdout(Stdio::null()).kill_on_drop(true).spawn()?;
+        let (child, socket) = Role::Reader(wanted)
+            .start(|mut command, _| command.stdout(Stdio::null()).kill_on_drop(true).spawn())?;
         let (words, mut before) = channel::open(socket)?;
         before.send(&texts)?;
         systemd::extend(patience);
@@ -133,23 +133,23 @@ fn patience_for(wanted: &Wanted) -> Duration {
     if wanted.is_for_start() { PATIENCE_AT_START } else { PATIENCE }
 }
 
-/// Is a reader for a daemon with these options.
-pub(in crate::daemon) fn run(wanted: Wanted, options: Options) -> u8 {
+/// Is a reader.
+pub(in crate::daemon) fn run(wanted: Wanted) -> u8 {
     do_without_huge_pages();
     stay_small(patience_for(&wanted));
-    match role::supervisor().and_then(|mut supervisor| answer(wanted, options, &mut supervisor)) {
+    match role::supervisor().and_then(|mut supervisor| answer(wanted, &mut supervisor)) {
         Ok(()) => exit::OK,
         // Nobody wants to know any more.
         Err(_) => exit::FATAL,
     }
 }
 
-fn answer(wanted: Wanted, options: Options, supervisor: &mut UnixStream) -> io::Result<()> {
+fn answer(wanted: Wanted, supervisor: &mut UnixStream) -> io::Result<()> {
     let wanted = wanted.with_texts(channel::read(supervisor)?);
     wanted.settle();
     channel::write(supervisor, &Word::Reads)?;
     let mut told = Ok(());
-    let findings = wanted.read(options, || told = channel::write(supervisor, &Word::LooksUp));
+    let findings = wanted.read(|| told = channel::write(supervisor, &Word::LooksUp));
     told?;
     channel::write(supervisor, &Word::Found(Box::new(findings)))
 }
