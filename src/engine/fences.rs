@@ -105,7 +105,7 @@ impl Engine {
 
     /// The agent of a node has ended.
     pub(super) fn fence_called(&mut self, now: Instant, id: CallId, outcome: Outcome) {
-        for id in self.takeovers.fence_calls.ended(id) {
+        for (id, outcome) in self.takeovers.fence_calls.ended(id, outcome) {
             let mut fences = self.takeovers.list.iter_mut().filter_map(|one| one.fence.as_mut());
             // One that a reload has removed has nothing to say.
             let _ = fences.any(|fence| fence.ended(now, id, outcome));

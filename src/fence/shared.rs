@@ -6,6 +6,10 @@ use std::sync::Arc;
 use super::{Order, Task};
 use crate::config::model::FenceNode;
 use crate::takeover::{CallId, How};
+use crate::track::Outcome;
+
+/// By SIGTERM.
+const ENDED: Outcome = Outcome::Killed(15);
 
 /// Those that are under way.
 #[derive(Debug, Default)]
@@ -66,11 +70,13 @@ impl SharedCalls {
         }
     }
 
-    /// An agent has ended: who is to hear of it.
-    pub fn ended(&mut self, id: CallId) -> Vec<CallId> {
+    /// An agent has ended so: who is to hear of it, and what. One that was ended may say that all is well, which a caller whose own
+    /// time was not over would believe.
+    pub fn ended(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
         let is_it = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
         let Some(place) = self.0.iter().position(is_it) else { return Vec::new() };
-        self.0.swap_remove(place).callers.into_iter().map(|(caller, _)| caller).collect()
+        let heard = |(caller, told): (_, Option<How>)| (caller, told.map_or(outcome, |_| ENDED));
+        self.0.swap_remove(place).callers.into_iter().map(heard).collect()
     }
 }
 
@@ -80,6 +86,8 @@ mod tests {
 
     use super::*;
     use crate::config::model::FenceAction;
+
+    const DONE: Outcome = Outcome::Exited(0);
 
     fn node(name: &str) -> Arc<FenceNode> {
         let (agent, timeout) = ("/agent".to_owned(), Duration::from_secs(10));
@@ -104,8 +112,8 @@ mod tests {
         ] {
             assert_eq!(calls.take(order.clone()), is_new.then_some(order));
         }
-        assert_eq!(calls.ended(CallId(1)), [CallId(1), CallId(2)]);
-        assert_eq!(calls.ended(CallId(1)), []);
+        assert_eq!(calls.ended(CallId(1), DONE), [(CallId(1), DONE), (CallId(2), DONE)]);
+        assert_eq!(calls.ended(CallId(1), DONE), []);
         assert_eq!(calls.take(call(5, "a", Task::Off)), Some(call(5, "a", Task::Off)), "that one is over");
     }
 
@@ -120,7 +128,7 @@ mod tests {
         assert_eq!(calls.take(end(1, How::ByForce)), None);
         assert_eq!(calls.take(end(2, How::Politely)), Some(end(1, How::Politely)));
         assert_eq!(calls.take(end(2, How::ByForce)), Some(end(1, How::ByForce)));
-        assert_eq!(calls.ended(CallId(1)), [CallId(1), CallId(2)]);
+        assert_eq!(calls.ended(CallId(1), DONE), [(CallId(1), ENDED), (CallId(2), ENDED)]);
         assert_eq!(calls.take(end(3, How::ByForce)), Some(end(3, How::ByForce)));
     }
 
@@ -130,10 +138,12 @@ mod tests {
         let call = |id| Order::Call(CallId(id), node("a"), Task::Off);
         let (late, kill) = (|id| Order::Late(CallId(id)), |id| Order::End(CallId(id), How::ByForce));
         assert_eq!((calls.take(call(1)), calls.take(call(2))), (Some(call(1)), None));
+        assert_eq!(calls.take(call(4)), None);
         assert_eq!(calls.take(late(2)), None);
         assert_eq!(calls.take(late(1)), Some(late(1)));
         assert_eq!(calls.take(kill(1)), Some(kill(1)));
         assert_eq!(calls.take(call(3)), Some(call(3)), "nobody joins one that hangs");
-        assert_eq!(calls.ended(CallId(1)), [CallId(1), CallId(2)]);
+        let heard = [1, 2, 4].map(|id| (CallId(id), ENDED));
+        assert_eq!(calls.ended(CallId(1), DONE), heard, "whatever it says then");
     }
 }
