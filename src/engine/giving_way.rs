@@ -10,7 +10,7 @@ use super::leases::Permit;
 use super::takeovers::Guarded;
 use crate::fence::Fencing;
 use crate::lease::{Asker, Claim};
-use crate::units::Instant;
+use crate::units::{Instant, Priority};
 use crate::vrrp::State;
 
 /// Who has left for a better node and serves again does so for this long at least: a node that cannot serve for long would move the
@@ -26,6 +26,8 @@ pub(super) struct GivingWay {
     to: Option<(Asker, Instant)>,
     /// While it does not serve that goes with the time.
     back_since: Option<Instant>,
+    /// The highest priority that it has had since it serves.
+    highest: Option<Priority>,
 }
 
 impl Permit {
@@ -45,12 +47,13 @@ impl Engine {
             return;
         };
         let instances = || members.iter().map(|slot| &self.routers[*slot].instance);
-        let GivingWay { to, back_since } = &mut permit.giving_way;
+        let GivingWay { to, back_since, highest } = &mut permit.giving_way;
         if !instances().any(|member| member.state() == State::Master) {
-            (*to, *back_since) = (None, back_since.map(|_| now));
+            (*to, *back_since, *highest) = (None, back_since.map(|_| now), None);
             return;
         }
         let own = instances().map(|member| member.priority()).min();
+        *highest = own.max(*highest);
         let is_better = |asker: &Asker| {
             own.is_some_and(|own| asker.claim.priority > own)
                 && instances().all(|member| member.source() != Some(asker.address))
@@ -66,7 +69,9 @@ impl Engine {
             return;
         }
         let Some(asker) = asker else { return };
-        let rests = !asker.claim.is_ordered && back_since.is_some_and(|since| now.since(since) < REST);
+        // Whose own check has failed does not serve well: the other one is not what is unsteady then.
+        let is_urgent = asker.claim.is_ordered || own < *highest;
+        let rests = !is_urgent && back_since.is_some_and(|since| now.since(since) < REST);
         // While another node is being fenced, the next one would have to begin anew.
         let is_busy = !fence.as_ref().is_none_or(Fencing::is_clear);
         if !rests && !is_busy {

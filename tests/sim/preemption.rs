@@ -9,7 +9,7 @@ use vrrpd::simulate::{Lan, Random, wire};
 use vrrpd::units::{IfName, Priority};
 
 use crate::conf::{ms, secs};
-use crate::configurations::address;
+use crate::configurations::{address, instance, model};
 use crate::leases::{LONGEST, Referee, grouped, leased, leased_with, mend, serves, serves_next, strike};
 
 /// From the word of a master that leaves until a better node serves: its skew, and two questions to the store.
@@ -173,6 +173,26 @@ fn a_better_node_that_never_serves_for_long_moves_the_address_seldom() {
         lan.store.cut.clear();
     }
     assert!((10..=20).contains(&moves), "{moves} in ten minutes");
+}
+
+#[test]
+fn a_master_whose_check_fails_again_and_again_leaves_each_time() {
+    let check = "vrrp_script web {\n script /bin/true\n interval 1\n weight -150\n}\n".to_owned();
+    let checked = model(&(check + &instance("VI", 51, "eth0", 200, " track_script {\n web\n }\n")));
+    let best = Model { takeovers: leased(200, "").takeovers, ..checked };
+    let mut lan = nodes_of(vec![best, preempting(leased(100, ""))], 1);
+    (0..2).for_each(|host| lan.start(host).unwrap());
+    for round in 0..3 {
+        let is_back = (0..70).any(|_| {
+            lan.run_for(secs(1));
+            serves(&lan) == [0]
+        });
+        assert!(is_back, "round {round}");
+        lan.set_check(0, "web", false).unwrap();
+        lan.run_for(secs(8));
+        assert_eq!(serves(&lan), [1], "round {round}");
+        lan.set_check(0, "web", true).unwrap();
+    }
 }
 
 #[test]
