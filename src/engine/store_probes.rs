@@ -22,8 +22,9 @@ impl Engine {
     /// Takes the next step with the store of a takeover that does not need it yet.
     pub(super) fn probe_store(&mut self, now: Instant, nth: usize, out: &mut Vec<Action>) {
         let Takeovers { list, leases, .. } = &mut self.takeovers;
-        let Some(Guarded { takeover, permit: Some(permit), .. }) = list.get_mut(nth) else { return };
+        let Some(Guarded { takeover, members, permit: Some(permit), .. }) = list.get_mut(nth) else { return };
         let name = &takeover.settings().name;
+        permit.probe.follow(now, members.iter().any(|slot| self.routers[*slot].instance.follows_a_master()));
         let asked = permit.probe.go_on(now, name, &permit.lease, &mut leases.next_question);
         let Some(asked) = asked else { return };
         let node = self.known_as(nth);

@@ -34,15 +34,14 @@ impl Seen {
 }
 
 impl Guarded {
-    /// `follows` a master.
-    fn has(&self, what: Trouble, follows: bool) -> bool {
+    fn has(&self, what: Trouble) -> bool {
         let lease = self.permit.as_ref().map(|permit| &permit.lease);
         match what {
             Trouble::Store => lease.is_some_and(Lease::is_silent) || self.store_fault().is_some(),
             Trouble::Path => lease.is_some_and(Lease::is_elsewhere),
             Trouble::Unguarded => {
                 lease.is_some_and(Lease::is_unused_by_a_worse_node)
-                    || (follows && self.permit.as_ref().is_some_and(|permit| permit.probe.finds_it_free()))
+                    || self.permit.as_ref().is_some_and(|permit| permit.probe.finds_it_unused())
             }
             Trouble::Fence => self.fence.as_ref().is_some_and(|fence| fence.is_stuck()),
             Trouble::Unclean => self.takeover.is_littered(),
@@ -56,8 +55,7 @@ impl Engine {
         let mut there = Vec::new();
         for one in &self.takeovers.list {
             let first = one.members.first().map(|slot| self.routers[*slot].id);
-            let follows = one.members.iter().any(|slot| self.routers[*slot].instance.follows_a_master());
-            let all = Trouble::ALL.into_iter().filter(|what| one.has(*what, follows));
+            let all = Trouble::ALL.into_iter().filter(|what| one.has(*what));
             there.extend(all.filter_map(|what| Some((first?, what))));
         }
         let seen = &mut self.takeovers.troubles;

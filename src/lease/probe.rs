@@ -25,11 +25,13 @@ pub struct Probe {
     fault: Option<(Instant, String)>,
     /// How often in a row nobody had the lease. Once means little: the master may have changed just then.
     free: u8,
+    /// A master is heard.
+    follows: bool,
 }
 
 impl Default for Probe {
     fn default() -> Self {
-        Self { asked: None, ask_at: Instant::ZERO, is_doubted: false, fault: None, free: 0 }
+        Self { asked: None, ask_at: Instant::ZERO, is_doubted: false, fault: None, free: 0, follows: false }
     }
 }
 
@@ -39,9 +41,16 @@ impl Probe {
         self.fault.as_ref()
     }
 
-    /// Whether nobody has the lease for longer than a change of the master takes.
-    pub fn finds_it_free(&self) -> bool {
-        self.free > 1
+    /// Whether a master is heard and nobody has the lease, for longer than a change of the master takes.
+    pub fn finds_it_unused(&self) -> bool {
+        self.follows && self.free > 1
+    }
+
+    /// A master is heard, or none. That the lease was free before one came says nothing about that one.
+    pub fn follow(&mut self, now: Instant, follows: bool) {
+        if !std::mem::replace(&mut self.follows, follows) && follows && self.free > 0 {
+            (self.free, self.ask_at) = (0, now);
+        }
     }
 
     /// The store, or how it is asked, is another one.

@@ -108,3 +108,10 @@ fn what_was_told_is_over_with_the_daemon() {
     lan.stop(0).unwrap();
     assert_eq!(lan.witness.0, [(0, "store", true)]);
 }
+
+#[test]
+fn a_lease_that_was_free_before_there_was_a_master_is_no_trouble() {
+    let mut lan = nodes([200, 100].map(|priority| leased(priority, " advert_int 3\n")));
+    lan.run_for(secs(200));
+    assert_eq!(lan.witness.0, []);
+}
