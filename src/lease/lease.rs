@@ -12,6 +12,8 @@ use crate::units::Instant;
 
 /// What a store is asked for where nothing else is said.
 const USUAL: Duration = Duration::from_secs(6);
+/// No configuration asks for more, so a store that says more is not believed: the addresses would outlive everything.
+const LONGEST: Duration = Duration::from_secs(60);
 /// The address is to be gone so long before the store gives it to others.
 pub(super) const MARGIN: Duration = Duration::from_secs(2);
 /// Between two renewals.
@@ -219,6 +221,7 @@ impl Lease {
             (Question::Renew(_), Finding::Ours(_)) if self.has_lapsed => self.ask_at = answer.sent + RENEWAL,
             (Question::Renew(_), Finding::Free | Finding::HeldBy(_)) if self.has_lapsed => self.id = None,
             (Question::Take(_) | Question::Renew(_), Finding::Ours(ttl)) => {
+                let ttl = ttl.min(LONGEST);
                 let until = answer.sent + ttl.saturating_sub(MARGIN);
                 if until > now {
                     if self.until.is_none() || self.is_alone() {

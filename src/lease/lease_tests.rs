@@ -1,5 +1,7 @@
 //! What is asked when, and until when the address may be here.
 
+use proptest::prelude::*;
+
 use super::*;
 use crate::units::Priority;
 
@@ -376,5 +378,44 @@ fn who_has_the_lease_hears_of_a_better_node_for_as_long_as_that_one_asks() {
     ] {
         assert_eq!(desk.ask(ms, SERVE, finding), Question::Renew(LeaseId(1)));
         assert_eq!((desk.lease.asker(), desk.lease.until().is_some()), (want, true), "{ms}");
+    }
+}
+
+/// Whatever is well-formed, true or not.
+fn any_finding() -> impl Strategy<Value = Finding> {
+    let ttl = prop_oneof![0..10_u64, Just(u64::MAX), any::<u64>()].prop_map(Duration::from_secs);
+    let claim = Claim { priority: Priority::clamped(200), is_ordered: false };
+    let asker = Asker { address: [10, 0, 0, 9].into(), claim };
+    prop_oneof![
+        Just(Finding::Free),
+        Just(held_by("10.0.0.9")),
+        Just(unknown()),
+        Just(Finding::Marked(Vec::new())),
+        ttl.clone().prop_map(Finding::Ours),
+        ttl.prop_map(move |ttl| Finding::Wanted(ttl, asker)),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn a_store_that_lies_keeps_nobody_busy_and_no_address_for_ever(
+        on_loss in prop::sample::select(&[StoreLoss::Release, StoreLoss::Keep, StoreLoss::Vrrp]),
+        findings in prop::collection::vec(prop::option::weighted(0.9, any_finding()), 1..60),
+    ) {
+        let (mut desk, mut now) = (Desk::with(on_loss), 0);
+        for finding in findings {
+            match (desk.step(now, SERVE), finding) {
+                (Some((to, _)), Some(finding)) => {
+                    desk.lease.hear(at(now + 2), Answer { to, sent: at(now), finding });
+                    now += 2;
+                }
+                _ => {
+                    let next = desk.lease.deadline().unwrap();
+                    prop_assert!(next > at(now));
+                    now = next.since(at(0)).as_millis().try_into().unwrap();
+                }
+            }
+            prop_assert!(desk.lease.ends().is_none_or(|ends| ends <= at(now) + LONGEST));
+        }
     }
 }
