@@ -40,6 +40,7 @@ impl Instance {
 
     /// Its turn has come, but other members still hear a master: waits a whole master-down time again.
     pub fn wait_for_group(&mut self, now: Instant) {
+        self.miss_loser(now);
         if let Phase::Backup(backup) = &mut self.phase {
             debug!(instance = %self.name, "Receive advertisement timeout; waiting for the sync group");
             (backup.since, backup.wait, backup.wishes) = (now, Wait::MasterDown, true);
