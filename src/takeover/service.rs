@@ -1,16 +1,19 @@
 //! One service: what is known of it, and the call of its agent that is under way.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::{CallId, How, Order, Patience, Task};
-use crate::config::model::VrrpService;
+use crate::config::model::{Agent, VrrpService};
 use crate::track::Outcome;
 use crate::units::Instant;
 
 /// Exit status of a monitor: the service runs, though not as well as it should.
 const DEGRADED: i32 = 190;
+/// Those by which it says that the service cannot run on this node: wrong parameters, a lacking program or permission.
+const HOPELESS: RangeInclusive<i32> = 2..=6;
 
 /// What is known of a service on this node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +57,8 @@ pub(super) struct Call {
 pub(super) enum Ending {
     Done,
     Failed,
+    /// The same, and another start would not help.
+    Hopeless,
     /// It was ended because nobody wanted it any more.
     Unwanted,
 }
@@ -122,7 +127,14 @@ impl Service {
 
     /// The agent has ended.
     pub(super) fn ended(&mut self, outcome: Outcome) -> Option<(Task, Ending)> {
-        self.call.take().map(|call| (call.task, call.result(Some(outcome))))
+        let call = self.call.take()?;
+        // systemd says 3 of any unit that does not run.
+        let is_ocf = !matches!(self.settings.agent, Agent::Systemd(_));
+        let is_hopeless = matches!(outcome, Outcome::Exited(status) if is_ocf && HOPELESS.contains(&status));
+        Some(match call.result(Some(outcome)) {
+            Ending::Failed if is_hopeless && !call.patience.has_ended() => (call.task, Ending::Hopeless),
+            ending => (call.task, ending),
+        })
     }
 }
 

@@ -315,7 +315,7 @@ impl Takeover {
                 (service.condition, service.monitor_at) = (Condition::Running, monitor_at);
             }
             (Task::Start, Ending::Unwanted) => service.condition = Condition::Broken,
-            (Task::Start, Ending::Failed) => {
+            (Task::Start, Ending::Failed | Ending::Hopeless) => {
                 error!("({takeover}) service {name} does not start");
                 service.condition = Condition::Broken;
                 self.give_up(now);
@@ -325,7 +325,7 @@ impl Takeover {
                 service.condition = Condition::Stopped;
                 self.left_running.retain(|left| *left != service.settings.number());
             }
-            (Task::Stop, Ending::Failed) => {
+            (Task::Stop, Ending::Failed | Ending::Hopeless) => {
                 error!("({takeover}) service {name} does not stop: it may still run here");
                 service.condition = Condition::Unclean;
                 if serves {
@@ -334,11 +334,11 @@ impl Takeover {
             }
             (Task::Monitor, Ending::Done) => service.monitor_at = monitor_at,
             (Task::Monitor, Ending::Unwanted) => {}
-            (Task::Monitor, Ending::Failed) => {
+            (Task::Monitor, Ending::Failed | Ending::Hopeless) => {
                 warn!("({takeover}) service {name} has failed");
                 service.condition = Condition::Broken;
                 let (limit, time) = (self.settings.fail_limit, self.settings.fail_time);
-                if self.failures.add(now, limit, time) {
+                if self.failures.add(now, limit, time) || result == Ending::Hopeless {
                     self.give_up(now);
                 }
             }
@@ -349,7 +349,7 @@ impl Takeover {
         let service = &mut self.former[at].service;
         service.condition = match (task, result) {
             (Task::Stop, Ending::Done | Ending::Unwanted) => Condition::Stopped,
-            (Task::Stop, Ending::Failed) => {
+            (Task::Stop, Ending::Failed | Ending::Hopeless) => {
                 error!(
                     "({}) service {} does not stop: it may still run here",
                     self.settings.name, service.settings.name

@@ -261,6 +261,23 @@ fn the_third_failure_in_time_is_the_last() {
 }
 
 #[test]
+fn a_service_that_cannot_run_here_is_not_started_again() {
+    let unit = Agent::Systemd("fs.service".to_owned());
+    for (agent, status, starts) in
+        [(None, 1, true), (None, 2, false), (None, 6, false), (Some(unit), 3, true)]
+    {
+        let mut settings = settings(&["fs"], &[]);
+        agent.into_iter().for_each(|agent| Arc::make_mut(&mut settings.above[0]).agent = agent);
+        let mut node = Node::new(settings);
+        for line in ["serve", "start fs 0", "10000", &format!("monitor fs {status}"), "stop fs 0"] {
+            node.tell(line);
+        }
+        assert_eq!(node.trace.ends_with("stop fs 0: start fs\n"), starts, "{}", node.trace);
+        assert_eq!(node.takeover.gives_up(), !starts, "{status}");
+    }
+}
+
+#[test]
 fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
     let mut node = Node::new(settings(&["fs", "db"], &["app"]));
     for line in ["serve", "start fs 0", "start db 0", "start app 0"] {
