@@ -16,6 +16,9 @@ use nix::unistd::Pid;
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Longest description that is read.
 const MOST: u64 = 1 << 20;
+/// Programs by which agents ask Pacemaker, or tell it something.
+const OF_PACEMAKER: [&str; 7] =
+    ["crm_attribute", "crm_resource", "crm_node", "crm_mon", "crm_master", "attrd_updater", "cibadmin"];
 
 /// What an agent advises and knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,6 +35,8 @@ pub(crate) struct Advice {
     pub(crate) monitor: Option<Duration>,
     /// Time between two such questions.
     pub(crate) interval: Option<Duration>,
+    /// A program of Pacemaker that its text names.
+    pub(crate) calls: Option<&'static str>,
 }
 
 /// Asks an agent; what stands behind "an agent that" when it cannot be used.
@@ -47,7 +52,15 @@ pub(super) fn ask(program: &Path) -> Result<Advice, &'static str> {
     if elements(&text, "action").any(|action| attribute(action, "name") == Some("promote")) {
         return Err("wants Pacemaker, which promotes one of several");
     }
-    Ok(advice)
+    Ok(Advice { calls: tool_of_pacemaker(program), ..advice })
+}
+
+fn tool_of_pacemaker(program: &Path) -> Option<&'static str> {
+    let mut text = Vec::new();
+    fs::File::open(program).ok()?.take(MOST).read_to_end(&mut text).ok()?;
+    let text = String::from_utf8_lossy(&text);
+    let lines = || text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    OF_PACEMAKER.into_iter().find(|tool| lines().any(|line| line.contains(tool)))
 }
 
 /// What a program says that reads this, if it ends in time; what stands behind "an agent that" when it cannot be executed.
@@ -94,6 +107,7 @@ fn read(text: &str) -> Advice {
         stop: time("stop", "timeout"),
         monitor: time("monitor", "timeout"),
         interval: time("monitor", "interval"),
+        calls: None,
     }
 }
 
@@ -182,6 +196,7 @@ mod tests {
             stop: Some(Duration::from_millis(500)),
             monitor: seconds(60),
             interval: seconds(10),
+            calls: None,
         };
         assert_eq!(read(DUMMY), advice);
     }

@@ -165,6 +165,10 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
             return None;
         }
     };
+    if let Some(tool) = advice.calls {
+        let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
+        context.problems.add(place, Fault::Remark { keyword: "agent", what });
+    }
     for Located { value: (param, _), place } in &draft.params {
         if let Some(known) = &advice.params
             && !known.contains(param)
