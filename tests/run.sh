@@ -43,7 +43,7 @@ laboratory() {
 
 packages=(keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps
     openssl qemu-system-x86 busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus dbus
-    snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents)
+    snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents)
 missing=()
 for package in "${packages[@]}"; do
     dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q '^install ok installed$' || missing+=("$package")

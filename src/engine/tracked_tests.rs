@@ -63,7 +63,7 @@ fn an_owner_claims_the_address_of_a_virtual_server_only_when_the_kernel_has_take
     assert_eq!(begun(&[]).0.tell(1, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
     // The table of a daemon that was killed is still there.
     let (key, memory) = (member(2, 255).key(), Default::default());
-    let past = Past { key, state: vrrp::State::Master, last_advert: at(0), hooks_wait: false, memory };
+    let past = Past { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
     assert_eq!(begun(&[past]).1, ["V2 says 255", "V1 says 255"]);
 }
 

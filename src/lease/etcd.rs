@@ -78,6 +78,38 @@ pub fn ask(
     found.unwrap_or_else(Finding::Unknown)
 }
 
+/// The same, with the token of a lease that is ours: the revision at which its key was made, which grows with each change of hands.
+pub fn ask_with_token(
+    question: Question,
+    subject: Subject<'_>,
+    post: &mut dyn FnMut(&str, String) -> Result<Reply, String>,
+) -> (Finding, Option<u64>) {
+    let mut last = None;
+    let finding = ask(question, subject, &mut |path, body| {
+        let reply = post(path, body)?;
+        last = revision(&reply.1, subject);
+        Ok(reply)
+    });
+    let token = last.filter(|_| matches!(finding, Finding::Ours(_) | Finding::Wanted(..)));
+    (finding, token)
+}
+
+/// That of a transaction which has made the key, or of the key that was found.
+fn revision(said: &Value, subject: Subject<'_>) -> Option<u64> {
+    let number = if said["succeeded"] == true {
+        &said["header"]["revision"]
+    } else {
+        let range = said["responses"][0].get("response_range").unwrap_or(said);
+        &key_in(range, subject)?["create_revision"]
+    };
+    number.as_str()?.parse().ok()
+}
+
+/// The key of who has the lease, among what a range has found.
+fn key_in<'r>(range: &'r Value, subject: Subject<'_>) -> Option<&'r Value> {
+    range["kvs"].as_array()?.iter().find(|one| !requests::is_one(one, subject))
+}
+
 fn take(
     id: LeaseId,
     subject: Subject<'_>,
@@ -159,9 +191,7 @@ pub(super) fn holder(
     if !range["header"].is_object() {
         return Err("an answer that is none of etcd's".to_owned());
     }
-    let found =
-        range["kvs"].as_array().and_then(|all| all.iter().find(|one| !requests::is_one(one, subject)));
-    let Some(found) = found else { return Ok(Finding::Free) };
+    let Some(found) = key_in(range, subject) else { return Ok(Finding::Free) };
     let lease = found["lease"].as_str().and_then(|lease| lease.parse().ok()).map(LeaseId);
     match ours.filter(|(id, _)| lease == Some(*id)) {
         Some((_, ttl)) => Ok(Finding::Ours(ttl)),
@@ -322,6 +352,28 @@ mod tests {
             (Question::Return(ours), vec![("/v3/lease/revoke", 404, "{}")], unknown("HTTP status 404")),
         ] {
             assert_eq!(come_of(question, &answers), want, "{question:?} {answers:?}");
+        }
+    }
+
+    #[test]
+    fn the_token_is_the_revision_of_the_key_and_only_for_who_has_it() {
+        let range = r#"{"header":{"revision":"90"},"kvs":[{"lease":"77","create_revision":"41"}]}"#;
+        let found = format!(r#"{{"header":{{"revision":"90"}},"responses":[{{"response_range":{range}}}]}}"#);
+        let (granted, alive) = (r#"{"TTL":"6"}"#, r#"{"result":{"TTL":"6"}}"#);
+        for (question, answers, want) in [
+            (
+                Question::Take(LeaseId(77)),
+                [granted, r#"{"header":{"revision":"41"},"succeeded":true}"#],
+                Some(41),
+            ),
+            (Question::Take(LeaseId(77)), [granted, &found], Some(41)),
+            (Question::Take(LeaseId(78)), [granted, &found], None),
+            (Question::Renew(LeaseId(77)), [alive, range], Some(41)),
+            (Question::Renew(LeaseId(78)), [alive, range], None),
+        ] {
+            let mut texts = answers.iter();
+            let mut post = |_: &str, _| Ok((200, serde_json::from_str(texts.next().unwrap()).unwrap()));
+            assert_eq!(ask_with_token(question, SUBJECT, &mut post).1, want, "{question:?} {answers:?}");
         }
     }
 

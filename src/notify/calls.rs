@@ -16,6 +16,8 @@ pub(super) struct Call {
     pub(super) command: Command,
     /// Words after the configured ones.
     pub(super) appended: Vec<String>,
+    /// What it finds in its environment beside that of the daemon.
+    pub(super) variables: Vec<(String, String)>,
 }
 
 /// The command lines of the hooks that run at a change, in the order of their start.
@@ -43,7 +45,7 @@ pub(super) fn calls(notice: &Notice) -> Vec<Call> {
     };
     let call = |command: &Command, appended| {
         let (instance, command) = (Arc::clone(&notice.name), command.clone());
-        Call { instance, command, appended }
+        Call { instance, command, appended, variables: Vec::new() }
     };
     let own = own.iter().map(|command| call(command, alert_words(notice).unwrap_or_default()));
     let every = word.and_then(|word| Some(call(scripts.every.as_ref()?, arguments(notice, word))));

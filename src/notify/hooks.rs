@@ -88,9 +88,17 @@ impl Hooks {
         self.permissions = permissions;
     }
 
-    /// Takes a change of an instance; its hooks start when [`Self::due`] is called next, or when it is their turn.
-    pub fn notice(&mut self, now: Instant, instance: InstanceId, notice: &Notice) {
+    /// Takes a change of an instance; its hooks start when [`Self::due`] is called next, or when it is their turn, with `variable` in their
+    /// environment.
+    pub fn notice(
+        &mut self,
+        now: Instant,
+        instance: InstanceId,
+        notice: &Notice,
+        variable: Option<(String, String)>,
+    ) {
         let mut calls = calls(notice);
+        calls.iter_mut().for_each(|call| call.variables.extend(variable.clone()));
         calls.retain(|call| self.permissions.get(&call.command).is_ok());
         match notice.kind {
             NoticeKind::Entered(_) | NoticeKind::Deleted => {
@@ -241,7 +249,8 @@ impl Hooks {
         let configured = call.command.argv.iter().skip(1);
         let args = configured.chain(&call.appended).cloned().collect();
         let (group, permission, starter) = (Group::default(), permission.clone(), self.starter.clone());
-        let (script, instance) = (call.command.argv.join(" "), call.instance.clone());
+        let (script, instance, variables) =
+            (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
         self.groups.insert(id, group.clone());
         self.fresh.insert(id);
         let settled = self.settled.0.clone();
@@ -250,7 +259,7 @@ impl Hooks {
             let settle = || {
                 let _ = settled.send(id);
             };
-            let mut starts = pin!(starter.start(group, permission, args, None));
+            let mut starts = pin!(starter.start_with(group, permission, args, variables, [None, None]));
             let started = match timeout(Self::STARTING, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {

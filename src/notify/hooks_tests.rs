@@ -52,7 +52,7 @@ impl Lab {
             scripts,
             reason: Reason::Start,
         };
-        self.hooks.notice(self.now, A, &notice);
+        self.hooks.notice(self.now, A, &notice, None);
         self.drive();
     }
 
@@ -164,7 +164,7 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
             scripts: Arc::clone(&scripts),
             reason: Reason::Start,
         };
-        lab.hooks.notice(lab.now, InstanceId(number), &notice);
+        lab.hooks.notice(lab.now, InstanceId(number), &notice, None);
     }
     let mut told = Vec::new();
     lab.hooks.due(lab.now, |instance| told.push(instance));

@@ -68,10 +68,11 @@ const NODE_IS_OFF: i32 = 2;
 type Complaints = (String, String);
 
 impl Agents {
-    /// Does what a takeover orders of its agents. Must be called within a runtime.
-    pub fn perform(&mut self, order: Order) {
+    /// Does what a takeover orders of its agents; `variable` is one more for a service of this name. Must be called within a
+    /// runtime.
+    pub fn perform(&mut self, order: Order, variable: impl FnOnce(&str) -> Option<(String, String)>) {
         match order {
-            Order::Call(id, service, task) => self.call(id, &service, task),
+            Order::Call(id, service, task) => self.call(id, &service, task, variable(&service.name)),
             Order::End(id, how) => self.end(id, how),
             // Those are for instances.
             Order::Release | Order::Withhold => {}
@@ -87,13 +88,13 @@ impl Agents {
         }
     }
 
-    fn call(&mut self, id: CallId, service: &VrrpService, task: Task) {
+    fn call(&mut self, id: CallId, service: &VrrpService, task: Task, variable: Option<(String, String)>) {
         let whom = format!("service {}", service.name);
         if task != Task::Monitor {
             info!("{whom}: {task}");
         }
-        let (program, args, variables) =
-            (service.agent.program(), words(service, task), variables(service, task));
+        let (program, args) = (service.agent.program(), words(service, task));
+        let variables = variables(service, task).into_iter().chain(variable).collect();
         let (task, told) = (task.to_string(), Told::Failures);
         self.start(id, Called { whom, task, told, program, args, variables, input: None });
     }

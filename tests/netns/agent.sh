@@ -32,7 +32,7 @@ if [ -e "$own.fail-$1" ]; then
     exit 1
 fi
 case $1 in
-start) touch "$own.runs" ;;
+start) echo "${VRRPD_TOKEN:-}" >"$own.runs" ;;
 stop) rm -f "$own.runs" ;;
 monitor) [ -e "$own.runs" ] || exit 7 ;;
 *) exit 3 ;;

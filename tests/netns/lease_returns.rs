@@ -1,10 +1,13 @@
 //! A better node that comes back under a lease gets the address in order, from a real etcd.
 
+use std::fs;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use tempfile::TempDir;
 
 use crate::asked::ask;
+use crate::checks::executable;
 use crate::cluster::{Cluster, LIMIT, configuration, lease};
 use crate::services::{Agents, TAKEN};
 
@@ -40,9 +43,12 @@ fn a_better_node_that_is_back_has_the_address_again_after_a_moment() {
 
 #[test]
 fn services_stop_before_they_start_on_the_better_node() {
-    let agents = Agents::new();
+    let (agents, folder) = (Agents::new(), TempDir::with_prefix("vrrpd-hook-").unwrap());
+    let heard = folder.path().join("tokens");
+    let hook = executable(folder.path(), "hook", &format!("echo $VRRPD_TOKEN >> {}", heard.display()));
     let cluster = Cluster::of(|number, priority| {
-        agents.configuration(number, priority, "").replace(" fail_limit", &(lease("release") + " fail_limit"))
+        let text = agents.configuration(number, priority, &format!("notify_master {} root", hook.display()));
+        text.replace(" fail_limit", &(lease("release") + " fail_limit"))
     });
     let [first, second] = &cluster.nodes;
     let wait = |what, condition: &dyn Fn() -> bool| {
@@ -54,14 +60,25 @@ fn services_stop_before_they_start_on_the_better_node() {
         })
     };
     wait("node 1 serves", &|| agents.serves(first, 1));
+    let token = |number| {
+        wait("it has a token", &|| agents.token(number, "app").is_some());
+        agents.token(number, "fs").unwrap()
+    };
+    let mut tokens = vec![token(1)];
     first.signal(Signal::SIGTERM);
     wait("node 2 serves", &|| agents.serves(second, 2));
+    tokens.push(token(2));
+    wait("its hook has run", &|| {
+        fs::read_to_string(&heard).is_ok_and(|text| text.contains(&format!("{}\n", tokens[1])))
+    });
     agents.asked(2);
     let began = Instant::now();
     first.start_again();
     wait("node 1 serves again", &|| agents.serves(first, 1));
     assert_eq!(agents.asked(2), "stop app with, stop fs without");
     assert!(agents.asked(1).ends_with(TAKEN));
+    tokens.push(token(1));
+    assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
     let none = cluster.until(0, began).none;
     assert!(none < Duration::from_secs(2), "{none:?}");
 }

@@ -64,6 +64,15 @@ impl Agents {
         self.folder.path().join(format!("{number}/{service}.runs")).exists()
     }
 
+    /// The token with which a service was started.
+    pub(crate) fn token(&self, number: usize, service: &str) -> Option<u64> {
+        fs::read_to_string(self.folder.path().join(format!("{number}/{service}.runs")))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
+    }
+
     /// Lets the agent hang or fail: `fs.hang-start`.
     fn tell(&self, number: usize, what: &str) {
         fs::write(self.folder.path().join(format!("{number}/{what}")), "").unwrap();
@@ -198,4 +207,34 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
     reload(&good.replace("  app\n", "").replacen("vrrp_service app", "vrrp_service unused", 1));
     lab.wait(LIMIT, "one that nobody starts is a mistake", || node.said("is started by nobody") > 0);
     assert!(agents.serves(&node, 1));
+}
+
+/// Debian's `resource-agents`.
+#[test]
+fn agents_of_pacemaker_run_without_it_or_are_told_of() {
+    let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());
+    let file = |agent: &str, params: &str| {
+        format!(
+            "vrrp_instance web {{\n interface eth0\n virtual_router_id 51\n priority 255\n virtual_ipaddress {{\n  \
+             {ADDRESS}\n }}\n}}\nvrrp_service one {{\n agent ocf:heartbeat:{agent}\n interval 0.3\n params {{\n  \
+             {params}\n }}\n}}\nvrrp_takeover web {{\n services {{\n  one\n  address\n }}\n}}\n"
+        )
+    };
+    for (agent, params, is_right, words) in [
+        ("Filesystem", "device /dev/vg/db\n  directory /srv/db\n  fstype xfs", true, ""),
+        ("Filesystem", "device /dev/vg/db\n  directory /srv/db\n  fstyp xfs", false, "`fstype`"),
+        ("Filesystm", "device /dev/vg/db", false, "ocf:heartbeat:Filesystem"),
+        ("Stateful", "state /run/state", false, "wants Pacemaker"),
+        ("ethmonitor", "interface eth0", true, "which fails without Pacemaker"),
+    ] {
+        let (status, said) = lab.place(1).run(Program::Subject, &file(agent, params), &["-t"]);
+        let says_it = said.contains(words) && said.is_empty() == words.is_empty();
+        assert!(says_it && (status == Some(0)) == is_right, "{agent}: {status:?} {said}");
+    }
+    let state = folder.path().join("runs");
+    let node = lab.place(1).start(Program::Subject, &file("Dummy", &format!("state {}", state.display())));
+    lab.wait(LIMIT, "it serves", || node.has(ADDRESS));
+    fs::remove_file(&state).expect("the service ran before the address came");
+    lab.wait(LIMIT, "the service is started again", || state.exists() && node.has(ADDRESS));
+    assert!(node.stop(LIMIT).success() && !state.exists());
 }

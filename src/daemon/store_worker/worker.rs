@@ -54,16 +54,18 @@ fn work() -> io::Result<()> {
     loop {
         let sent = kernel::now();
         let ToStore { takeover, store, node, id, question, mark } = &asked;
-        let finding = match &mut round {
+        let (finding, token) = match &mut round {
             Ok(round) => {
                 (round.until, round.is_refused) = (sent + LONGEST_QUESTION, false);
                 let subject = Subject { takeover, node, ttl: store.ttl, mark: mark.as_deref() };
-                etcd::ask(*question, subject, &mut |path, body| round.ask(&store.servers, path, &body))
+                etcd::ask_with_token(*question, subject, &mut |path, body| {
+                    round.ask(&store.servers, path, &body)
+                })
             }
-            Err(why) => Finding::Unknown(why.clone()),
+            Err(why) => (Finding::Unknown(why.clone()), None),
         };
         let is_of_use = !matches!(finding, Finding::Unknown(_));
-        channel::write(&mut worker, &Answer { to: *id, sent, finding })?;
+        channel::write(&mut worker, &(Answer { to: *id, sent, finding }, token))?;
         let now = kernel::now();
         let pause = if matches!(question, Question::Renew(_)) { PAUSE } else { LONG_PAUSE };
         let is_refused = round.as_ref().is_ok_and(|round| round.is_refused);

@@ -196,7 +196,7 @@ impl Executor {
                 None
             }
             Action::Service(order) => {
-                self.agents.perform(order);
+                self.agents.perform(order, |service| self.stores.tokens.of_service(service));
                 None
             }
             Action::Fence(order) => {
@@ -360,7 +360,7 @@ impl Executor {
     /// In keepalived's order: the hooks, of which those whose turn it is start, the FIFOs, a mail.
     fn tell(&mut self, id: InstanceId, notice: &Notice) {
         let now = kernel::now();
-        self.hooks.notice(now, id, notice);
+        self.hooks.notice(now, id, notice, self.stores.tokens.of_hooks(&notice.name));
         if !self.hooks.wait(id) && !self.backlog.has_notice(id) {
             // There is none for this.
             self.states.hooks_started(id);

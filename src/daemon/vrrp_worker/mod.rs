@@ -22,6 +22,7 @@ pub(super) mod state_file;
 mod state_records;
 mod stop;
 mod stores;
+mod tokens;
 pub(super) mod turns;
 pub(super) mod wake;
 mod watches;

@@ -67,6 +67,7 @@ impl Worker {
             unpacked;
         self.fingerprints = fingerprints;
         self.executor.reload(permissions);
+        self.executor.stores.tokens.follow(&model.takeovers);
         self.executor.watch_routing(&model);
         self.executor.firewall.reconfigure(&model.global.firewall);
         self.executor.set_receive_buffer(&model.global.netlink);

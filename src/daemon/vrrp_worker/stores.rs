@@ -12,6 +12,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 use tracing::{error, warn};
 
+use super::tokens::Tokens;
 use crate::config::model::StoreAccess;
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::role::Role;
@@ -42,16 +43,20 @@ pub(super) struct Stores {
     unasked: VecDeque<Answer>,
     /// No process is started before.
     start_at: Instant,
+    pub(super) tokens: Tokens,
 }
 
 impl Default for Stores {
     fn default() -> Self {
         let (clients, returned, marked) = (Vec::new(), Vec::new(), Vec::new());
-        Self { clients, returned, marked, unasked: VecDeque::new(), start_at: Instant::ZERO }
+        let tokens = Tokens::default();
+        Self { clients, returned, marked, unasked: VecDeque::new(), start_at: Instant::ZERO, tokens }
     }
 }
 
-type Process = Child<ToStore, Answer>;
+/// An answer, with the token of a lease that is ours.
+type Said = (Answer, Option<u64>);
+type Process = Child<ToStore, Said>;
 
 struct Client {
     takeover: String,
@@ -92,7 +97,7 @@ impl Client {
     }
 
     /// Cancel-safe.
-    async fn next(&mut self) -> ChildEvent<Answer> {
+    async fn next(&mut self) -> ChildEvent<Said> {
         if let Some(starting) = &mut self.starting {
             let started = starting.await.map_err(io::Error::other).and_then(|started| started);
             self.starting = None;
@@ -181,7 +186,10 @@ impl Stores {
             let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
             let (event, place, _) = select_all(next).await;
             match event {
-                ChildEvent::Report(answer) => {
+                ChildEvent::Report((answer, token)) => {
+                    token
+                        .into_iter()
+                        .for_each(|token| self.tokens.note(&self.clients[place].takeover, token));
                     self.clients[place].open.retain(|(id, ..)| *id != answer.to);
                     if answer.finding == Finding::Free {
                         self.marked.retain(|one| one.id != answer.to);

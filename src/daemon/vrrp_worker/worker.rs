@@ -145,6 +145,7 @@ impl Worker {
         let states =
             StateWriter::of(io::stdout()).doing("share memory with the supervisor")?.with_alarm(alarm);
         let mut executor = Executor::new(permissions, settings, own, model.global.firewall.clone(), states)?;
+        executor.stores.tokens.follow(&model.takeovers);
         executor.tell_through(&listeners(&model.global, &fifos, |fifo| !fifo.virtual_servers_only));
         executor.set_receive_buffer(&model.global.netlink);
         monitor.set_receive_buffer(&model.global.netlink);
