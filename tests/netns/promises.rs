@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 
 use crate::asked::ask;
-use crate::cluster::{BUSY, Cluster, Times};
+use crate::cluster::{BUSY, Cluster, Times, configuration};
 use crate::conformance::words;
 use crate::frozen::a_frozen_machine;
 
@@ -38,6 +38,7 @@ const FAULTS: &[Fault] = &[
     ("The master stops", || by_choice(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
     ("`vrrpd switchover`", || by_choice(|cluster| order(cluster, &["switchover", "web"]))),
     ("`vrrpd maintenance`", || by_choice(|cluster| order(cluster, &["maintenance", "on", "web"]))),
+    ("A better node comes back, without `nopreempt`", comes_back),
     ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
 ];
 
@@ -222,6 +223,15 @@ fn by_choice(leaves: fn(&Cluster)) -> Times {
     let began = Instant::now();
     leaves(&cluster);
     cluster.until(1, began)
+}
+
+fn comes_back() -> Times {
+    let cluster = Cluster::of(|_, priority| configuration(priority, "release").replace(" nopreempt\n", ""));
+    cluster.nodes[0].signal(Signal::SIGTERM);
+    cluster.until(1, Instant::now());
+    let began = Instant::now();
+    cluster.nodes[0].start_again();
+    cluster.until(0, began)
 }
 
 fn order(cluster: &Cluster, words: &[&str]) {

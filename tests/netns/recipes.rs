@@ -119,6 +119,21 @@ fn the_address_stays_as_long_as_one_of_two_paths_holds() {
 }
 
 #[test]
+fn a_file_takes_a_node_out_and_brings_it_back() {
+    let (lab, folder) = (Lab::new(2), TempDir::with_prefix("vrrpd-standby-").unwrap());
+    let standby = folder.path().join("standby");
+    let file = recipe("A file takes").replace("/run/standby", &standby.to_string_lossy());
+    let first = lab.place(1).start(Program::Subject, &file);
+    let others = file.replace("priority 150", "priority 100").replace("/standby\n", "/other\n");
+    let second = lab.place(2).start(Program::Subject, &others);
+    lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS));
+    for (number, serves) in [("1\n", [false, true]), ("0\n", [true, false])] {
+        fs::write(&standby, number).unwrap();
+        lab.wait(LIMIT, number, || [first.has(ADDRESS), second.has(ADDRESS)] == serves);
+    }
+}
+
+#[test]
 fn the_address_follows_the_leader_of_postgresql() {
     let folder = TempDir::with_prefix("vrrpd-patroni-").unwrap();
     let lab = Lab::new(2);

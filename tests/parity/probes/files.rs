@@ -16,6 +16,7 @@ pub(crate) fn probes() -> Vec<Probe> {
         file("main file missing, strict", "").main("k.conf").strict(),
         file("main file is a directory, strict", "").with("k.conf/", "").main("k.conf").strict(),
         file("main glob matching two files", "").with("a.conf", "@V@").with("b.conf", "").main("*.conf"),
+        file("blocks for vrrpd alone", "@V@@vrrpd includea own.inc\n").with("own.inc", "global_defs {\ncontrol off\n}\n"),
         file("include missing", "@V@include none.inc\n"),
         file("include wildcard without match", "@V@include *.none\n"),
         file("include one alternative missing", "@V@include {a,nope}.inc\n").with("a.inc", ""),
