@@ -2,23 +2,26 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::{Signal, kill};
+
 use crate::lab::Lab;
 use crate::node::Program;
 
 const LIMIT: Duration = Duration::from_secs(10);
+const BALANCED: &str = "virtual_server 10.0.0.100 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
+                        real_server 10.0.0.7 80 {\n TCP_CHECK {\n }\n }\n}\n";
+
+fn instance(name: &str, vrid: u8, address: &str) -> String {
+    format!(
+        "vrrp_instance {name} {{\n interface eth0\n virtual_router_id {vrid}\n priority 255\n \
+         virtual_ipaddress {{\n {address}\n }}\n}}\n"
+    )
+}
 
 #[test]
 fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
     let lab = Lab::new(1);
-    let instance = |name: &str, vrid: u8, address: &str| {
-        format!(
-            "vrrp_instance {name} {{\n interface eth0\n virtual_router_id {vrid}\n priority 255\n \
-             virtual_ipaddress {{\n {address}\n }}\n}}\n"
-        )
-    };
-    let balanced = "virtual_server 10.0.0.100 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
-                    real_server 10.0.0.7 80 {\n TCP_CHECK {\n }\n }\n}\n";
-    let text = instance("BALANCES", 51, "10.0.0.100/24") + &instance("OTHER", 52, "10.0.0.101/24") + balanced;
+    let text = instance("BALANCES", 51, "10.0.0.100/24") + &instance("OTHER", 52, "10.0.0.101/24") + BALANCED;
     let node = lab.place(1).start(Program::Subject, &text);
     // A kernel that has IPVS after all balances; the guest has scenarios for that.
     let balances = || std::path::Path::new("/proc/net/ip_vs").exists();
@@ -31,7 +34,30 @@ fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
         assert_eq!(node.said("(BALANCES) Entering MASTER"), 0, "not for a moment");
     }
     node.rewrite(&instance("BALANCES", 51, "10.0.0.100/24"));
-    node.signal(nix::sys::signal::Signal::SIGHUP);
+    node.signal(Signal::SIGHUP);
     lab.wait(LIMIT, "without the virtual server it is served", || node.has("10.0.0.100/24"));
     assert!(node.stop(LIMIT).success());
+}
+
+#[test]
+fn who_waits_for_a_table_that_nobody_fills_says_so_and_does_not_serve() {
+    let lab = Lab::new(1);
+    let node = lab.place(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
+    lab.wait(LIMIT, "it runs", || node.said("Startup complete") == 1 && node.checker().is_some());
+    // The next one waits for the end of this one before it touches the table.
+    let first = node.checker().unwrap();
+    kill(first, Signal::SIGSTOP).unwrap();
+    [node.supervisor(), node.worker().unwrap()]
+        .into_iter()
+        .for_each(|pid| kill(pid, Signal::SIGKILL).unwrap());
+    lab.wait(LIMIT, "it has ended", || node.exit_status().is_some());
+    node.rewrite(&(instance("BALANCES", 51, "10.0.0.100/24") + BALANCED));
+    node.start_again();
+    lab.wait(LIMIT, "the next one waits", || {
+        node.said("Startup complete") == 2 && node.checker().is_some_and(|next| next != first)
+    });
+    assert_eq!(node.said("(BALANCES) Entering"), 0);
+    kill(node.checker().unwrap(), Signal::SIGKILL).unwrap();
+    let why = "virtual servers cannot be served: the process that balances does not run";
+    lab.wait(LIMIT, "the instance says why it does not serve", || node.said(why) > 0);
 }

@@ -107,8 +107,8 @@ impl<'a> Supervisor<'a> {
         )?;
         let before = heritage.as_ref().map(|heritage| &heritage.before);
         before.iter().for_each(|before| checkers.succeed(&config, before));
-        // The program before this one has left its table.
-        let is_filled = heritage.is_some() || config.model.virtual_servers.is_empty();
+        let is_filled = before.is_some_and(|before| before.balancing.has_served)
+            || config.model.virtual_servers.is_empty();
         Ok(Self {
             options,
             mailer: Mailer::start(envelope),

@@ -34,6 +34,8 @@ use crate::vrrp::State;
 
 /// What becomes of an order that nobody can carry out.
 const LATER: &str = "noted; it counts as soon as virtual servers are served again";
+/// Why nothing is known of virtual servers.
+const GONE: &str = "the process that balances does not run";
 /// How long it may take to give everything up.
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -56,8 +58,8 @@ pub(in crate::daemon) struct Checkers {
     marks: FirewallMarks,
     /// One has balanced and was not told to end: another one is its successor.
     has_served: bool,
-    /// One has died before any said whether it can balance: instances are not to wait for that for ever.
-    has_died_silent: bool,
+    /// One has died or hangs, of which the supervisor has yet to hear.
+    has_failed: bool,
     /// One of a supervisor that was killed.
     orphan: Option<i32>,
     /// What it may have left.
@@ -91,6 +93,8 @@ pub(in crate::daemon) enum Wanted {
     Mail(Alert),
     /// Let nobody draw traffic for these virtual servers, or let them again.
     Balanced(Balanced),
+    /// The process has failed: where the table has never been filled, this is why.
+    Failed(Unserved),
     /// Pass on how virtual servers are.
     Answer(Part),
     /// Pass on what has turned.
@@ -122,7 +126,7 @@ impl Checkers {
             leaves_table: config.model.global.process.keep_table,
             marks: FirewallMarks::default(),
             has_served: false,
-            has_died_silent: false,
+            has_failed: false,
             orphan: orphan_named_in(pid_file),
             traces,
             trace_file,
@@ -295,9 +299,8 @@ impl Checkers {
 
     /// It had lived for so long; answers whether another one is to start at once. The kernel goes on balancing by its table.
     fn died(&mut self, lived: Duration) -> bool {
-        let at_once = self.restarts.always_after(kernel::now(), lived, "the healthcheck process");
-        self.has_died_silent = !self.has_served && self.fault.is_none();
-        at_once
+        self.has_failed = true;
+        self.restarts.always_after(kernel::now(), lived, "the healthcheck process")
     }
 
     /// Waits for something that the supervisor has to do; for ever while nothing balances. Cancel-safe.
@@ -306,8 +309,8 @@ impl Checkers {
             if !self.lost.is_empty() {
                 return Wanted::Ordered(std::mem::take(&mut self.lost), LATER.to_owned());
             }
-            if std::mem::take(&mut self.has_died_silent) {
-                return Wanted::Balanced(Balanced::All);
+            if std::mem::take(&mut self.has_failed) {
+                return Wanted::Failed(Unserved { reason: GONE.into(), addresses: None });
             }
             let event = match (&mut self.child, self.restarts.at()) {
                 (Some(child), _) => {
@@ -318,6 +321,7 @@ impl Checkers {
                             if child.heartbeat.hangs(kernel::now(), self.sign.last_sign()) {
                                 error!("the healthcheck process hangs; killing it");
                                 child.kill();
+                                self.has_failed = true;
                             }
                             continue;
                         }
@@ -392,7 +396,7 @@ impl Checkers {
                 return None;
             }
             (Some(_), _) => self.fault.clone(),
-            (None, Some(_)) => Some("the process that balances does not run".to_owned()),
+            (None, Some(_)) => Some(GONE.to_owned()),
             (None, None) => None,
         };
         Some(Part { asked: from, is_first: true, fault, ..Part::default() })

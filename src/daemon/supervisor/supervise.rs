@@ -249,6 +249,11 @@ impl Supervisor<'_> {
                     .into_iter()
                     .for_each(|number| self.steering.answer(number, Outcome::Done(told.clone())));
             }
+            Wanted::Failed(why) if self.balanced == Balanced::NotYet => {
+                self.serve(Wanted::Balanced(Balanced::Except(why)));
+            }
+            // The kernel goes on balancing by its table.
+            Wanted::Failed(_) => {}
             Wanted::Balanced(balanced) if balanced == self.balanced => {}
             Wanted::Balanced(balanced) => {
                 self.vrrp.child.order(&Order::Balanced(balanced.clone()));
