@@ -7,13 +7,13 @@ use tracing::{info, warn};
 
 use super::alone::Alone;
 use super::{Answer, Asker, Claim, Finding, LeaseId, Obstacle, Question, QuestionId};
-use crate::config::model::StoreLoss;
+use crate::config::model::{LeaseStore, StoreLoss};
 use crate::units::Instant;
 
 /// What a store is asked for where nothing else is said.
 const USUAL: Duration = Duration::from_secs(6);
 /// No configuration asks for more, so a store that says more is not believed: the addresses would outlive everything.
-const LONGEST: Duration = Duration::from_secs(60);
+const LONGEST: Duration = Duration::from_secs(LeaseStore::LONGEST as u64);
 /// The address is to be gone so long before the store gives it to others.
 pub(super) const MARGIN: Duration = Duration::from_secs(2);
 /// Between two renewals.

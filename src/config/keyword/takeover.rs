@@ -9,7 +9,7 @@ use super::vrrp_service::read;
 use crate::config::context::Context;
 use crate::config::draft::{Draft, LeaseDraft, Listed, Located, TakeoverDraft};
 use crate::config::fault::Fault;
-use crate::config::model::StoreLoss;
+use crate::config::model::{LeaseStore, StoreLoss};
 use crate::config::text::Word;
 use crate::config::tree::Statement;
 
@@ -59,7 +59,7 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
         Row::words("ttl", "<seconds>", |d, line| {
             line.at_most(1)?;
             let word = line.first()?;
-            lease(d).ttl = Some(Located::new(number(word, 4, 60)?, word.place));
+            lease(d).ttl = Some(Located::new(number(word, 4, LeaseStore::LONGEST.into())?, word.place));
             Ok(())
         })
         .bare_is_error()

@@ -126,6 +126,11 @@ pub struct LeaseStore {
     pub access: StoreAccess,
 }
 
+impl LeaseStore {
+    /// Seconds of the longest `ttl`.
+    pub const LONGEST: u8 = 60;
+}
+
 /// How a store and those who ask it know each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreAccess {
