@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use backups::Junk;
-use lan::contest::{Contestant, contestants};
+use lan::contest::{Contestant, contestants, median};
 use lan::table::{self, above_floor, compare};
 use lan::{QUICK, guest};
 use load::Load;
@@ -27,6 +27,11 @@ use load::Load;
 const LIMIT: Duration = Duration::from_secs(1_800);
 /// The word that asks for no guest.
 const HERE: &str = "here";
+
+/// On real processors, of rows that are mostly wake-ups: what those cost depends on the neighbours of this machine.
+const ROUNDS: usize = 3;
+/// A loop that takes so many times as long in one round as in another is worth a line.
+const NOISE: f64 = 1.2;
 
 const IDLE: Load = Load { routers: 1, interval: 100 };
 const ONE: Load = Load { routers: 1, interval: 10 };
@@ -54,8 +59,8 @@ fn measure(quick: bool, here: bool) -> io::Result<()> {
         contestant.keep_to_itself()?;
         (1..BUSIEST.links()).try_for_each(|link| contestant.hosts[1].add_empty_link(link))?;
     }
-    let pair = Pair(contestants);
-    let hosts = &pair.0[0].hosts;
+    let pair = Pair { contestants, rounds: if here && !quick { ROUNDS } else { 1 } };
+    let hosts = &pair.contestants[0].hosts;
     table::head()?;
     let at_first = pair.one_instance()?;
     for (routers, memory) in SIZES.into_iter().take(if quick { 1 } else { SIZES.len() }) {
@@ -82,30 +87,52 @@ fn measure(quick: bool, here: bool) -> io::Result<()> {
     table::end()
 }
 
-struct Pair([Contestant; 2]);
+struct Pair {
+    contestants: [Contestant; 2],
+    rounds: usize,
+}
 
 impl Pair {
     /// First ours, then theirs.
     fn both<T>(&self, of: impl Fn(&Contestant) -> io::Result<T>) -> io::Result<[T; 2]> {
-        Ok([of(&self.0[0])?, of(&self.0[1])?])
+        Ok([of(&self.contestants[0])?, of(&self.contestants[1])?])
+    }
+
+    /// A row of what both and the loop take in turns, by the middle one of the rounds. Answers what the loop took.
+    fn in_turns(
+        &self,
+        (name, bound): (&str, f64),
+        mut both: impl FnMut() -> io::Result<[f64; 2]>,
+        floor: impl Fn() -> io::Result<f64>,
+    ) -> io::Result<f64> {
+        let round = |_| both().and_then(|[own, theirs]| Ok([own, theirs, floor()?]));
+        let rounds: Vec<[f64; 3]> = (0..self.rounds).map(round).collect::<io::Result<_>>()?;
+        let column = |nth: usize| rounds.iter().map(move |round| round[nth]);
+        let [own, theirs, floor] =
+            [0, 1, 2].map(|nth| if column(nth).any(f64::is_nan) { f64::NAN } else { median(column(nth)) });
+        above_floor(name, [own, theirs], Some(bound), Some(floor))?;
+        let (least, most) = (column(2).fold(floor, f64::min), column(2).fold(floor, f64::max));
+        if most > least * NOISE {
+            guest::row(&format!("    a noisy machine: the loop took {least:.2} to {most:.2}"))?;
+        }
+        Ok(floor)
     }
 
     /// Answers what the loop took to send an advert.
     fn one_instance(&self) -> io::Result<f64> {
-        let host = &self.0[0].hosts[1];
+        let host = &self.contestants[0].hosts[1];
         let master = |load| self.both(|it| masters::serving(it, load, |_| masters::cost(it, load)));
-        let (busy, floor) = (master(ONE)?, floor::send(host, ONE)?);
-        above_floor(
-            "1 at 100 ms: an advert sent, CPU us",
-            busy.map(|cost| cost.advert),
-            Some(0.9),
-            Some(floor),
-        )?;
+        let busy = || Ok(master(ONE)?.map(|cost| cost.advert));
+        let floor =
+            self.in_turns(("1 at 100 ms: an advert sent, CPU us", 0.9), busy, || floor::send(host, ONE))?;
         self.heard("1 at 100 ms", ONE)?;
-        let (idle, least) = (master(IDLE)?, floor::send(host, IDLE)?);
-        above_floor("1, idle: CPU us a second", idle.map(|cost| cost.advert), Some(0.8), Some(least))?;
-        compare("1, idle: wake-ups a second", idle.map(|cost| cost.wake_ups), Some(1.0))?;
-        compare("1, idle: PSS, MB", idle.map(|cost| cost.memory), Some(0.7))?;
+        let mut last = None;
+        let idle = || Ok(last.insert(master(IDLE)?).map(|cost| cost.advert));
+        self.in_turns(("1, idle: CPU us a second", 0.8), idle, || floor::send(host, IDLE))?;
+        if let Some(idle) = last {
+            compare("1, idle: wake-ups a second", idle.map(|cost| cost.wake_ups), Some(1.0))?;
+            compare("1, idle: PSS, MB", idle.map(|cost| cost.memory), Some(0.7))?;
+        }
         Ok(floor)
     }
 
@@ -119,7 +146,7 @@ impl Pair {
             })
         })?;
         let (steady, reload) = (both.map(|all| all.0), both.map(|all| all.2));
-        let floor = floor::send(&self.0[0].hosts[1], load)?;
+        let floor = floor::send(&self.contestants[0].hosts[1], load)?;
         above_floor(&name("an advert sent, CPU us"), steady.map(|cost| cost.advert), Some(0.5), Some(floor))?;
         self.heard(&load.routers.to_string(), load)?;
         compare(&name("adverts off their time, p99, us"), both.map(|all| all.1), Some(1.0))?;
@@ -131,8 +158,10 @@ impl Pair {
     }
 
     fn heard(&self, name: &str, load: Load) -> io::Result<()> {
-        let (both, floor) =
-            (self.both(|it| backups::heard(it, load))?, floor::receive(&self.0[0].hosts, load)?);
-        above_floor(&format!("{name}: an advert heard, CPU us"), both, Some(0.9), Some(floor))
+        let (both, hosts) = (|| self.both(|it| backups::heard(it, load)), &self.contestants[0].hosts);
+        self.in_turns((&format!("{name}: an advert heard, CPU us"), 0.9), both, || {
+            floor::receive(hosts, load)
+        })
+        .map(drop)
     }
 }
