@@ -124,9 +124,13 @@ fn before_a_pause_nothing_is_left() {
         let node = lab.place(1).start(Program::Subject, &text);
         let mut last = None;
         for _ in 0..6 {
-            lab.wait(LIMIT, "another worker serves", || node.worker() != last && node.has(VIP));
-            last = node.worker();
-            kill(worker(&node), Signal::SIGKILL).unwrap();
+            let before = last;
+            lab.wait(LIMIT, "another worker serves", || {
+                // The file names nobody while it is written.
+                last = node.worker();
+                last.is_some() && last != before && node.has(VIP)
+            });
+            kill(last.unwrap(), Signal::SIGKILL).unwrap();
         }
         lab.wait(LIMIT, "a pause begins", || node.said("the next one starts in 1 s") == 1);
         lab.wait(Duration::from_millis(500), "nothing is left", || {
