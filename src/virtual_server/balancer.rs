@@ -126,7 +126,12 @@ impl Balancer {
 
     /// Services that the kernel does not take, with its reasons, in no order.
     pub fn unserved(&mut self) -> Vec<(ServiceId, &str)> {
-        self.table.unserved()
+        self.table.unserved(false)
+    }
+
+    /// The same with those that it has refused once, and may take when it is asked again.
+    pub fn refused(&mut self) -> Vec<(ServiceId, &str)> {
+        self.table.unserved(true)
     }
 
     /// Hears of an event, and appends what is to be done.

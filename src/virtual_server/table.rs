@@ -268,13 +268,13 @@ impl Table {
         Some((*service, destination))
     }
 
-    /// Services that somebody wants and the kernel does not take however often it is asked, with its reasons.
-    pub(super) fn unserved(&mut self) -> Vec<(ServiceId, &str)> {
+    /// Services that somebody wants and the kernel does not take, with its reasons; unless `at_once`, only when it was asked again.
+    pub(super) fn unserved(&mut self, at_once: bool) -> Vec<(ServiceId, &str)> {
         let services = &self.services;
         let is_missing =
             |service: &Service| !service.itself.wanted.is_empty() && service.itself.there == There::No;
         self.reasons.retain(|id, _| services.get(id).is_some_and(is_missing));
-        let lasting = self.reasons.iter().filter(|(_, reason)| reason.again);
+        let lasting = self.reasons.iter().filter(|(_, reason)| reason.again || at_once);
         lasting.map(|(id, reason)| (*id, &*reason.why)).collect()
     }
 

@@ -143,6 +143,9 @@ struct Worker {
     table_watch: TableWatch,
     /// What the supervisor knows of refusals.
     refused: Option<Unserved>,
+    /// The kernel has yet to take everything for the first time. Until then a single refusal counts: instances wait for this to
+    /// claim, while later it would cost a master its addresses.
+    is_beginning: bool,
     /// `-I`.
     leaves_table: bool,
     stopped: bool,
@@ -196,6 +199,7 @@ impl Worker {
             traffic: TrafficWatch::default(),
             table_watch: TableWatch::new(kernel::now()),
             refused: None,
+            is_beginning: true,
             leaves_table,
             stopped: false,
         };
@@ -406,17 +410,23 @@ impl Worker {
     }
 
     fn tell_that_it_runs(&mut self) {
-        self.refused = unserved(&mut self.balancer);
+        self.refused = self.unserved();
         self.report(&Report::Runs(self.refused.clone()));
     }
 
     /// Who draws the traffic of a virtual server that the kernel does not take would lose it.
     fn tell_refusals(&mut self) {
-        let refused = unserved(&mut self.balancer);
+        let refused = self.unserved();
         if refused != self.refused {
             self.refused = refused;
             self.report(&Report::Refused(self.refused.clone()));
         }
+    }
+
+    fn unserved(&mut self) -> Option<Unserved> {
+        let refused = if self.is_beginning { self.balancer.refused() } else { self.balancer.unserved() };
+        self.is_beginning &= !refused.is_empty();
+        unserved(refused)
     }
 
     fn report(&mut self, report: &Report) {
@@ -436,8 +446,7 @@ impl Worker {
     }
 }
 
-fn unserved(balancer: &mut Balancer) -> Option<Unserved> {
-    let mut refused = balancer.unserved();
+fn unserved(mut refused: Vec<(ServiceId, &str)>) -> Option<Unserved> {
     refused.sort_unstable_by_key(|(_, reason)| *reason);
     let reason = refused.first()?.1.into();
     let address = |(service, _): &(ServiceId, _)| match service.selector {
