@@ -99,12 +99,11 @@ pub enum Event<'a> {
 }
 
 /// Whether the kernel serves the virtual servers.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Balanced {
     /// Its table is being filled for the first time.
     NotYet,
     /// Nothing is known to be refused.
-    #[default]
     All,
     /// Not these.
     Except(Unserved),

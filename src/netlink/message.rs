@@ -84,8 +84,8 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
     }
 }
 
-/// The attributes of a link that anybody here asks for. The forty others take ten times the time and the room, and a host may have
-/// a VMAC for each of thousands of instances.
+/// The attributes of a link that anybody here asks for. The dozens of others would be read and kept for nothing, and a host may
+/// have a VMAC for each of thousands of instances.
 const OF_A_LINK: [u16; 8] = [
     libc::IFLA_ADDRESS,
     libc::IFLA_IFNAME,
