@@ -28,19 +28,19 @@ fn block(name: &str, other: u8, is_ipv6: bool, lines: &str) -> String {
     )
 }
 
-/// One of each kind.
-fn all(other: u8) -> String {
-    let source = if other == 1 { 2 } else { 1 };
-    [
-        block("one", other, false, ""),
-        block("one6", other, true, ""),
-        block("many", other, false, &format!("multihop\nmax_hops 5\nsource_ip 10.0.0.{source}")),
-        block("many6", other, true, &format!("multihop\nmax_hops 5\nsource_ip 2001:db8::{source}")),
-    ]
-    .concat()
+/// The single-hop sessions with node `other`, one for each address family.
+fn single_hop(other: u8) -> String {
+    block("one", other, false, "") + &block("one6", other, true, "")
 }
 
-const ALL: [&str; 4] = ["one", "one6", "many", "many6"];
+/// The multihop sessions of node `own` with node `other`, one for each address family.
+fn multihop(own: u8, other: u8) -> String {
+    block("many", other, false, &format!("multihop\nmax_hops 5\nsource_ip 10.0.0.{own}"))
+        + &block("many6", other, true, &format!("multihop\nmax_hops 5\nsource_ip 2001:db8::{own}"))
+}
+
+const SINGLE_HOP: [&str; 2] = ["one", "one6"];
+const MULTIHOP: [&str; 2] = ["many", "many6"];
 
 fn is_up(node: &Node, name: &str) -> bool {
     let count = |words: &str| node.said(&format!("({name}) Entering {words}"));
@@ -53,13 +53,43 @@ fn meet(lab: &Lab, nodes: &[&Node], names: &[&str]) {
     });
 }
 
-/// All sessions go on, and the neighbour has noticed nothing.
-fn never_fell(lab: &Lab, ours: &Node, theirs: &Node) {
-    lab.holds(Duration::from_secs(2), "all sessions go on", || {
-        ALL.iter().all(|name| is_up(ours, name) && is_up(theirs, name))
-    });
-    let downs = ALL.map(|name| theirs.said(&format!("({name}) Entering Down")));
-    assert_eq!(downs, [0; 4], "no session ended");
+/// Neighbors of node 1 for every kind of session. keepalived 2.2.7 has no `multihop`, so those sessions use a second vrrpd.
+struct Neighbors {
+    single_hop: Node,
+    multihop: Node,
+}
+
+impl Neighbors {
+    /// The configuration of node 1.
+    fn sessions() -> String {
+        single_hop(2) + &multihop(1, 3)
+    }
+
+    /// Starts the neighbors on nodes 2 and 3, and waits until all sessions with `ours` are up.
+    fn start(lab: &Lab, ours: &Node) -> Self {
+        let neighbors = Self {
+            single_hop: lab.place(2).start(Program::Peer, &single_hop(1)),
+            multihop: lab.place(3).start(Program::Subject, &multihop(3, 1)),
+        };
+        meet(lab, &[ours, &neighbors.single_hop], &SINGLE_HOP);
+        meet(lab, &[ours, &neighbors.multihop], &MULTIHOP);
+        neighbors
+    }
+
+    fn assert_no_session_went_down(&self, lab: &Lab, ours: &Node) {
+        lab.holds(Duration::from_secs(2), "all sessions stay up", || {
+            SINGLE_HOP.iter().chain(&MULTIHOP).all(|name| is_up(ours, name))
+                && [&self.single_hop, &self.multihop].iter().all(|node| node.said("Entering Down") == 0)
+        });
+    }
+}
+
+/// Starts a killed keepalived again. 2.2.7 does not start while a pid file names a process that has not been reaped yet.
+pub(crate) fn restart_killed_peer(peer: &Node) {
+    for file in ["parent.pid", "bfd.pid"] {
+        fs::remove_file(peer.directory().join(file)).unwrap();
+    }
+    peer.start_again();
 }
 
 /// The process that speaks.
@@ -68,24 +98,39 @@ fn speaker(node: &Node) -> Option<Pid> {
     text.trim().parse().ok().map(Pid::from_raw)
 }
 
-#[test]
-fn sessions_of_every_kind_come_up_with_keepalived_and_end_with_it() {
+/// The sessions `names` come up, expire when keepalived is killed, return with it, and end when node 1 stops.
+fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     let lab = Lab::new(2);
-    let ours = lab.place(1).start(Program::Subject, &all(2));
-    let theirs = lab.place(2).start(Program::Peer, &all(1));
-    meet(&lab, &[&ours, &theirs], &ALL);
-    let is_fast = || ours.said("Detection time is 1000000 us") == ALL.len();
+    let ours = lab.place(1).start(Program::Subject, our_sessions);
+    let theirs = lab.place(2).start(Program::Peer, their_sessions);
+    meet(&lab, &[&ours, &theirs], names);
+    let is_fast = || ours.said("Detection time is 1000000 us") == names.len();
     lab.wait(MEET, "the intervals of sessions that are up count", is_fast);
     theirs.kill();
-    let all_expired = || ALL.iter().all(|name| ours.said(&format!("({name}) Expired after 1000 ms")) == 1);
+    let all_expired = || names.iter().all(|name| ours.said(&format!("({name}) Expired after 1000 ms")) == 1);
     lab.wait(Duration::from_secs(1) + SLACK, "its silence is noticed", all_expired);
-    theirs.start_again();
-    meet(&lab, &[&ours, &theirs], &ALL);
+    restart_killed_peer(&theirs);
+    meet(&lab, &[&ours, &theirs], names);
     // A stop in order is told, and passed on there to who tracks the session.
     let stopped = Instant::now();
     ours.stop(SLACK * 2);
     let words = "Remote diagnostic - Administratively Down";
     lab.wait(SLACK, "it is told", || theirs.said_since(stopped, words));
+}
+
+#[test]
+fn single_hop_sessions_come_up_with_keepalived_and_end_with_it() {
+    follow_keepalived(&single_hop(2), &single_hop(1), &SINGLE_HOP);
+}
+
+mod keepalived_2_4 {
+    use super::{MULTIHOP, SINGLE_HOP, follow_keepalived, multihop, single_hop};
+
+    #[test]
+    fn sessions_of_every_kind_come_up_with_keepalived_and_end_with_it() {
+        let all = |own, other| single_hop(other) + &multihop(own, other);
+        follow_keepalived(&all(1, 2), &all(2, 1), &[SINGLE_HOP, MULTIHOP].concat());
+    }
 }
 
 #[test]
@@ -101,10 +146,9 @@ fn either_end_may_wait_for_the_other() {
 
 #[test]
 fn no_neighbor_notices_reloads_and_deaths_of_the_process_that_speaks() {
-    let lab = Lab::new(2);
-    let ours = lab.place(1).start(Program::Subject, &all(2));
-    let theirs = lab.place(2).start(Program::Peer, &all(1));
-    meet(&lab, &[&ours, &theirs], &ALL);
+    let lab = Lab::new(3);
+    let ours = lab.place(1).start(Program::Subject, &Neighbors::sessions());
+    let neighbors = Neighbors::start(&lab, &ours);
     let are_started = |count: usize| {
         let started = || ours.said("Starting BFD child process") == count;
         lab.wait(MEET, "another one waits for its turn", started);
@@ -116,26 +160,27 @@ fn no_neighbor_notices_reloads_and_deaths_of_the_process_that_speaks() {
         lab.wait(MEET, "another one speaks", || speaker(&ours).is_some_and(|pid| pid != dead));
         are_started(2 * turn + 1);
         let more = block(&format!("new{turn}"), 9, false, "");
-        ours.rewrite(&format!("{}{more}", all(2).replace("min_tx 200", &format!("min_tx {}", 200 - turn))));
+        ours.rewrite(
+            &(Neighbors::sessions().replace("min_tx 200", &format!("min_tx {}", 200 - turn)) + &more),
+        );
         ours.signal(Signal::SIGHUP);
         lab.wait(MEET, "reloaded", || ours.said("Reload complete") == turn);
     }
-    never_fell(&lab, &ours, &theirs);
+    neighbors.assert_no_session_went_down(&lab, &ours);
 }
 
 #[test]
 fn no_neighbor_notices_that_another_program_takes_over() {
-    let lab = Lab::new(2);
-    let ours = lab.place(1).start_copy(&all(2), &[]);
-    let theirs = lab.place(2).start(Program::Peer, &all(1));
-    meet(&lab, &[&ours, &theirs], &ALL);
+    let lab = Lab::new(3);
+    let ours = lab.place(1).start_copy(&Neighbors::sessions(), &[]);
+    let neighbors = Neighbors::start(&lab, &ours);
     for _ in 0..2 {
         let before = speaker(&ours);
         let (status, said) = ask(&ours, &["upgrade"]);
         assert_eq!(status, Some(0), "{said}");
         lab.wait(MEET, "another process speaks", || speaker(&ours).is_some_and(|pid| Some(pid) != before));
     }
-    never_fell(&lab, &ours, &theirs);
+    neighbors.assert_no_session_went_down(&lab, &ours);
 }
 
 #[test]
@@ -280,20 +325,23 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     const PEER: &str = "peer 10.0.0.1";
     let lab = Lab::new(2);
     let timers = "transmit-interval 200\n receive-interval 200\n exit\n";
-    let several = "multihop local-address 10.0.0.2";
-    let configuration = format!(
-        "bfd\n {PEER}\n {timers} peer 2001:db8::1 local-address 2001:db8::2\n {timers} {PEER} {several}\n {timers}exit\n"
-    );
-    let frr = Frr::start(&lab, 2, &configuration);
-    let blocks = [block("a", 2, false, ""), block("six", 2, true, ""), block("many", 2, false, "multihop")];
-    let ours = lab.place(1).start(Program::Subject, &blocks.concat());
-    meet(&lab, &[&ours], &["a", "six", "many"]);
+    let peers = [
+        PEER,
+        "peer 2001:db8::1 local-address 2001:db8::2",
+        "peer 10.0.0.1 multihop local-address 10.0.0.2",
+        "peer 2001:db8::1 multihop local-address 2001:db8::2",
+    ];
+    let peers = peers.map(|peer| format!(" {peer}\n {timers}")).concat();
+    let frr = Frr::start(&lab, 2, &format!("bfd\n{peers}exit\n"));
+    let ours = lab.place(1).start(Program::Subject, &(single_hop(2) + &multihop(1, 2)));
+    let names = [SINGLE_HOP, MULTIHOP].concat();
+    meet(&lab, &[&ours], &names);
     frr.order(PEER, "shutdown");
-    let words = "(a) Entering Down state (Local diagnostic - Neighbor Signaled Session Down";
+    let words = "(one) Entering Down state (Local diagnostic - Neighbor Signaled Session Down";
     lab.wait(SLACK, "it says so", || ours.said(words) == 1);
     frr.order(PEER, "no shutdown");
-    meet(&lab, &[&ours], &["a", "six", "many"]);
+    meet(&lab, &[&ours], &names);
     drop(frr);
     let expired = |name: &&str| ours.said(&format!("({name}) Expired after")) == 1;
-    lab.wait(MEET, "its end is noticed", || ["a", "six", "many"].iter().all(expired));
+    lab.wait(MEET, "its end is noticed", || names.iter().all(expired));
 }

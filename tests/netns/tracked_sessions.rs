@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
+use crate::bfd::restart_killed_peer;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -43,7 +44,7 @@ impl Watching {
         self.router.kill();
         self.lab.wait(DETECTION, "node 2 serves", || self.other.has(VIP) && !self.ours.has(VIP));
         assert_eq!(self.ours.said("VRRP_Instance(VI_1) Tracked BFD instance up is DOWN"), 1);
-        self.router.start_again();
+        restart_killed_peer(&self.router);
         let is_back = || self.ours.has(VIP) && !self.other.has(VIP);
         self.lab.wait(LIMIT, "node 1 alone serves again", is_back);
         assert_eq!(self.ours.said("VRRP_Instance(VI_1) Tracked BFD instance up is UP"), 2);
