@@ -69,6 +69,7 @@ mod processes;
 mod promises;
 mod reading;
 mod recipes;
+mod released;
 mod releases;
 mod reload;
 mod reload_changes;

@@ -149,10 +149,15 @@ impl Place {
 
     /// Starts a copy of vrrpd that stands among its files as `vrrpd`, where another program can take its place.
     pub(crate) fn start_copy(&self, configuration: &str, options: &[&str]) -> Node {
+        self.start_copy_of(Path::new(env!("CARGO_BIN_EXE_vrrpd")), configuration, options)
+    }
+
+    /// Like [`Self::start_copy`], with the given vrrpd binary.
+    pub(crate) fn start_copy_of(&self, binary: &Path, configuration: &str, options: &[&str]) -> Node {
         let directory = run_directory(configuration);
         let copy = directory.path().join("vrrpd");
         // By another process: a child of another test may hold what we write open, and could then not be executed.
-        let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_vrrpd")).arg(&copy).status().unwrap();
+        let copied = Command::new("cp").arg(binary).arg(&copy).status().unwrap();
         assert!(copied.success());
         let like = self.command(Program::Subject, directory.path());
         let mut command = Command::new(copy);

@@ -1,0 +1,270 @@
+//! Upgrades a running daemon from the released version to this build, and rolls it back.
+//!
+//! The daemon has virtual servers, a BFD session, a lease, an instance in maintenance and a drained real server, so every
+//! stored format is written by one version and read by the other. `RELEASED_VRRPD` names the released binary; by default
+//! `tests/upgrade/released.sh` builds it. The test needs IPVS and runs itself under user-mode Linux.
+
+use std::env;
+use std::fs;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use crate::checks::executable;
+use crate::lab::Lab;
+use crate::node::{Node, Program};
+
+/// Set in the guest, where the scenario itself runs.
+const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
+/// The guest has one slow CPU.
+const TIMEOUT: Duration = Duration::from_secs(90);
+/// Longer than the BFD detection time (5 s), so that an interrupted session would be noticed.
+const OBSERVATION: Duration = Duration::from_secs(7);
+const LEASED_VIP: &str = "10.0.0.100/24";
+const MAINTENANCE_VIP: &str = "10.0.0.101/24";
+/// The IPVS table of the configuration: the second real server is drained and the third is down.
+const TABLE: [&str; 5] = [
+    "-A -t 10.0.0.100:80 -s wrr",
+    "-A -u 10.0.0.100:53 -s rr",
+    "-a -t 10.0.0.100:80 -r 10.0.0.2:81 -m -w 3",
+    "-a -t 10.0.0.100:80 -r 10.0.0.2:82 -m -w 0",
+    "-a -u 10.0.0.100:53 -r 10.0.0.2:53 -m -w 1",
+];
+
+#[test]
+fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
+    let released = released_binary();
+    if env::var_os(IN_GUEST).is_none() {
+        return run_in_guest(&released);
+    }
+    let site = Site::start(&released);
+    let current = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
+    let notifications = site.notifications();
+    let lease = site.lease();
+    for (step, binary) in [("upgrade", current), ("rollback", &released), ("second upgrade", current)] {
+        site.switch_to(binary);
+        site.lab.holds(OBSERVATION, &format!("{step}: the VIPs and the IPVS table are unchanged"), || {
+            site.node.has(LEASED_VIP) && !site.node.has(MAINTENANCE_VIP) && site.table() == TABLE
+        });
+        assert_eq!(site.node.place().times_removed(LEASED_VIP), 0, "{step}");
+        assert_eq!(site.router.said("Entering Down"), 0, "{step}: the BFD session stays up");
+        assert_eq!(site.lease(), lease, "{step}: the lease is kept, not acquired again");
+        assert_eq!(site.notifications(), notifications, "{step}: no notify script runs");
+        let status = site.command(&["status"]);
+        assert!(status.contains("kernel update") && status.contains("disk swap"), "{step}: {status}");
+    }
+
+    // This build can revoke what the released version stored, and cleans up after it.
+    site.command(&["maintenance", "off", "spare"]);
+    site.command(&["server", "10.0.0.100:80", "10.0.0.2:82", "ready"]);
+    site.lab.wait(TIMEOUT, "the maintenance and the drain end", || {
+        site.node.has(MAINTENANCE_VIP) && site.table().iter().any(|line| line.ends_with(":82 -m -w 1"))
+    });
+    assert!(site.node.stop(TIMEOUT).success());
+    assert!(!site.node.has(LEASED_VIP));
+    assert_eq!(site.table(), [""; 0]);
+    assert_eq!(site.lease(), None);
+}
+
+fn released_binary() -> PathBuf {
+    if let Some(path) = env::var_os("RELEASED_VRRPD") {
+        return fs::canonicalize(path).expect("RELEASED_VRRPD names a file");
+    }
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/released.sh");
+    let output = Command::new(script).stderr(Stdio::inherit()).output().unwrap();
+    assert!(output.status.success(), "{script} failed");
+    String::from_utf8(output.stdout).unwrap().trim_end().into()
+}
+
+fn run_in_guest(released: &Path) {
+    let mut guest = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/uml.sh"));
+    guest.args(["env", &format!("{IN_GUEST}=1"), "PEER=vrrpd"]);
+    guest.arg(format!("RELEASED_VRRPD={}", released.display()));
+    let output = guest.arg(env::current_exe().unwrap()).arg("released::").output().unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success() && text.contains("1 passed"), "{text}");
+}
+
+/// The daemon under test on node 1. Node 2 has its BFD neighbor and its real servers, node 3 etcd.
+struct Site {
+    node: Node,
+    router: Node,
+    etcd: Child,
+    _real_servers: [TcpListener; 2],
+    files: TempDir,
+    lab: Lab,
+}
+
+impl Site {
+    fn start(binary: &Path) -> Self {
+        let lab = Lab::new(3);
+        let files = TempDir::new_in("/dev/shm").unwrap();
+        let etcd = start_etcd(&lab, &files.path().join("etcd"));
+        let listen =
+            |port| lab.place(2).namespace().inside(|| TcpListener::bind(("10.0.0.2", port)).unwrap());
+        let real_servers = [listen(81), listen(82)];
+        let router = lab.place(2).start(Program::Peer, &bfd_instance("10.0.0.1"));
+        let log = files.path().join("notifications");
+        let script = executable(files.path(), "notify", &format!("echo \"$@\" >> {}", log.display()));
+        let node = lab.place(1).start_copy_of(binary, &configuration(&script), &[]);
+        let site = Self { node, router, etcd, _real_servers: real_servers, files, lab };
+
+        site.lab.wait(TIMEOUT, "both instances are MASTER", || {
+            site.node.has(LEASED_VIP) && site.node.has(MAINTENANCE_VIP)
+        });
+        site.command(&["maintenance", "on", "spare", "--force", "--reason", "kernel update"]);
+        site.command(&["server", "10.0.0.100:80", "10.0.0.2:82", "drain", "--reason", "disk swap"]);
+        site.lab.wait(TIMEOUT, "the IPVS table is complete", || site.table() == TABLE);
+        site.lab.wait(TIMEOUT, "the notify scripts have run", || {
+            let notifications = site.notifications();
+            ["web MASTER", "quorum up", "83 down"].iter().all(|line| notifications.contains(line))
+        });
+        assert!(site.lease().is_some());
+        site
+    }
+
+    /// Installs `binary` as a package manager does, by a rename, and runs `vrrpd upgrade`.
+    fn switch_to(&self, binary: &Path) {
+        let (new, installed) = (self.node.directory().join("new"), self.node.directory().join("vrrpd"));
+        assert!(Command::new("cp").arg(binary).arg(&new).status().unwrap().success());
+        fs::rename(new, &installed).unwrap();
+        self.command(&["upgrade"]);
+        let runs_it = |pid_file: &str| {
+            let pid = fs::read_to_string(self.node.directory().join(pid_file)).unwrap_or_default();
+            // The link of a replaced binary ends in " (deleted)".
+            fs::read_link(format!("/proc/{}/exe", pid.trim())).is_ok_and(|running| running == installed)
+        };
+        self.lab.wait(TIMEOUT, "every process runs the installed binary", || {
+            ["parent.pid", "vrrp.pid", "checkers.pid", "bfd.pid"].into_iter().all(runs_it)
+        });
+    }
+
+    /// Runs a subcommand of the installed binary, which must succeed, and returns its output.
+    fn command(&self, arguments: &[&str]) -> String {
+        let mut command = Command::new(self.node.directory().join("vrrpd"));
+        command.arg("-r").arg(self.node.directory().join("vrrp.pid")).args(arguments);
+        let output = command.output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.success(), "{arguments:?}: {text}");
+        text
+    }
+
+    fn table(&self) -> Vec<String> {
+        let mut lines: Vec<_> = self.node.place().output("ipvsadm -Sn").lines().map(str::to_owned).collect();
+        lines.sort();
+        lines
+    }
+
+    fn notifications(&self) -> String {
+        fs::read_to_string(self.files.path().join("notifications")).unwrap_or_default()
+    }
+
+    /// The etcd lease ID and the creation revision of the takeover's `holder` key.
+    fn lease(&self) -> Option<(String, String)> {
+        // The key is "/vrrpd/web/holder" in base64.
+        let request = r#"{"key":"L3ZycnBkL3dlYi9ob2xkZXI="}"#;
+        let curl = format!("curl --silent --max-time 30 --data {request} http://10.0.0.3:2379/v3/kv/range");
+        let reply: serde_json::Value = serde_json::from_str(&self.lab.place(3).output(&curl)).unwrap();
+        let field = |name| Some(reply["kvs"][0][name].as_str()?.to_owned());
+        field("lease").zip(field("create_revision"))
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        let _already_exited = self.etcd.kill().and_then(|()| self.etcd.wait());
+    }
+}
+
+fn start_etcd(lab: &Lab, data: &Path) -> Child {
+    let url = "http://10.0.0.3:2379";
+    let mut command = Command::new("etcd");
+    command.args(["--listen-client-urls", url, "--advertise-client-urls", url, "--data-dir"]).arg(data);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let etcd = lab.place(3).namespace().inside(move || command.spawn()).expect("etcd is installed");
+    lab.wait(TIMEOUT, "etcd is healthy", || {
+        lab.place(3).output(&format!("curl --silent --max-time 5 {url}/health")).contains("true")
+    });
+    etcd
+}
+
+fn bfd_instance(neighbor: &str) -> String {
+    format!("bfd_instance uplink {{\nneighbor_ip {neighbor}\nmin_rx 500\nmin_tx 500\nmultiplier 10\n}}\n")
+}
+
+fn configuration(script: &Path) -> String {
+    let script = script.display();
+    let real_server = |port: u16, weight: u8| {
+        format!(
+            "real_server 10.0.0.2 {port} {{
+                weight {weight}
+                notify_up \"{script} {port} up\"
+                notify_down \"{script} {port} down\"
+                TCP_CHECK {{
+                    retry 0
+                }}
+            }}\n"
+        )
+    };
+    let real_servers = [real_server(81, 3), real_server(82, 1), real_server(83, 1)].concat();
+    let bfd_instance = bfd_instance("10.0.0.2");
+    format!(
+        "global_defs {{
+            script_user root
+        }}
+        {bfd_instance}
+        vrrp_instance web {{
+            interface eth0
+            state BACKUP
+            nopreempt
+            virtual_router_id 51
+            advert_int 2
+            notify {script}
+            track_bfd {{
+                uplink
+            }}
+            virtual_ipaddress {{
+                {LEASED_VIP}
+            }}
+        }}
+        vrrp_takeover web {{
+            lease {{
+                etcd http://10.0.0.3:2379
+                ttl 30
+                on_store_loss release
+            }}
+        }}
+        vrrp_instance spare {{
+            interface eth0
+            virtual_router_id 52
+            virtual_ipaddress {{
+                {MAINTENANCE_VIP}
+            }}
+        }}
+        virtual_server 10.0.0.100 80 {{
+            delay_loop 2
+            lb_algo wrr
+            lb_kind NAT
+            protocol TCP
+            quorum_up \"{script} quorum up\"
+            quorum_down \"{script} quorum down\"
+            {real_servers}
+        }}
+        virtual_server_group dns {{
+            10.0.0.100 53
+        }}
+        virtual_server group dns {{
+            lb_algo rr
+            lb_kind NAT
+            protocol UDP
+            real_server 10.0.0.2 53 {{
+                BFD_CHECK {{
+                    name uplink
+                }}
+            }}
+        }}\n"
+    )
+}
