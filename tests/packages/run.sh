@@ -13,15 +13,7 @@ cd "$(dirname "$0")/../.."
 
 cache=${PACKAGES_CACHE:-${TMPDIR:-/tmp}/vrrpd-packages}
 suite=bookworm
-needed=(debhelper mmdebstrap rpm umoci jq libcap2-bin lintian qemu-system-x86 cpio)
-missing=()
-for package in "${needed[@]}"; do
-    dpkg-query -W -f '${Status}' "$package" 2> /dev/null | grep -q '^install ok installed$' || missing+=("$package")
-done
-if [ ${#missing[@]} -gt 0 ]; then
-    apt-get update -q
-    DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${missing[@]}"
-fi
+tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian qemu-system-x86 cpio
 
 work=$(mktemp -d)
 failed=0
