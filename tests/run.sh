@@ -1,7 +1,9 @@
 #!/bin/bash
-# Runs every test of vrrpd on this machine: installs what is missing (Debian and its kin), then `cargo test`.
+# Runs every test of vrrpd on this machine. On Debian and its derivatives it first installs the missing packages; it
+# never starts, stops or restarts a service of the host.
 # Needs root: the tests make network namespaces, move addresses and start daemons in them.
-# KEEPALIVED=PATH names the keepalived to test against (default: the one on PATH).
+# KEEPALIVED=PATH names the keepalived to test against (default: the one on PATH). A few tests need keepalived 2.4; with
+# an older one, the last line says how many were left out.
 # SUBJECT=keepalived judges keepalived itself, which proves that the tests are right.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -41,22 +43,14 @@ laboratory() {
     done
 }
 
-packages=(keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps
-    openssl qemu-system-x86 busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus dbus
-    snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents)
-missing=()
-for package in "${packages[@]}"; do
-    dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q '^install ok installed$' || missing+=("$package")
-done
-if [ ${#missing[@]} -gt 0 ]; then
-    command -v apt-get >/dev/null || fail "not a Debian: install the counterparts of: ${missing[*]}"
-    say "installing ${missing[*]}"
-    export DEBIAN_FRONTEND=noninteractive
-    apt-get update -q
-    # A daemon that a package starts would claim addresses of this machine.
-    apt-get install -q -y --no-install-recommends "${missing[@]}"
-    systemctl stop keepalived frr prometheus snmpd snmptrapd corosync etcd patroni postgresql 2>/dev/null || true
-fi
+# Prints the number of network tests that match the filters.
+count_tests() {
+    cargo test --quiet --release --test netns -- --list "$@" | grep -c ': test$'
+}
+
+tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps \
+    openssl qemu-system-x86 user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus \
+    dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents
 
 [ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing, the other node"
 say "the other node is ${KEEPALIVED:-$(command -v keepalived)}, judged is ${SUBJECT:-vrrpd}"
@@ -67,17 +61,28 @@ for test in tests/*.rs tests/*/main.rs; do
     [ "$name" = netns ] || cargo test --release --test "$name"
 done
 say "the network laboratory: real daemons in namespaces"
-# What keepalived before 2.4 cannot do: HMAC runs between two vrrpd below; the others compare with 2.4's own behaviour.
-# It also drops adverts that list other addresses than its own, so it takes over while a reload changes them.
-beyond_it=()
-if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -qE '^Keepalived v(1|2\.[0-3])\.'; then
-    say "this keepalived is older than 2.4: no HMAC, no changed addresses and no comparison of VMACs with it"
-    for name in hmac replayed_signed_adverts replays_are_known modes_go_together the_successor_of_a_dead_worker_is_believed \
-        configurations_do_what_they_do nodes_with_and_without_an_option a_storm_of_reloads; do
-        beyond_it+=(--skip "$name")
-    done
+# keepalived before 2.4 has neither auth_hmac nor v3_checksum_as_v2, and takes over when a reload changes the advertised
+# addresses. A second vrrpd can be the peer in those tests.
+needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_together
+    the_successor_of_a_dead_worker_is_believed nodes_with_and_without_an_option a_storm_of_reloads)
+# These compare with keepalived 2.4 itself.
+needs_keepalived_2_4=(configurations_do_what_they_do keepalived_2_4::)
+left_out=
+if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -E '^Keepalived v(1|2\.[0-3])\.' > /dev/null; then
+    skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}")
+    laboratory --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
+    say "features that this keepalived lacks, with vrrpd as the peer"
+    SUBJECT=vrrpd PEER=vrrpd laboratory "${needs_current_peer[@]}" "${skip_2_4[@]}"
+    left_out+="; $(count_tests "${needs_keepalived_2_4[@]}") left out because KEEPALIVED does not name keepalived 2.4"
+else
+    laboratory --skip conformance:: --skip released::
 fi
-laboratory --skip conformance:: "${beyond_it[@]}"
+say "an upgrade from the released version, and a rollback"
+if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
+    SUBJECT=vrrpd cargo test --release --test netns released::
+else
+    left_out+="; $(count_tests released::) left out because this clone lacks the released commit"
+fi
 say "the published list of 22 tests: vrrpd, and keepalived as a control"
 for subject in vrrpd keepalived; do
     SUBJECT=$subject laboratory conformance::
@@ -94,4 +99,6 @@ tests/guest/run.sh --with "libpcre2-8.so.0=$pcre" "${CARGO_TARGET_DIR:-target}/r
     table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh
 tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh
-say "all tests passed"
+tell_passed_alone
+trap - EXIT
+say "all tests passed$left_out"
