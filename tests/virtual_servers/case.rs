@@ -26,6 +26,8 @@ use crate::table;
 /// Parts of lines that a keepalived before 2.4 has otherwise: it activates every check again at a reload, and calls a page
 /// by TLS an HTTP_CHECK.
 const BEFORE_2_4: &[&str] = &["Activating healthchecker ", "]:tcp:443 failed after "];
+/// The alert mail for a failed HTTP check: its wording in keepalived before 2.4, and since then.
+const HTTP_FAILURE_MAIL: (&str, &str) = (": HTTP request failed <=", ": HTTP/SSL request failed <=");
 
 pub(crate) struct Case {
     pub(crate) name: &'static str,
@@ -75,7 +77,10 @@ impl Case {
     pub(crate) fn what_counts(&self, told: &[String]) -> Vec<String> {
         let older = if is_before_2_4() { BEFORE_2_4 } else { &[] };
         let counts = |line: &&String| !self.differs.iter().chain(older).any(|part| line.contains(part));
-        told.iter().filter(counts).cloned().collect()
+        let (old, current) = HTTP_FAILURE_MAIL;
+        let reworded =
+            |line: &String| if is_before_2_4() { line.replace(old, current) } else { line.clone() };
+        told.iter().filter(counts).map(reworded).collect()
     }
 }
 
