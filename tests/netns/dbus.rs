@@ -15,6 +15,8 @@ use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(20);
 const NOBODY: u32 = 65_534;
+/// The only user whose calls to the daemon object the test bus rejects.
+const DENIED_USER: u32 = 1;
 const INSTANCE: &str = "/org/keepalived/Vrrp1/Instance/eth0/51/IPv4";
 const DAEMON: &str = "/org/keepalived/Vrrp1/Vrrp";
 
@@ -25,7 +27,7 @@ fn configuration(more: &str) -> String {
     )
 }
 
-/// A bus of the test, on which everybody may do everything, and what is said there. Both end with the test.
+/// A private bus and a monitor of its signals. Both are killed when the test ends.
 struct Bus {
     folder: TempDir,
     processes: Vec<Child>,
@@ -44,7 +46,8 @@ impl Bus {
         fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
         let text = format!(
             "<busconfig><listen>{}</listen><auth>EXTERNAL</auth><policy context=\"default\"><allow user=\"*\"/>\
-             <allow own=\"*\"/><allow send_destination=\"*\"/><allow eavesdrop=\"true\"/></policy></busconfig>",
+             <allow own=\"*\"/><allow send_destination=\"*\"/><allow eavesdrop=\"true\"/></policy>\
+             <policy user=\"{DENIED_USER}\"><deny send_interface=\"org.keepalived.Vrrp1.Vrrp\"/></policy></busconfig>",
             Self::address(&folder)
         );
         fs::write(folder.path().join("bus.conf"), text).unwrap();
@@ -104,6 +107,14 @@ impl Bus {
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap().trim().to_owned()
     }
 
+    /// Calls a method as root and disconnects without waiting for the reply.
+    fn call_and_disconnect(&self, path: &str, member: &str) {
+        let mut command = Command::new("dbus-send");
+        command.arg(format!("--bus={}", Self::address(&self.folder)));
+        command.args(["--type=method_call", "--dest=org.keepalived.Vrrp1", path, member]);
+        assert!(command.status().unwrap().success());
+    }
+
     fn state(&self) -> String {
         let words = ["string:org.keepalived.Vrrp1.Instance", "string:State"];
         self.call(NOBODY, INSTANCE, "org.freedesktop.DBus.Properties.Get", &words)
@@ -143,27 +154,30 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
 }
 
 #[test]
-fn root_orders_on_the_bus_what_signals_order_and_nobody_else() {
-    differs("root_orders_on_the_bus_what_signals_order_and_nobody_else", || {
-        let (lab, mut bus) = (Lab::new(1), Bus::new());
-        bus.begin(&lab);
-        let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "it serves", || bus.told().0.last().is_some_and(|state| state == "2"));
-        assert_eq!(bus.told().1, words(&["Started"]));
-        let reload = "org.keepalived.Vrrp1.Vrrp.ReloadConfig";
-        let refusal = bus.call(NOBODY, DAEMON, reload, &[]);
-        assert!(refusal.contains("org.freedesktop.DBus.Error.AccessDenied"), "{refusal}");
-        for (path, member, line) in [
-            (INSTANCE, "org.keepalived.Vrrp1.Instance.SendGarp", "announcements asked for on D-Bus"),
-            (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintData", "Printing VRRP data on DBus request"),
-            (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintStats", "Printing VRRP stats on DBus request"),
-            (DAEMON, reload, "Reload complete"),
-        ] {
-            assert_eq!(node.said(line), 0, "{line}");
-            assert_eq!(bus.call(0, path, member, &[]), "", "{member}");
-            lab.wait(LIMIT, line, || node.said(line) == 1);
-        }
-    });
+fn every_call_that_the_bus_policy_allows_is_executed() {
+    let (lab, mut bus) = (Lab::new(1), Bus::new());
+    bus.begin(&lab);
+    let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
+    lab.wait(LIMIT, "MASTER is signalled", || bus.told().0.last().is_some_and(|state| state == "2"));
+    assert_eq!(bus.told().1, words(&["Started"]));
+    let reload = "org.keepalived.Vrrp1.Vrrp.ReloadConfig";
+    let refusal = bus.call(DENIED_USER, DAEMON, reload, &[]);
+    assert!(refusal.contains("org.freedesktop.DBus.Error.AccessDenied"), "{refusal}");
+    for (path, member, line) in [
+        (INSTANCE, "org.keepalived.Vrrp1.Instance.SendGarp", "announcements asked for on D-Bus"),
+        (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintData", "Printing VRRP data on DBus request"),
+        (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintStats", "Printing VRRP stats on DBus request"),
+        (DAEMON, reload, "Reload complete"),
+    ] {
+        assert_eq!(node.said(line), 0, "{line}");
+        assert_eq!(bus.call(NOBODY, path, member, &[]), "", "{member}");
+        lab.wait(LIMIT, line, || node.said(line) == 1);
+        // While the supervisor is stopped it relays nothing, so the caller is gone before its call is read.
+        node.signal(Signal::SIGSTOP);
+        bus.call_and_disconnect(path, member);
+        node.signal(Signal::SIGCONT);
+        lab.wait(LIMIT, line, || node.said(line) == 2);
+    }
 }
 
 #[test]

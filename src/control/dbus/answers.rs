@@ -20,7 +20,7 @@ const PEER: &str = "org.freedesktop.DBus.Peer";
 pub(super) enum Answer {
     /// This is said.
     Reply(Message),
-    /// This is done, if who asks may order it.
+    /// The supervisor executes this command.
     Order(BusOrder),
 }
 
@@ -235,6 +235,18 @@ mod tests {
             };
             assert_eq!(reply.error, format!("org.freedesktop.DBus.Error.{error}"), "{member}");
             assert_eq!(reply.values().string(), Some(text));
+        }
+    }
+
+    #[test]
+    fn properties_have_the_types_that_introspection_declares() {
+        let document = introspection::document(Some(&Object::Instance("web".to_owned())), &[]);
+        for (name, signature) in [("Name", "(s)"), ("State", "(us)")] {
+            let Answer::Reply(reply) = say(WEB, PROPERTIES, "Get", &[INSTANCE, name]) else {
+                panic!("reading {name} is not a command")
+            };
+            assert_eq!(reply.values().signature(), Some(signature));
+            assert!(document.contains(&format!("<property type=\"{signature}\" name=\"{name}\"")), "{name}");
         }
     }
 

@@ -133,16 +133,12 @@ async fn has_more(from: &mut (impl AsyncBufRead + Unpin)) -> bool {
     from.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty())
 }
 
-/// Answers, our signals, and the question who calls.
+/// Whether the control process may send this message: replies and keepalived's signals, but no method calls.
 fn may_be_said(message: &Message) -> bool {
     match message.kind {
         Kind::Return | Kind::Error => true,
         Kind::Signal => message.destination.is_empty() && [DAEMON, INSTANCE].contains(&&*message.interface),
-        Kind::Call => {
-            let question = Message::to_bus("GetConnectionUnixUser");
-            (&message.destination, &message.interface, &message.member)
-                == (&question.destination, &question.interface, &question.member)
-        }
+        Kind::Call => false,
     }
 }
 
@@ -157,7 +153,7 @@ mod tests {
         let systemd = "org.freedesktop.systemd1";
         for (message, may) in [
             (ours.clone(), true),
-            (asks.clone(), true),
+            (asks.clone(), false),
             (Message::reply(&asks), true),
             (Message::signal("/a", "org.freedesktop.systemd1.Manager", "Reloading"), false),
             (Message { destination: systemd.to_owned(), ..ours }, false),

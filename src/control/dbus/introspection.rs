@@ -53,13 +53,13 @@ const DAEMON: &str = r#" <interface name="org.keepalived.Vrrp1.Vrrp">
  </interface>
 "#;
 
-/// `Name` is said to be a string and comes as a structure of one, as keepalived has it.
+/// `Name` is a struct of one string, as in keepalived. Generated proxies reject a value whose type differs from this one.
 const INSTANCE: &str = r#" <interface name="org.keepalived.Vrrp1.Instance">
   <method name="SendGarp"/>
   <signal name="VrrpStatusChange">
    <arg type="u" name="status"/>
   </signal>
-  <property type="s" name="Name" access="read"/>
+  <property type="(s)" name="Name" access="read"/>
   <property type="(us)" name="State" access="read"/>
  </interface>
 "#;

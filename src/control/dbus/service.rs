@@ -1,6 +1,5 @@
 //! The service on the bus, for as long as the configuration wants it, over as many connections as it takes.
 
-use std::collections::HashMap;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
@@ -25,8 +24,6 @@ use crate::control::description::OnBus;
 use crate::control::view::Change;
 use crate::units::Backoff;
 
-/// Calls that wait until the bus has said who makes them.
-const WAITING: usize = 64;
 /// A connection that was lost after this long is no reason to wait long for the next one.
 const LASTING: Duration = Duration::from_secs(60);
 /// For the bus to take what we say.
@@ -106,8 +103,6 @@ struct Connection<'s> {
     reader: Option<BufReader<OwnedReadHalf>>,
     writer: OwnedWriteHalf,
     serial: u32,
-    /// Orders by the serial of the question who gives them.
-    waiting: HashMap<u32, (Message, BusOrder)>,
     asks: &'s mpsc::Sender<BusAsks>,
 }
 
@@ -115,7 +110,7 @@ impl<'s> Connection<'s> {
     fn new(service: &'s Service, on_bus: OnBus, stream: UnixStream, asks: &'s mpsc::Sender<BusAsks>) -> Self {
         let (reader, writer) = stream.into_split();
         let (objects, reader) = (Objects::default(), Some(BufReader::new(reader)));
-        Self { service, on_bus, objects, reader, writer, serial: USED, waiting: HashMap::new(), asks }
+        Self { service, on_bus, objects, reader, writer, serial: USED, asks }
     }
 
     async fn serve(mut self) -> io::Result<Left> {
@@ -179,33 +174,18 @@ impl<'s> Connection<'s> {
         self.objects = Objects::of(&self.on_bus.root, &self.on_bus.no_interface, instances);
     }
 
-    /// Answers a call, or takes up what the bus says.
+    /// Handles one message from the bus.
     async fn take(&mut self, message: Message) -> io::Result<()> {
         match message.kind {
             Kind::Call => {
                 let answer = answer(&message, &self.objects, &|name| self.service.known().state(name));
                 match answer {
                     Answer::Reply(reply) => self.reply(&message, reply).await,
-                    Answer::Order(_) if self.waiting.len() >= WAITING => {
-                        let refusal = Message::error(&message, "LimitsExceeded", "too many calls at a time");
-                        self.reply(&message, refusal).await
-                    }
-                    Answer::Order(order) => {
-                        let question = Message::to_bus("GetConnectionUnixUser");
-                        let serial =
-                            self.say([question.with("s", |body| body.string(&message.sender))]).await?;
-                        self.waiting.insert(serial, (message, order));
-                        Ok(())
-                    }
+                    Answer::Order(order) => self.execute(&message, order).await,
                 }
             }
-            Kind::Return | Kind::Error => match self.waiting.remove(&message.answers) {
-                Some((call, order)) => {
-                    let is_root = message.kind == Kind::Return && message.values().number() == Some(0);
-                    self.obey(&call, order, is_root).await
-                }
-                None => Ok(()),
-            },
+            // This service makes no calls.
+            Kind::Return | Kind::Error => Ok(()),
             Kind::Signal => {
                 let is_ours = message.values().string() == Some(&*self.on_bus.name);
                 match message.member.as_str() {
@@ -218,11 +198,11 @@ impl<'s> Connection<'s> {
         }
     }
 
-    async fn obey(&mut self, call: &Message, order: BusOrder, is_root: bool) -> io::Result<()> {
-        if !is_root {
-            return self.reply(call, Message::error(call, "AccessDenied", "only root may order this")).await;
-        }
-        // As in keepalived the answer does not wait for what comes of it.
+    /// Forwards a method call to the supervisor. As in keepalived, the reply does not wait for the result.
+    ///
+    /// The bus has already applied its policy to the call. A second check of the sender would override that policy, and
+    /// would fail for callers that disconnect without waiting for the reply.
+    async fn execute(&mut self, call: &Message, order: BusOrder) -> io::Result<()> {
         if self.asks.send(BusAsks::Order(order)).await.is_err() {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
@@ -238,7 +218,7 @@ impl<'s> Connection<'s> {
 
     async fn tell_of_daemon(&mut self, member: &str) -> io::Result<()> {
         let signal = Message::signal(&self.objects.daemon(), DAEMON, member);
-        self.say([signal]).await.map(drop)
+        self.say([signal]).await
     }
 
     /// Of a real server nothing is told.
@@ -255,11 +235,11 @@ impl<'s> Connection<'s> {
         let now = |name: &str| number.unwrap_or_else(|| state(self.service.known().state(name)).0);
         let signals: Vec<Message> =
             self.objects.instances().map(|(name, path)| status(path, now(name))).collect();
-        self.say(signals).await.map(drop)
+        self.say(signals).await
     }
 
-    /// Says these; answers the serial of the last one.
-    async fn say(&mut self, messages: impl IntoIterator<Item = Message>) -> io::Result<u32> {
+    /// Numbers the messages and sends them.
+    async fn say(&mut self, messages: impl IntoIterator<Item = Message>) -> io::Result<()> {
         let mut bytes = Vec::new();
         for mut message in messages {
             // 0 is none.
@@ -267,8 +247,7 @@ impl<'s> Connection<'s> {
             message.serial = self.serial;
             bytes.extend(message.encode());
         }
-        timeout(PATIENCE, self.writer.write_all(&bytes)).await??;
-        Ok(self.serial)
+        timeout(PATIENCE, self.writer.write_all(&bytes)).await?
     }
 }
 
