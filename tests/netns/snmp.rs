@@ -17,6 +17,8 @@ use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(20);
 const KEEPALIVED: &str = ".1.3.6.1.4.1.9586.100.5";
+/// Where the master agent accepts subagents in addition to its Unix socket.
+const NETWORK_SOCKETS: &str = "tcp:127.0.0.1:705,tcp6:[::1]:1705,udp:127.0.0.1:2705";
 
 /// Where an agent and a manager meet; it ends with the test.
 struct Managed<'l> {
@@ -74,7 +76,7 @@ impl<'l> Managed<'l> {
 
     fn start_agent(&mut self) {
         let text = format!(
-            "agentAddress udp:127.0.0.1:1161\nmaster agentx\nagentXSocket {}\nrwcommunity public\n\
+            "agentAddress udp:127.0.0.1:1161\nmaster agentx\nagentXSocket {},{NETWORK_SOCKETS}\nrwcommunity public\n\
              trap2sink 127.0.0.1:1162 public\n",
             self.socket()
         );
@@ -305,4 +307,17 @@ fn managers_hear_of_wrong_packets_as_from_keepalived() {
     };
     lab.wait(LIMIT, "managers hear of all", || told().len() >= TOLD.len());
     assert_eq!(told(), TOLD.map(|line| line.replace(".N.", &format!(".{link}."))));
+}
+
+#[test]
+fn the_master_agent_is_reached_by_every_transport() {
+    // `127.1` is not a literal for Rust, so it goes through the resolver.
+    for address in ["localhost", "TCP:127.1", "tcp6:[::1%lo]:1705", "udp:127.0.0.1:2705"] {
+        let lab = Lab::new(1);
+        let place = lab.place(1);
+        let managed = Managed::listening(&lab, &place);
+        let _node = place.start_with(Program::Subject, &one_instance("/nonexistent"), &["-A", address]);
+        // A trap, because snmpd 5.9 does not forward requests over UDP.
+        lab.wait(LIMIT, address, || managed.traps().contains("\"web\""));
+    }
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval, timeout};
@@ -32,6 +32,8 @@ const PING: Duration = Duration::from_secs(15);
 const WAITING: usize = 16 * 1024;
 /// RFC 2741, section 6.2.3: the usual priority of a registration.
 const PRIORITY: u8 = 127;
+/// Buffer space for one read. Over UDP, the part of a datagram that does not fit would be lost.
+const MAX_DATAGRAM: usize = 64 * 1024;
 
 /// Our side, which outlives connections.
 pub struct Agent {
@@ -209,8 +211,13 @@ impl Session {
                     return Ok((header, request));
                 }
             }
-            if self.stream.read_buf(&mut self.received).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+            self.received.reserve(MAX_DATAGRAM);
+            // Not `read_buf`: it takes a short read to mean that the socket is empty, which is wrong for datagrams.
+            self.stream.readable().await?;
+            match self.stream.try_read_buf(&mut self.received) {
+                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+                Ok(_) | Err(_) => {}
             }
         }
     }

@@ -4,23 +4,23 @@
 //! use to somebody who has taken it over: that of the message bus, where root may order anything, stays here.
 
 use std::io;
-use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::UnixStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{info, warn};
 
+use super::agentx_socket;
 use crate::config::model::MessageBus;
 use crate::control::{connect_to_bus, relay_bus};
 use crate::daemon::control_worker::protocol::Peer;
 
-/// Between two attempts, however often they are asked for.
+/// Minimum interval between two attempts to reach the same peer.
 const PAUSE: Duration = Duration::from_secs(1);
-/// For one attempt.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Timeout for one attempt. It lets the resolver fall back to a second name server, which takes 5 s.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(12);
 /// Attempts that may wait for their turn: an honest process makes one for each peer.
 const MOST: usize = 4;
 
@@ -33,7 +33,8 @@ pub(in crate::daemon) struct Connections {
     making: JoinSet<(Peer, io::Result<UnixStream>)>,
     /// Those to the bus.
     relays: JoinSet<()>,
-    next: Option<Instant>,
+    next_agent_attempt: Option<Instant>,
+    next_bus_attempt: Option<Instant>,
 }
 
 impl Connections {
@@ -54,19 +55,23 @@ impl Connections {
         if self.making.len() >= MOST {
             return;
         }
-        let begin = self.next.map_or_else(Instant::now, |next| next.max(Instant::now()));
-        self.next = Some(begin + PAUSE);
+        let next = match peer {
+            Peer::MasterAgent => &mut self.next_agent_attempt,
+            Peer::MessageBus => &mut self.next_bus_attempt,
+        };
+        let begin = next.map_or_else(Instant::now, |next| next.max(Instant::now()));
+        *next = Some(begin + PAUSE);
         let (agent, bus) = (self.master_agent.clone(), self.message_bus.clone());
         self.making.spawn(async move {
             sleep_until(begin).await;
             let connecting = async {
                 match peer {
-                    Peer::MasterAgent => connect_to_agent(&agent.ok_or_else(unwanted)?).await,
+                    Peer::MasterAgent => agentx_socket::connect(&agent.ok_or_else(unwanted)?).await,
                     Peer::MessageBus if bus.enabled => join_bus(&bus.service_name).await,
                     Peer::MessageBus => Err(unwanted()),
                 }
             };
-            (peer, timeout(PATIENCE, connecting).await.unwrap_or_else(|late| Err(late.into())))
+            (peer, timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|late| Err(late.into())))
         });
     }
 
@@ -120,16 +125,4 @@ async fn join_bus(name: &str) -> io::Result<UnixStream> {
         warn!("another program has the name {name} on D-Bus; it is ours when that one ends");
     }
     Ok(stream)
-}
-
-/// To a path, or to `tcp:ADDRESS:PORT`, in the words of net-snmp. Names are not looked up: that may take long.
-async fn connect_to_agent(place: &str) -> io::Result<UnixStream> {
-    let Some(remote) = place.strip_prefix("tcp:") else {
-        return UnixStream::connect(place.strip_prefix("unix:").unwrap_or(place)).await;
-    };
-    let remote = remote.replacen("localhost", "127.0.0.1", 1);
-    let address: SocketAddr = remote.parse().map_err(io::Error::other)?;
-    // It is read and written in the same way.
-    let stream: OwnedFd = TcpStream::connect(address).await?.into_std()?.into();
-    UnixStream::from_std(stream.into())
 }

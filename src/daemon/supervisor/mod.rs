@@ -4,6 +4,7 @@
 //! In: signals, a configuration that was read, what the children report. Out: orders for them; the end of the daemon.
 //! Never here: rules of VRRP, waiting for anybody.
 
+mod agentx_socket;
 mod bare;
 mod begin;
 mod bfd;
