@@ -67,6 +67,8 @@ impl Board {
     /// Another configuration runs; what is no longer in it is forgotten.
     pub fn describe(&mut self, description: Description) {
         self.description = description;
+        // The new SNMP rows have no ifIndex yet. Emptying the cache makes `settle` assign them.
+        self.links = Links::default();
         let names: HashSet<&str> = self.description.instances.iter().map(|one| one.name.as_str()).collect();
         self.statuses.retain(|name, _| names.contains(&**name));
         self.changes.retain(|name, _| names.contains(&**name));

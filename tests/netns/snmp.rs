@@ -321,3 +321,36 @@ fn the_master_agent_is_reached_by_every_transport() {
         lab.wait(LIMIT, address, || managed.traps().contains("\"web\""));
     }
 }
+
+#[test]
+fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
+    let lab = Lab::new(1);
+    let place = lab.place(1);
+    let managed = Managed::listening(&lab, &place);
+    let configuration = |priority: u8| {
+        format!(
+            "global_defs {{\nenable_snmp_vrrp\nenable_snmp_rfcv2\nenable_snmp_rfcv3\nsnmp_socket {}\n}}\n\
+             vrrp_instance web {{\ninterface eth0\nvirtual_router_id 51\npriority {priority}\n\
+             track_interface {{\nlo weight 7\n}}\nvirtual_ipaddress {{\n10.0.0.100/24\n}}\n}}\n",
+            managed.socket()
+        )
+    };
+    let link = place.ask("-o link show eth0");
+    let ifindex = link.split(':').next().unwrap();
+    let assert_rows = |priority: u8| {
+        let effective = format!("INTEGER: {}", priority + 7);
+        lab.wait(LIMIT, "the weight is applied", || {
+            managed.ask("snmpget", &format!("{KEEPALIVED}.2.3.1.8.1")).contains(&effective)
+        });
+        let v2 = BTreeMap::from([(format!(".{ifindex}.51"), format!("INTEGER: {priority}"))]);
+        assert_eq!(managed.walk(".1.3.6.1.2.1.68.1.3.1.5"), v2);
+        let v3 = BTreeMap::from([(format!(".{ifindex}.51.1"), format!("Gauge32: {priority}"))]);
+        assert_eq!(managed.walk(".1.3.6.1.2.1.207.1.1.1.1.7"), v3);
+    };
+    let node = place.start(Program::Subject, &configuration(100));
+    assert_rows(100);
+    node.rewrite(&configuration(120));
+    node.signal(Signal::SIGHUP);
+    lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == 1);
+    assert_rows(120);
+}

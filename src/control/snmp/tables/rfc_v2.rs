@@ -52,7 +52,7 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
             .asked(2, Fact::Hardware(speaks_on.to_owned()))
             .asked(3, Fact::Role(place))
             .word(4, 1)
-            .asked(5, Fact::Priority(place))
+            .word(5, instance.priority.get().into())
             .word(6, i32::try_from(instance.addresses.len()).unwrap_or(i32::MAX))
             .asked(7, Fact::Master(place, false))
             .asked(8, Fact::Source(place, false))
