@@ -34,6 +34,8 @@ pub struct Balancing {
     pub tls: TlsClient,
     /// `lvs_netlink_cmd_rcv_bufs` for answers to requests, `lvs_netlink_monitor_rcv_bufs` for notices.
     pub netlink: NetlinkBuffers,
+    /// The VIPs of all VRRP instances. Set only in the checker process's copy of the model, which has no instances.
+    pub instance_vips: Vec<IpAddr>,
 }
 
 /// How long the kernel remembers connections on which nothing happens; `None` leaves one as it is.

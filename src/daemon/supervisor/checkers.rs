@@ -472,6 +472,8 @@ fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Option<Packed<Worker
     }
     let mut own = global.clone();
     own.balancing.marks = marks.clone();
+    let vips = config.model.instances.iter().flat_map(|instance| instance.all_addresses());
+    own.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
     let model = Model {
         global: own,
         virtual_server_groups: virtual_server_groups.clone(),
