@@ -5,6 +5,7 @@ use tracing::info;
 use super::check::{Check, News};
 use super::check_plan::Subject;
 use super::{HttpProbe, Probe, ProbeKind};
+use crate::config::model::Command;
 
 /// Whom a check is about.
 #[derive(Clone, Copy)]
@@ -38,13 +39,15 @@ pub(super) fn log(names: Names<'_>, check: &Check, news: &News) {
         }
         News::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
             if all && *was_up && has_word_for_try(probe) {
-                log_try(names, probe, why);
+                log_try(names, check, probe, why);
             }
             log_reason(names, probe, why);
-            log_failure(names, probe, why, *retries);
+            // keepalived logs the configured count for a program, even if its first run decided.
+            let retries = if check.is_program() { check.plan.rhythm.retry } else { *retries };
+            log_failure(names, probe, why, retries);
         }
         News::Forgiven(why) if all => {
-            log_try(names, probe, why);
+            log_try(names, check, probe, why);
             log_reason(names, probe, why);
         }
         News::Half(_) | News::Passed { .. } | News::Forgiven(_) | News::Failed { .. } => {}
@@ -97,20 +100,27 @@ fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
             info!("SMTP_CHECK {why}, server [{}]:{}", target.address, target.port);
         }
         ProbeKind::Misc { command, .. } => {
-            let path = &command.argv[0];
             let how = match retries {
                 0 => " with retry disabled".to_owned(),
-                1 => " after 1 retry".to_owned(),
-                _ => after,
+                _ => format!(" after {}", count_of_retries(retries)),
             };
-            // Whatever did not end took too long.
-            if why.starts_with("exited") || why.starts_with("killed") {
-                info!("Misc check for [{real} VS {server}] by [{path}] failed{how} ({why}).");
-            } else {
-                info!("Misc check for [{real} VS {server}] by [{path}] timed out{how}.");
-            }
+            log_program_failure(names, command, why, &how);
         }
     }
+}
+
+/// Logs a failed run of a `MISC_CHECK`. `retries` describes its retries and follows the verb directly.
+fn log_program_failure(Names { real, server }: Names<'_>, command: &Command, why: &str, retries: &str) {
+    let path = &command.argv[0];
+    if why.starts_with("exited") || why.starts_with("killed") {
+        info!("Misc check for [{real} VS {server}] by [{path}] failed{retries} ({why}).");
+    } else {
+        info!("Misc check for [{real} VS {server}] by [{path}] timed out{retries}.");
+    }
+}
+
+fn count_of_retries(count: u32) -> String {
+    if count == 1 { "1 retry".to_owned() } else { format!("{count} retries") }
 }
 
 /// keepalived's lines for these say nothing of the reason.
@@ -128,15 +138,21 @@ fn has_word_for_try(probe: &Probe) -> bool {
 }
 
 /// One failure, whether it counts or not.
-fn log_try(names: Names<'_>, probe: &Probe, why: &str) {
+fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     let Names { real, server } = names;
     match &probe.kind {
         ProbeKind::Tcp => info!("TCP connection to {real} failed."),
         ProbeKind::Ping => info!("ICMP connection to {real} of {server} failed."),
         ProbeKind::Udp { .. } => info!("UDP connection to {real} failed."),
         ProbeKind::Http(_) => info!("{why}, server {real}."),
-        ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } | ProbeKind::Misc { .. } => {
-            log_failure(names, probe, why, 0);
+        ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } => log_failure(names, probe, why, 0),
+        ProbeKind::Misc { command, .. } => {
+            let limit = check.plan.rhythm.retry;
+            let how = match check.failures {
+                0 | 1 => format!(", will do {}", count_of_retries(limit)),
+                failures => format!(" on retry {}/{limit}", failures - 1),
+            };
+            log_program_failure(names, command, why, &how);
         }
     }
 }

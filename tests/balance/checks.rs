@@ -400,3 +400,27 @@ fn mails_about_mail_servers_have_keepalived_s_words() {
         assert!(told.iter().any(|line| line.ends_with(&mail)), "{why}: {told:#?}");
     }
 }
+
+#[test]
+fn misc_check_failures_are_logged_with_the_configured_retries() {
+    let failures = |retry: u32, passes_first: bool| {
+        let check = format!("MISC_CHECK {{\nmisc_path /bin/a\nretry {retry}\nlog_all_failures\n}}");
+        let mut stage = Stage::new(&server("", &check));
+        if passes_first {
+            stage.run(5);
+        }
+        stage.world.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+        stage.run(60);
+        let retries = |line: &String| {
+            Some(line.split_once("[/bin/a] failed")?.1.strip_suffix(" (exited with status 1).")?.to_owned())
+        };
+        stage.log().iter().filter_map(retries).collect::<Vec<_>>()
+    };
+    assert_eq!(failures(0, false), [" with retry disabled"]);
+    assert_eq!(failures(1, false), [" after 1 retry"]);
+    assert_eq!(failures(1, true), [", will do 1 retry", " after 1 retry"]);
+    assert_eq!(
+        failures(3, true),
+        [", will do 3 retries", " on retry 1/3", " on retry 2/3", " after 3 retries"]
+    );
+}
