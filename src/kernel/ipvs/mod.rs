@@ -11,6 +11,7 @@ mod generic;
 mod module;
 mod numbers;
 mod sync_daemon;
+mod tunnel_support;
 #[cfg(test)]
 mod wire_tests;
 
@@ -19,13 +20,14 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
-use tracing::info;
+use tracing::{info, warn};
 
 pub use self::error::IpvsError;
 pub use self::sync_daemon::{SyncDaemon, SyncRole};
 
 use self::error::{Order, refused, refused_change};
 use self::generic::{GenericMessage, family_number};
+use self::tunnel_support::TunnelSupport;
 use super::netlink::{Attributes, Refusal, Requests};
 use crate::config::model::ReceiveBuffer;
 use crate::virtual_server::{Change, Counted, DestinationId, DestinationSettings, ServiceId, TableEntry};
@@ -49,6 +51,7 @@ pub struct Ipvs {
     requests: Requests<GenericMessage>,
     /// Number of the family.
     family: u16,
+    tunnels: TunnelSupport,
 }
 
 impl Ipvs {
@@ -64,7 +67,8 @@ impl Ipvs {
             module::load().map_err(IpvsError::Unavailable)?;
             family = family_number(&mut requests, FAMILY);
         }
-        let mut ipvs = Self { requests, family: family.map_err(unavailable)? };
+        let mut ipvs =
+            Self { requests, family: family.map_err(unavailable)?, tunnels: TunnelSupport::default() };
         // The number is told to everybody; this is not.
         ipvs.timeouts().map_err(unavailable)?;
         Ok(ipvs)
@@ -79,7 +83,23 @@ impl Ipvs {
         let messages = changes.iter().flat_map(messages);
         let messages = messages.map(|(command, about)| GenericMessage::new(family, command, about));
         let mut answers = self.requests.perform(messages, 0).into_iter();
-        changes.iter().map(|change| outcome(change, &mut answers)).collect()
+        let results: Vec<_> = changes.iter().map(|change| outcome(change, &mut answers)).collect();
+        let accepted = changes.iter().zip(&results).filter(|(_, result)| result.is_ok());
+        self.verify_tunnels(accepted.map(|(change, _)| change));
+        results
+    }
+
+    /// Logs a warning if the kernel has ignored the tunnel options of an accepted change.
+    fn verify_tunnels<'c>(&mut self, accepted: impl Iterator<Item = &'c Change>) {
+        let mut tunnels = std::mem::take(&mut self.tunnels);
+        for change in accepted {
+            if let Some(warning) =
+                tunnels.verify(change, |service| self.destinations(service).unwrap_or_default())
+            {
+                warn!("{warning}");
+            }
+        }
+        self.tunnels = tunnels;
     }
 
     /// Everything in the table, whoever put it there.
