@@ -50,6 +50,7 @@ pub(super) fn remark(server: &VirtualServer) -> String {
     if server.suspended {
         parts.push("checks rest: no address of it is here".to_owned());
     }
+    parts.extend(server.ipvs_error.as_deref().map(plain));
     parts.join(", ")
 }
 
@@ -118,6 +119,9 @@ fn why(why: &WhyServer, now: DateTime<Utc>) -> String {
         quorum.weight,
         quorum.needed,
     );
+    if let Some(error) = &server.ipvs_error {
+        let _ = writeln!(text, "Kernel state: {}", plain(error));
+    }
     if let Some(sorry) = server.sorry_server.as_ref().filter(|sorry| sorry.used) {
         let _ = writeln!(text, "The sorry server {} gets all of its traffic.", plain(&sorry.address));
     }
@@ -126,7 +130,9 @@ fn why(why: &WhyServer, now: DateTime<Utc>) -> String {
         let checks: Vec<String> =
             real.order.iter().map(order).chain(checks.map(|check| result(check, now))).collect();
         let state = real.state.to_ascii_uppercase();
-        let _ = writeln!(text, "{} is {state}: {}", plain(&real.address), checks.join("; "));
+        let cause =
+            if real.state == "missing" { "not in the IPVS table".to_owned() } else { checks.join("; ") };
+        let _ = writeln!(text, "{} is {state}: {cause}", plain(&real.address));
     }
     changes.iter().for_each(|change| {
         let _ = writeln!(text, "  {}", text::change(change));
@@ -145,10 +151,11 @@ pub(super) struct Check {
     pub(super) figures: String,
 }
 
-/// A virtual server without quorum is critical, a real server that is down is a warning.
+/// A virtual server without quorum is critical. An IPVS error and a real server that gets no traffic are warnings.
 pub(super) fn check(node: &Node) -> Check {
     let servers = &node.virtual_servers;
     let mut critical: Vec<String> = Vec::new();
+    let mut ipvs_errors = Vec::new();
     let mut down = Vec::new();
     for server in servers {
         let name = plain(&server.name);
@@ -156,15 +163,16 @@ pub(super) fn check(node: &Node) -> Check {
             let quorum = &server.quorum;
             critical.push(format!("{name} has no quorum ({} of {})", quorum.weight, quorum.needed));
         }
+        ipvs_errors.extend(server.ipvs_error.iter().map(|error| format!("{name}: {}", plain(error))));
         let out = server
             .real_servers
             .iter()
-            .filter(|real| matches!(&*real.state, "down" | "inhibited" | "drained"));
+            .filter(|real| matches!(&*real.state, "down" | "inhibited" | "drained" | "missing"));
         down.extend(out.map(|real| format!("{} of {name} is {}", plain(&real.address), real.state)));
     }
     let fault = node.balancing_fault.iter();
     critical.extend(fault.map(|fault| format!("virtual servers are not served: {}", plain(fault))));
-    let worst = match (critical.is_empty(), down.is_empty()) {
+    let worst = match (critical.is_empty(), ipvs_errors.is_empty() && down.is_empty()) {
         (false, _) => 2,
         (true, false) => 1,
         (true, true) => 0,
@@ -172,6 +180,7 @@ pub(super) fn check(node: &Node) -> Check {
     let all: usize = servers.iter().map(|server| server.real_servers.len()).sum();
     let figures = format!(" real_up={} real_down={}", all - down.len(), down.len());
     let mut troubles = critical;
+    troubles.append(&mut ipvs_errors);
     troubles.append(&mut down);
     let more = troubles.len().saturating_sub(NAMED);
     troubles.truncate(NAMED);

@@ -9,7 +9,7 @@ use super::view::{Change, Timestamp, Why};
 pub struct VirtualServer {
     /// `10.0.0.100:80/tcp`, `fwmark:3`, `group:NAME`.
     pub name: String,
-    /// `up` when enough real servers are up, else `down`.
+    /// `up` if it has quorum and is in the IPVS table, else `down`.
     pub state: String,
     /// Since when.
     pub since: Timestamp,
@@ -23,6 +23,9 @@ pub struct VirtualServer {
     pub suspended: bool,
     /// Who takes the place of all others when too few are up.
     pub sorry_server: Option<SorryServer>,
+    /// Why one of its services is not in the IPVS table, or why the kernel rejected a change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ipvs_error: Option<String>,
     /// In file order.
     pub real_servers: Vec<RealServer>,
 }
@@ -54,7 +57,8 @@ pub struct SorryServer {
 pub struct RealServer {
     /// Address and port.
     pub address: String,
-    /// `up`, `down`, `inhibited` (down, and in the table with weight 0), `drained` or `unchecked`.
+    /// `up`, `down`, `inhibited` (down, and in the table with weight 0), `drained`, `unchecked` or `missing` (should
+    /// be in the IPVS table, but is not).
     pub state: String,
     /// Since when it gets traffic or does not.
     pub since: Timestamp,

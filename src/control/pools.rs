@@ -135,13 +135,14 @@ impl Pool {
         let sorry = self.status.sorry.clone();
         VirtualServer {
             name: self.status.name.clone(),
-            state: if has_quorum { "up" } else { "down" }.to_owned(),
+            state: if has_quorum && !self.status.is_missing { "up" } else { "down" }.to_owned(),
             since: time(self.status.since),
             scheduler: self.status.scheduler.clone(),
             forwarding: word(self.status.forwarding),
             quorum: Quorum { reached: has_quorum, weight, needed: quorum, hysteresis },
             suspended: self.status.rests,
             sorry_server: sorry.map(|(address, used)| SorryServer { address, used }),
+            ipvs_error: self.status.ipvs_error.clone(),
             real_servers: self.reals.iter().map(|real| shown_real(real, time)).collect(),
         }
     }
@@ -150,9 +151,10 @@ impl Pool {
 fn shown_real(real: &RealStatus, time: &impl Fn(Instant) -> Timestamp) -> RealServer {
     let has_failed = real.checks.iter().any(|check| !check.is_up && check.last.is_some());
     let state = match (real.serving, has_failed) {
+        (Serving::Up | Serving::Drained, _) if real.is_missing => "missing",
         (Serving::Drained, _) => "drained",
         (Serving::Up, _) if real.is_checked => "up",
-        (Serving::Down, true) if real.inhibits => "inhibited",
+        (Serving::Down, true) if real.inhibits && !real.is_missing => "inhibited",
         (Serving::Down, true) => "down",
         (Serving::Up | Serving::Down, _) => "unchecked",
     };

@@ -26,6 +26,7 @@ fn real(name: &str, is_up: bool, words: &str) -> Piece {
         is_checked: true,
         inhibits: false,
         weight: is_up.then_some(1),
+        is_missing: false,
         traffic: None,
         configured: 1,
         forwarding: Forwarding::Nat,
@@ -47,6 +48,9 @@ fn server(name: &str, has_quorum: bool) -> Piece {
         traffic: None,
         rests: false,
         sorry: Some(("10.0.0.9:80".to_owned(), !has_quorum)),
+        sorry_traffic: None,
+        is_missing: false,
+        ipvs_error: None,
     })
 }
 
@@ -177,4 +181,22 @@ fn a_look_that_broke_off_is_not_mixed_with_the_next() {
     assert_eq!((&*only.name, only.real_servers.len()), ("fwmark:2", 1));
     pools.lose("nobody answers");
     assert_eq!(pools.fault().as_deref(), Some("nobody answers"));
+}
+
+#[test]
+fn entries_that_the_kernel_lacks_are_warnings() {
+    let (Piece::Server(up), Piece::Real(passing)) = (server("fwmark:3", true), real("10.0.0.5:80", true, ""))
+    else {
+        unreachable!()
+    };
+    let rejected =
+        ServerStatus { is_missing: true, ipvs_error: Some("no scheduler".to_owned()), ..up.clone() };
+    let without_service = node(&pools(vec![Piece::Server(rejected)]), None);
+    let check = pool_text::check(&without_service);
+    assert_eq!((check.worst, check.troubles), (1, vec!["fwmark:3: no scheduler".to_owned()]));
+    assert_eq!(without_service.virtual_servers[0].state, "down");
+
+    let missing = RealStatus { is_missing: true, weight: None, ..passing };
+    let check = pool_text::check(&node(&pools(vec![Piece::Server(up), Piece::Real(missing)]), None));
+    assert_eq!((check.worst, check.troubles), (1, vec!["10.0.0.5:80 of fwmark:3 is missing".to_owned()]));
 }

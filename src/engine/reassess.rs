@@ -90,22 +90,30 @@ impl Engine {
         let Router { tracks, listen_retry_at, .. } = &self.routers[slot];
         let mut own =
             self.with_facts(slot, |facts| assess::assess(settings, tracks, listen_retry_at.is_some(), facts));
-        let holds_one = |addresses: &Vec<IpAddr>| {
-            settings.all_addresses().any(|own| addresses.contains(&own.prefix.address()))
-        };
-        // Also where single addresses are told: nobody says that the last virtual server is served when it is gone.
-        let concerns = |unserved: &Unserved| {
-            self.index.is_balanced(settings) && unserved.addresses.as_ref().is_none_or(holds_one)
-        };
         match &self.balanced {
             // An owner would claim at once, and take the address from a node that can balance.
             Balanced::NotYet => own.waiting |= self.index.is_balanced(settings),
-            Balanced::Except(unserved) if concerns(unserved) => {
+            Balanced::Except(unserved) if self.is_unserved(slot, unserved) => {
                 own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
             }
             Balanced::All | Balanced::Except(_) => {}
         }
         own
+    }
+
+    /// Whether the instance in `slot` has virtual servers and none of them works. FAULT releases every virtual IP of the
+    /// instance and its sync group, usually on all nodes, so one working service in the group prevents it.
+    fn is_unserved(&self, slot: usize, unserved: &Unserved) -> bool {
+        // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
+        let Some(lost) = &unserved.addresses else {
+            return self.index.is_balanced(&self.model.instances[slot]);
+        };
+        let balanced = |slot: usize| {
+            let addresses = self.model.instances[slot].all_addresses().map(|own| own.prefix.address());
+            addresses.filter(|address| self.index.balanced.contains(address))
+        };
+        let mut group = std::iter::once(slot).chain(self.siblings(slot)).flat_map(balanced);
+        balanced(slot).next().is_some() && group.all(|address| lost.contains(&address))
     }
 
     /// What the facts add to the priority of the instance in `slot`.

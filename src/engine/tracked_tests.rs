@@ -1,5 +1,7 @@
 //! What tracked files, processes and slow links do to the members of a group.
 
+use std::net::IpAddr;
+
 use super::*;
 use crate::bfd::News;
 use crate::config::model::VirtualServer;
@@ -44,6 +46,29 @@ fn who_holds_the_address_of_a_virtual_server_that_the_kernel_refuses_is_in_fault
     // When the last virtual server is gone, so is who would say that all are served.
     assert_eq!(host.tell(3, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
     assert_eq!(host.tell(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
+}
+
+#[test]
+fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault() {
+    let addresses = [ip("10.0.1.100"), ip("10.0.2.100")];
+    let virtual_servers =
+        Vec::from(addresses.map(|address| VirtualServer::of(Service::Address { address, port: 80 })));
+    let losing = |lost: &[IpAddr]| {
+        Event::Balanced(Balanced::Except(Unserved {
+            reason: "no scheduler".into(),
+            addresses: Some(lost.to_vec()),
+        }))
+    };
+    let both = addresses.map(|address| VirtualAddress::plain(Prefix::host(address))).into();
+    let single = Model {
+        instances: vec![VrrpInstance { addresses: both, ..member(1, 100) }.into()],
+        ..Model::default()
+    };
+    for model in [single, grouped(members(&[100, 100]))] {
+        let mut host = Host::started(Model { virtual_servers: virtual_servers.clone(), ..model });
+        assert_eq!(host.tell(1, losing(&addresses[..1])), [""; 0]);
+        assert!(host.tell(2, losing(&addresses)).contains(&"V1 FAULT".to_owned()));
+    }
 }
 
 #[test]

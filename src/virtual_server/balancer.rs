@@ -14,8 +14,9 @@ use super::mails::Mails;
 use super::orders::Orders;
 use super::plan::{Whole, plans, plans_of};
 use super::pool::{Pool, settle};
+use super::reconcile;
 use super::start::Start;
-use super::table::Table;
+use super::table::{Outage, Table};
 use super::words::{self, Names};
 use super::{Action, Change, CheckId, Counted, Event, Outcome, ServiceId, TableEntry};
 use crate::config::model::{Model, TableAtStop, VirtualServer};
@@ -124,20 +125,29 @@ impl Balancer {
         self.table.any_service()
     }
 
-    /// Services that the kernel does not take, with its reasons, in no order.
-    pub fn unserved(&mut self) -> Vec<(ServiceId, &str)> {
-        self.table.unserved(false)
+    /// The virtual IPs whose services the kernel has all rejected. A rejection counts once it has been repeated, so that a
+    /// transient error does not cause a failover.
+    pub fn outage(&self) -> Option<Outage> {
+        self.table.outage()
     }
 
-    /// The same with those that it has refused once, and may take when it is asked again.
-    pub fn refused(&mut self) -> Vec<(ServiceId, &str)> {
-        self.table.unserved(true)
+    /// Makes the rejections so far count toward [`Self::outage`] without waiting for a retry.
+    pub fn confirm_rejections(&mut self) {
+        self.table.rejections_mut().confirm_all();
+    }
+
+    /// Records the kernel's current table for status reports, without changing it.
+    pub fn observe_table(&mut self, entries: &[TableEntry]) {
+        reconcile::observe(&mut self.table, &self.pools, entries);
     }
 
     /// Hears of an event, and appends what is to be done.
     pub fn handle(&mut self, now: Instant, event: Event, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Stopped) {
             return;
+        }
+        if !matches!(event, Event::Refused(..)) {
+            self.table.rejections_mut().end_retries();
         }
         let before = out.len();
         self.hear(now, event, out);
@@ -167,8 +177,12 @@ impl Balancer {
             Event::Checked(id, outcome) => self.checked(now, id, outcome, out),
             Event::Refused(change, why) => self.table.refused(now, &change, &why),
             Event::Table(entries) => {
-                self.table.compare(&entries);
-                settle(&mut self.table, out);
+                self.observe_table(&entries);
+                reconcile::refill(&mut self.table, out);
+            }
+            Event::Reconcile(entries) => {
+                self.observe_table(&entries);
+                reconcile::restore(&mut self.table, out);
             }
             Event::AddressHeld(address, is_held) => self.address(now, address, is_held, out),
             Event::File { path, value } => self.file(now, path, value, out),

@@ -17,6 +17,8 @@ pub enum Event {
     Refused(Change, String),
     /// The kernel's table as it is: others may have changed it.
     Table(Vec<TableEntry>),
+    /// The kernel's table after a reload. Every configured entry that differs is corrected.
+    Reconcile(Vec<TableEntry>),
     /// An address is on this host now, on whichever interfaces, or on none of them (`ha_suspend`).
     AddressHeld(IpAddr, bool),
     /// The number in a tracked file; 0 when there is no such file.

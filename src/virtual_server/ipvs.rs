@@ -31,6 +31,16 @@ pub struct ServiceId {
     pub selector: Selector,
 }
 
+impl ServiceId {
+    /// The virtual IP; `None` for a service that matches by firewall mark.
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        match self.selector {
+            Selector::Address { address, .. } => Some(address),
+            Selector::Fwmark(_) => None,
+        }
+    }
+}
+
 /// How a service balances.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceSettings {
@@ -46,6 +56,17 @@ pub struct ServiceSettings {
     pub granularity: Option<u32>,
     /// Name of the persistence engine.
     pub engine: Option<String>,
+}
+
+impl ServiceSettings {
+    /// The settings as they are read back from the kernel, where a full-length granularity equals the default.
+    pub(super) fn normalized(self, family: Family) -> Self {
+        let full_length = match family {
+            Family::V4 => u32::MAX,
+            Family::V6 => 128,
+        };
+        Self { granularity: self.granularity.filter(|granularity| *granularity != full_length), ..self }
+    }
 }
 
 /// A real server within its service.

@@ -6,9 +6,13 @@ use serde::{Deserialize, Serialize};
 use super::findings::CheckStatus;
 use super::history::{Serving, Turn};
 use super::pool::{Pool, Real};
+use super::reconcile::members;
 use super::{Balancer, Counted, DestinationId, ServerOrder, ServiceId, Traffic, names};
 use crate::config::model::virtual_server::Forwarding;
 use crate::units::Instant;
+
+const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
+const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
 
 /// Where a reader goes on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +74,12 @@ pub struct ServerStatus {
     pub traffic: Option<Traffic>,
     /// The sorry server, and whether it has the place of all others.
     pub sorry: Option<(String, bool)>,
+    /// The kernel's counters for the sorry server; `None` if they are not collected or it is not in the table.
+    pub sorry_traffic: Option<Traffic>,
+    /// None of its services is in the IPVS table.
+    pub is_missing: bool,
+    /// Why one of its services is not in the IPVS table, or why the kernel rejected a change.
+    pub ipvs_error: Option<String>,
 }
 
 /// How a real server is.
@@ -87,6 +97,8 @@ pub struct RealStatus {
     pub inhibits: bool,
     /// What it has in the kernel's table; `None` when it is not there.
     pub weight: Option<u32>,
+    /// It should be in the IPVS table, but is not.
+    pub is_missing: bool,
     /// What the kernel has counted, if anybody wants to know and it is there.
     pub traffic: Option<Traffic>,
     /// What the file says.
@@ -147,43 +159,66 @@ impl Balancer {
     }
 
     fn server(&self, pool: &Pool) -> ServerStatus {
-        ServerStatus { traffic: self.traffic(pool, |_| None), ..of_pool(pool) }
+        let plan = &pool.plan;
+        let sorry = plan.sorry.as_ref();
+        let in_kernel = plan.services.iter().find_map(|service| self.table.service(service));
+        ServerStatus {
+            name: plan.title(),
+            scheduler: in_kernel.unwrap_or(&plan.settings).scheduler.clone(),
+            forwarding: plan.forwarding,
+            has_quorum: pool.has_quorum,
+            since: pool.history.quorum.since(),
+            weight: pool.alive(),
+            quorum: plan.quorum,
+            hysteresis: plan.hysteresis,
+            rests: pool.rests,
+            traffic: self.traffic(pool, |_| None),
+            sorry: sorry
+                .map(|sorry| (names::title_of_member(&plan.key, sorry.address, sorry.port), pool.is_sorry())),
+            sorry_traffic: sorry.and_then(|sorry| self.traffic(pool, |service| Some(sorry.within(service)))),
+            is_missing: !plan.services.is_empty()
+                && !plan.services.iter().any(|service| self.table.has(service)),
+            ipvs_error: plan
+                .services
+                .iter()
+                .find_map(|service| self.ipvs_error(pool, service))
+                .map(str::to_owned),
+        }
+    }
+
+    /// What is wrong with one service of `pool` in the kernel. A missing real server is reported in its own status.
+    fn ipvs_error(&self, pool: &Pool, service: &ServiceId) -> Option<&str> {
+        let rejection = |destination| self.table.rejections().reason(&(*service, destination));
+        let lacks_sorry = || {
+            let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry());
+            sorry.is_some_and(|sorry| self.table.destination(service, &sorry.within(service)).is_none())
+        };
+        rejection(None)
+            .or_else(|| (!self.table.has(service)).then_some(SERVICE_MISSING))
+            .or_else(|| members(pool).find_map(|member| rejection(Some(member.within(service)))))
+            .or_else(|| lacks_sorry().then_some(SORRY_SERVER_MISSING))
     }
 
     fn real(&self, pool: &Pool, place: usize, real: &Real) -> RealStatus {
         let member = &real.plan.member;
-        let service = pool.plan.services.first();
+        let services = || pool.plan.services.iter().filter(|service| self.table.has(service));
+        let destinations =
+            || services().map(|service| self.table.destination(service, &member.within(service)));
+        let in_kernel = destinations().flatten().next();
+        let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
         RealStatus {
             name: pool.name_of(place),
             serving: real.serving(),
             since: real.seen.since(),
             is_checked: real.checks.iter().all(|check| check.is_judged),
             inhibits: member.inhibit,
-            weight: service.and_then(|service| self.table.weight(service, &member.within(service))),
+            weight: in_kernel.map(|settings| settings.weight),
+            is_missing: is_absent && pool.due_to(real).is_some(),
             traffic: self.traffic(pool, |service| Some(member.within(service))),
             configured: member.weight,
-            forwarding: member.forwarding,
+            forwarding: in_kernel.map_or(member.forwarding, |settings| settings.forwarding),
             order: real.plan.order.as_deref().cloned(),
             checks: real.checks.iter().map(super::check::Check::status).collect(),
         }
-    }
-}
-
-fn of_pool(pool: &Pool) -> ServerStatus {
-    let plan = &pool.plan;
-    let sorry = plan.sorry.as_ref();
-    ServerStatus {
-        name: plan.title(),
-        scheduler: plan.settings.scheduler.clone(),
-        forwarding: plan.forwarding,
-        has_quorum: pool.has_quorum,
-        since: pool.history.quorum.since(),
-        weight: pool.alive(),
-        quorum: plan.quorum,
-        hysteresis: plan.hysteresis,
-        rests: pool.rests,
-        traffic: None,
-        sorry: sorry
-            .map(|sorry| (names::title_of_member(&plan.key, sorry.address, sorry.port), pool.is_sorry())),
     }
 }

@@ -1,16 +1,13 @@
 //! The kernel's table: what it holds, what everybody wants in it, and the changes between the two.
 
-use std::time::Duration;
+use std::net::IpAddr;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use tracing::warn;
 
+use super::rejections::{Entry, Rejections};
 use super::wanted::{Holder, Wanted};
 use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
-use crate::units::{Backoff, Instant, LogLimit};
-
-/// Where a thing stands that may have been refused.
-type Place = (ServiceId, Option<DestinationId>);
+use crate::units::{Backoff, Instant};
 
 /// Places that the room for them is kept for.
 const MOST_KEPT: usize = 64;
@@ -20,24 +17,24 @@ const MOST_KEPT: usize = 64;
 pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
     /// What may have to change.
-    touched: Vec<Place>,
+    touched: Vec<Entry>,
     /// Nobody may want some of that.
     leaves: bool,
-    refused: Vec<Place>,
-    /// What the kernel last said of services that it did not take.
-    reasons: FxHashMap<ServiceId, Reason>,
+    /// Entries to send again at `retry_at`.
+    refused: Vec<Entry>,
+    rejections: Rejections,
     retry_at: Option<Instant>,
     pauses: Backoff,
     refused_at: Instant,
-    told: LogLimit<Place>,
 }
 
-/// Why the kernel does not take a service.
-#[derive(Debug, Default)]
-struct Reason {
-    why: String,
-    /// It was tried more than once: an answer may be lost.
-    again: bool,
+/// Virtual IPs that cannot be served because the kernel rejects all of their services.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outage {
+    /// The kernel's reason for one of the services.
+    pub reason: String,
+    /// The virtual IPs, sorted. `None` means all: no service works, and some match by firewall mark.
+    pub addresses: Option<Vec<IpAddr>>,
 }
 
 #[derive(Debug, Default)]
@@ -77,6 +74,23 @@ impl<S: Clone + PartialEq> Thing<S> {
         self.wanted.is_empty() && self.there != There::No
     }
 
+    fn settings(&self) -> Option<&S> {
+        match &self.there {
+            There::With(settings) => Some(settings),
+            There::No | There::Somehow => None,
+        }
+    }
+
+    /// Records the settings that the kernel reports; `None` if the entry is absent.
+    fn observe(&mut self, settings: Option<&S>) {
+        self.there = settings.cloned().map_or(There::No, There::With);
+    }
+
+    /// Whether the kernel's entry is different from `wanted`; `None` means that it should be absent.
+    fn differs_from(&self, wanted: Option<&S>) -> bool {
+        self.there == There::Somehow || self.settings() != wanted
+    }
+
     /// Takes the step to `wanted`, if one is needed.
     fn step_to(&mut self, wanted: S) -> Option<Step<S>> {
         let before = std::mem::replace(&mut self.there, There::With(wanted.clone()));
@@ -85,6 +99,13 @@ impl<S: Clone + PartialEq> Thing<S> {
             There::With(settings) if settings == wanted => None,
             There::With(_) | There::Somehow => Some(Step::Set(wanted)),
         }
+    }
+}
+
+impl Thing<DestinationSettings> {
+    /// The settings to apply. If several virtual servers use the destination, the highest weight wins.
+    fn heaviest(&self) -> Option<&DestinationSettings> {
+        self.wanted.iter().reduce(|one, other| if other.weight > one.weight { other } else { one })
     }
 }
 
@@ -103,11 +124,10 @@ impl Table {
             touched: Vec::new(),
             leaves: false,
             refused: Vec::new(),
-            reasons: FxHashMap::default(),
+            rejections: Rejections::default(),
             retry_at: None,
             pauses: Backoff::RETRY,
             refused_at: Instant::ZERO,
-            told: LogLimit::new(Duration::from_secs(60)),
         }
     }
 
@@ -118,10 +138,21 @@ impl Table {
 
     /// The weight that a server has in the table; `None` when it is not there.
     pub(super) fn weight(&self, service: &ServiceId, destination: &DestinationId) -> Option<u32> {
-        match self.services.get(service)?.destinations.get(destination)?.there {
-            There::With(settings) => Some(settings.weight),
-            There::No | There::Somehow => None,
-        }
+        self.destination(service, destination).map(|settings| settings.weight)
+    }
+
+    /// The settings that a service has in the kernel; `None` if it is absent.
+    pub(super) fn service(&self, service: &ServiceId) -> Option<&ServiceSettings> {
+        self.services.get(service)?.itself.settings()
+    }
+
+    /// The settings that a destination has in the kernel; `None` if it is absent.
+    pub(super) fn destination(
+        &self,
+        service: &ServiceId,
+        id: &DestinationId,
+    ) -> Option<&DestinationSettings> {
+        self.services.get(service)?.destinations.get(id)?.settings()
     }
 
     /// So many servers will be wanted in a service.
@@ -138,7 +169,7 @@ impl Table {
         settings: Option<ServiceSettings>,
     ) {
         let known = self.services.entry(*service).or_default();
-        known.itself.wanted.set(holder, settings);
+        known.itself.wanted.set(holder, settings.map(|settings| settings.normalized(service.family)));
         let left_over = known.destinations.iter().filter(|(_, thing)| thing.is_left_over());
         let before = self.touched.len();
         self.touched.extend(left_over.map(|(id, _)| (*service, Some(*id))));
@@ -163,6 +194,7 @@ impl Table {
     /// Orders what is needed for everybody to have what he wants. What leaves goes first; who stays keeps its connections.
     pub(super) fn settle(&mut self, order: &mut dyn FnMut(Change)) {
         let mut touched = std::mem::take(&mut self.touched);
+        self.rejections.begin_retries(&touched);
         if std::mem::take(&mut self.leaves) {
             for (service, destination) in &touched {
                 self.remove_destination(service, destination.as_ref(), order);
@@ -216,26 +248,19 @@ impl Table {
 
     fn put_destination(&mut self, id: &ServiceId, destination: &DestinationId) -> Option<Change> {
         let thing = self.services.get_mut(id)?.destinations.get_mut(destination)?;
-        // Of two who want the same server the one counts that gives it more.
-        let heavier = |one: DestinationSettings, other: DestinationSettings| {
-            if other.weight > one.weight { other } else { one }
-        };
-        let wanted = thing.wanted.iter().copied().reduce(heavier)?;
+        let wanted = *thing.heaviest()?;
         Some(match thing.step_to(wanted)? {
             Step::Add(settings) => Change::AddDestination(*id, *destination, settings),
             Step::Set(settings) => Change::SetDestination(*id, *destination, settings),
         })
     }
 
-    /// The kernel did not take a change, in the words of keepalived's log; it is tried again.
+    /// Records that the kernel rejected `change`, and schedules a retry. Rejections must arrive in the order of the changes.
     pub(super) fn refused(&mut self, now: Instant, change: &Change, why: &str) {
         let Some(place) = self.take_back(change) else { return };
-        if let Some(left_out) = self.told.admit(now, &place) {
-            warn!("{why}{left_out}");
-        }
-        if let Change::AddService(service, _) = change {
-            let reason = self.reasons.entry(*service).or_default();
-            *reason = Reason { why: why.to_owned(), again: !reason.why.is_empty() };
+        // The destinations of a rejected service fail too, with an error that would hide the cause.
+        if place.1.is_none() || !self.is_rejected(&place.0) {
+            self.rejections.record(place, why);
         }
         self.refused.push(place);
         if now.since(std::mem::replace(&mut self.refused_at, now)) > 2 * self.pauses.pause() {
@@ -246,7 +271,7 @@ impl Table {
         }
     }
 
-    fn take_back(&mut self, change: &Change) -> Option<Place> {
+    fn take_back(&mut self, change: &Change) -> Option<Entry> {
         let (service, destination) = match change {
             Change::AddService(service, _)
             | Change::SetService(service, _)
@@ -268,50 +293,101 @@ impl Table {
         Some((*service, destination))
     }
 
-    /// Services that somebody wants and the kernel does not take, with its reasons; unless `at_once`, only when it was asked again.
-    pub(super) fn unserved(&mut self, at_once: bool) -> Vec<(ServiceId, &str)> {
-        let services = &self.services;
-        let is_missing =
-            |service: &Service| !service.itself.wanted.is_empty() && service.itself.there == There::No;
-        self.reasons.retain(|id, _| services.get(id).is_some_and(is_missing));
-        let lasting = self.reasons.iter().filter(|(_, reason)| reason.again || at_once);
-        lasting.map(|(id, reason)| (*id, &*reason.why)).collect()
+    /// The changes that the kernel has rejected.
+    pub(super) fn rejections(&self) -> &Rejections {
+        &self.rejections
     }
 
-    /// One of those that should be there.
+    /// Mutable access to [`Self::rejections`].
+    pub(super) fn rejections_mut(&mut self) -> &mut Rejections {
+        &mut self.rejections
+    }
+
+    /// Whether the service is absent because the kernel rejected it.
+    fn is_rejected(&self, service: &ServiceId) -> bool {
+        !self.has(service) && self.rejections.reason(&(*service, None)).is_some()
+    }
+
+    /// The services of the configuration, as opposed to those that other programs have added.
+    fn configured(&self) -> impl Iterator<Item = (&ServiceId, &Service)> {
+        self.services.iter().filter(|(_, service)| !service.itself.wanted.is_empty())
+    }
+
+    /// The virtual IPs that have no usable service. A firewall mark may match any address, so one usable service with a
+    /// mark means that there is no outage.
+    pub(super) fn outage(&self) -> Option<Outage> {
+        let rejected: FxHashMap<_, _> =
+            self.rejections.confirmed_services().filter(|(service, _)| !self.has(service)).collect();
+        if rejected.is_empty() {
+            return None;
+        }
+        let usable = self.configured().filter(|(id, _)| !rejected.contains_key(id));
+        let served: FxHashSet<IpAddr> = usable.map(|(id, _)| id.address()).collect::<Option<_>>()?;
+        let is_lost = |address: &IpAddr| !served.contains(address);
+        let lost =
+            || rejected.iter().filter(|(id, _)| id.address().as_ref().map_or(served.is_empty(), is_lost));
+        let reason = lost().map(|(_, reason)| *reason).min()?.to_owned();
+        let mut addresses: Option<Vec<IpAddr>> = lost().map(|(id, _)| id.address()).collect();
+        if let Some(addresses) = &mut addresses {
+            addresses.sort_unstable();
+            addresses.dedup();
+        }
+        Some(Outage { reason, addresses })
+    }
+
+    /// A configured service whose absence suggests that the table was flushed. It is one that was present at the last
+    /// observation, if there is any.
     pub(super) fn any_service(&self) -> Option<ServiceId> {
-        let is_own =
-            |service: &Service| !service.itself.wanted.is_empty() && service.itself.there != There::No;
-        self.services.iter().find(|(_, service)| is_own(service)).map(|(id, _)| *id)
+        let configured = || self.configured().map(|(id, _)| *id);
+        configured().find(|id| self.has(id)).or_else(|| configured().find(|id| !self.is_rejected(id)))
     }
 
-    /// Notes what is missing in the kernel's table, which is this. When nothing is left everything is put back; somebody who
-    /// took out less had a reason.
-    pub(super) fn compare(&mut self, entries: &[TableEntry]) {
-        let mut found: FxHashSet<Place> = entries.iter().map(|entry| (entry.id, None)).collect();
-        for entry in entries {
-            found.extend(entry.destinations.iter().map(|(id, _)| (entry.id, Some(*id))));
+    /// Whether the kernel has none of the configured services.
+    pub(super) fn is_flushed(&self) -> bool {
+        self.configured().all(|(id, _)| !self.has(id))
+    }
+
+    /// Records the kernel's state of the known entries and of `members`, the configured destinations, which include those
+    /// that should be absent. Other entries belong to other programs and are ignored.
+    pub(super) fn observe(
+        &mut self,
+        entries: &[TableEntry],
+        members: impl Iterator<Item = (ServiceId, DestinationId)>,
+    ) {
+        for (service, destination) in members {
+            self.services.entry(service).or_default().destinations.entry(destination).or_default();
         }
-        let (mut missing, mut is_empty) = (Vec::new(), true);
+        let entries: FxHashMap<_, _> = entries.iter().map(|entry| (entry.id, entry)).collect();
         for (id, service) in &mut self.services {
-            if !found.contains(&(*id, None)) {
-                service.itself.there = There::No;
-                missing.push((*id, None));
-            } else if !service.itself.wanted.is_empty() {
-                is_empty = false;
-            }
-            for (destination, thing) in &mut service.destinations {
-                let place = (*id, Some(*destination));
-                if !found.contains(&place) {
-                    thing.there = There::No;
-                    missing.push(place);
-                }
-            }
+            let entry = entries.get(id);
+            service.itself.observe(entry.map(|entry| &entry.settings));
+            let found: FxHashMap<_, _> =
+                entry.into_iter().flat_map(|entry| entry.destinations.iter().copied()).collect();
+            service.destinations.retain(|id, destination| {
+                destination.observe(found.get(id));
+                !destination.wanted.is_empty() || destination.there != There::No
+            });
         }
-        if is_empty {
-            warn!("somebody has emptied the kernel's table of virtual servers; they are put back");
-            self.touched.append(&mut missing);
+    }
+
+    /// Makes the next [`Self::settle`] correct every entry that differs from the configuration. Returns how many differ
+    /// for another reason than a rejection.
+    pub(super) fn restore(&mut self) -> usize {
+        let mut differing = Vec::new();
+        for (id, service) in self.configured() {
+            if service.itself.differs_from(service.itself.wanted.iter().next()) {
+                differing.push((*id, None));
+            }
+            let destinations = service.destinations.iter();
+            let destinations = destinations.filter(|(_, thing)| thing.differs_from(thing.heaviest()));
+            differing.extend(destinations.map(|(destination, _)| (*id, Some(*destination))));
         }
+        let is_explained =
+            |entry: &Entry| self.is_rejected(&entry.0) || self.rejections.reason(entry).is_some();
+        let count = differing.iter().filter(|entry| !is_explained(entry)).count();
+        self.touched.append(&mut differing);
+        self.leaves = true;
+        count
     }
 
     /// When to call [`Self::retry`].
@@ -331,16 +407,10 @@ impl Table {
 
     /// What the kernel holds by all that was ordered and refused.
     pub(super) fn believed(&self) -> Vec<TableEntry> {
-        fn settings<S: Clone>(thing: &Thing<S>) -> Option<S> {
-            match &thing.there {
-                There::With(settings) => Some(settings.clone()),
-                There::No | There::Somehow => None,
-            }
-        }
         let entry = |(id, service): (&ServiceId, &Service)| {
             let things = service.destinations.iter();
-            let destinations = things.filter_map(|(id, thing)| Some((*id, settings(thing)?))).collect();
-            Some(TableEntry { id: *id, settings: settings(&service.itself)?, destinations })
+            let destinations = things.filter_map(|(id, thing)| Some((*id, *thing.settings()?))).collect();
+            Some(TableEntry { id: *id, settings: service.itself.settings()?.clone(), destinations })
         };
         self.services.iter().filter_map(entry).collect()
     }

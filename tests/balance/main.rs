@@ -11,6 +11,7 @@ mod farm;
 mod orders;
 mod quorum;
 mod referee;
+mod rejections;
 mod reload;
 mod simulation;
 mod start;

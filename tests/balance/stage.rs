@@ -1,6 +1,6 @@
 //! The rules with a world around them: servers that answer or do not, a kernel, somebody who writes everything down.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -37,6 +37,8 @@ pub(crate) struct Stage {
     log: Arc<Mutex<Vec<String>>>,
     /// The next changes that the kernel refuses: one in so many.
     pub(crate) refuses: Option<(Random, u64)>,
+    /// The kernel rejects services with this scheduler.
+    pub(crate) missing_scheduler: Option<&'static str>,
     /// Something was refused since this was last set to false.
     pub(crate) has_refused: bool,
     /// Looks that ended since somebody took them, with what they found.
@@ -92,6 +94,7 @@ impl Stage {
             turns: Vec::new(),
             log: Arc::default(),
             refuses: None,
+            missing_scheduler: None,
             has_refused: false,
             ended: Vec::new(),
             begun: Vec::new(),
@@ -123,8 +126,8 @@ impl Stage {
         let log = Log(Arc::clone(&self.log));
         let subscriber = tracing_subscriber::registry().with(log);
         tracing::subscriber::with_default(subscriber, || {
-            let mut events = vec![event];
-            while let Some(event) = events.pop() {
+            let mut events = VecDeque::from([event]);
+            while let Some(event) = events.pop_front() {
                 let mut out = Vec::new();
                 self.balancer.handle(self.now, event, &mut out);
                 events.extend(out.into_iter().filter_map(|action| self.perform(action)));
@@ -142,6 +145,13 @@ impl Stage {
         {
             self.has_refused = true;
             return Err(Box::new(Event::Refused(change, "No such process(3)".to_owned())));
+        }
+        if let Change::AddService(_, settings) | Change::SetService(_, settings) = &change
+            && self.missing_scheduler == Some(&*settings.scheduler)
+        {
+            self.has_refused = true;
+            let reason = format!("no scheduler {}", settings.scheduler);
+            return Err(Box::new(Event::Refused(change, reason)));
         }
         let missing = |refused: String| Box::new(Event::Refused(change.clone(), refused));
         let result = self.kernel.change(&change);

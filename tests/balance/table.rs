@@ -1,6 +1,7 @@
 //! What `global_defs` says of the kernel's table: how it is left, and marks in the place of addresses.
 
-use vrrpd::virtual_server::Event;
+use vrrpd::config::model::virtual_server::Forwarding;
+use vrrpd::virtual_server::{DestinationId, Event, Piece, Place, TableEntry};
 
 use crate::kernel::Kernel;
 use crate::stage::Stage;
@@ -44,7 +45,7 @@ fn a_table_that_somebody_emptied_is_filled_again_and_one_that_lacks_something_is
     told.sort();
     let server = "add 10.0.0.1:tcp:80 > 10.1.0";
     assert_eq!(told, ["add 10.0.0.1:tcp:80", &format!("{server}.1:80 2"), &format!("{server}.2:80 1")]);
-    stage.expect_log(&["somebody has emptied the kernel's table of virtual servers; they are put back"]);
+    stage.expect_log(&["The IPVS table was flushed; restoring the virtual servers"]);
 }
 
 #[test]
@@ -66,4 +67,95 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
         .map(String::as_str)
         .collect();
     assert_eq!(services, ["add 10.0.1.1:tcp:80", "add mark 7", "add mark 1000", "add mark 1000 of IPv6"]);
+}
+
+/// A running virtual server with a sorry server, whose second real server is down.
+fn with_one_server_down() -> Stage {
+    let mut stage =
+        Stage::new(&pool("sorry_server 10.1.0.9 80\npersistence_granularity 255.255.255.255", "", ""));
+    stage.fails("10.1.0.2:80");
+    stage.run(5);
+    stage.told();
+    stage.log();
+    stage
+}
+
+/// Changes the kernel's table as `ipvsadm` would, and returns the result.
+fn tamper(stage: &mut Stage, change: impl FnOnce(&mut Vec<TableEntry>)) -> Vec<TableEntry> {
+    let mut entries = stage.kernel.entries();
+    change(&mut entries);
+    stage.kernel = Kernel::of(entries.clone());
+    entries
+}
+
+/// Adds the destination 10.1.0.`host` to the first service.
+fn add_destination(entries: &mut [TableEntry], host: u8) {
+    let (_, settings) = entries[0].destinations[0];
+    entries[0].destinations.push((DestinationId { address: [10, 1, 0, host].into(), port: 80 }, settings));
+}
+
+#[test]
+fn a_reload_restores_entries_that_were_removed_or_changed() {
+    let changes: [fn(&mut Vec<TableEntry>); 7] = [
+        |entries| entries.clear(),
+        |entries| entries[0].destinations.clear(),
+        |entries| entries[0].settings.scheduler = "wlc".to_owned(),
+        |entries| entries[0].destinations[0].1.weight = 0,
+        |entries| entries[0].destinations[0].1.forwarding = Forwarding::Direct,
+        |entries| add_destination(entries, 2),
+        |entries| add_destination(entries, 9),
+    ];
+    for (case, change) in changes.into_iter().enumerate() {
+        let mut stage = with_one_server_down();
+        let before = stage.kernel.clone();
+        let entries = tamper(&mut stage, change);
+        stage.handle(Event::Reconcile(entries));
+        assert_eq!(stage.kernel, before, "case {case}");
+        assert_eq!(stage.log().len(), 1, "case {case}");
+        assert!(stage.hooks.is_empty(), "case {case}");
+    }
+}
+
+#[test]
+fn a_reload_leaves_correct_and_unconfigured_entries_alone() {
+    let mut stage = with_one_server_down();
+    // The balancer does not track unconfigured entries, so its view cannot equal the kernel's.
+    stage.has_refused = true;
+    let entries = tamper(&mut stage, |entries| {
+        // The kernel's reply does not distinguish a full-length granularity from the default.
+        entries[0].settings.granularity = None;
+        add_destination(entries, 77);
+    });
+    stage.handle(Event::Reconcile(entries));
+    stage.expect(&[]);
+    stage.expect_log(&[]);
+}
+
+#[test]
+fn status_reports_the_kernel_state_without_changing_it() {
+    let mut stage = with_one_server_down();
+    let service = stage.kernel.entries()[0].id;
+    let mut status_after = |change: fn(&mut Vec<TableEntry>)| {
+        let entries = tamper(&mut stage, change);
+        stage.balancer.observe_table(&entries);
+        stage.run(30);
+        stage.expect(&[]);
+        match &stage.balancer.part(Place::default(), 2).pieces[..] {
+            [Piece::Server(server), Piece::Real(real)] => (server.clone(), real.clone()),
+            pieces => panic!("{pieces:?}"),
+        }
+    };
+    let (server, real) = status_after(|entries| {
+        entries[0].settings.scheduler = "wlc".to_owned();
+        entries[0].destinations[0].1.weight = 7;
+    });
+    assert_eq!((&*server.scheduler, real.weight, real.is_missing), ("wlc", Some(7), false));
+    let (server, real) = status_after(|entries| entries[0].destinations.clear());
+    assert_eq!(
+        (server.is_missing, server.ipvs_error, real.weight, real.is_missing),
+        (false, None, None, true)
+    );
+    let (server, _) = status_after(Vec::clear);
+    assert!(server.is_missing && server.ipvs_error.is_some());
+    assert_eq!(stage.balancer.service_in_table(), Some(service), "the flush must still be detected");
 }

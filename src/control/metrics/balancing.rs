@@ -15,7 +15,9 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], fault: Opti
     out.single("vrrpd_balancing_up", Kind::Gauge, help, u8::from(fault.is_none()));
     type Of = fn(&VirtualServer) -> u64;
     let families: [(_, _, Of); 4] = [
-        ("vrrpd_virtual_server_up", "Whether enough real servers are up.", |one| one.quorum.reached.into()),
+        ("vrrpd_virtual_server_up", "Whether it has quorum and is in the IPVS table.", |one| {
+            (one.state == "up").into()
+        }),
         ("vrrpd_virtual_server_weight", "Weight of the real servers that are up.", |one| one.quorum.weight),
         ("vrrpd_virtual_server_quorum", "Weight that has to be up.", |one| one.quorum.needed),
         ("vrrpd_virtual_server_sorry", "Whether the sorry server gets its traffic.", |one| {
@@ -78,6 +80,7 @@ mod tests {
             quorum: Quorum { reached: false, weight: 2, needed: 3, hysteresis: 0 },
             suspended: false,
             sorry_server: Some(SorryServer { address: "10.0.0.9:80".to_owned(), used: true }),
+            ipvs_error: None,
             real_servers: vec![
                 real("a", "up", Some(2)),
                 real("b", "down", None),

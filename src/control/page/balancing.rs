@@ -69,7 +69,7 @@ fn real_row(out: &mut Html, real: &RealServer, now: DateTime<Utc>) {
 fn state(out: &mut Html, state: &str) {
     let begin = match state {
         "up" => "<td><span class=\"state master\">",
-        "down" => "<td><span class=\"state fault\">",
+        "down" | "missing" => "<td><span class=\"state fault\">",
         "inhibited" | "drained" => "<td><span class=\"state backup\">",
         _ => "<td><span class=\"state init\">",
     };

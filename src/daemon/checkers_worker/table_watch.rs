@@ -6,7 +6,7 @@ use tracing::warn;
 
 use super::surroundings::Surroundings;
 use crate::daemon::vrrp_worker::protocol::WorkerConfig;
-use crate::kernel::Ipvs;
+use crate::kernel::{self, Ipvs};
 use crate::units::{Backoff, Instant};
 use crate::virtual_server::{Balancer, Event, TableEntry};
 
@@ -14,18 +14,34 @@ use crate::virtual_server::{Balancer, Event, TableEntry};
 pub(super) struct TableWatch {
     next: Instant,
     pauses: Backoff,
+    /// When a status request may read the whole table again.
+    next_refresh: Instant,
 }
 
 impl TableWatch {
     /// The first look comes after a pause.
     pub(super) fn new(now: Instant) -> Self {
         let mut pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { next: now + pauses.next_pause(), pauses }
+        Self { next: now + pauses.next_pause(), pauses, next_refresh: now }
     }
 
     /// When to look.
     pub(super) fn deadline(&self) -> Instant {
         self.next
+    }
+
+    /// Reads the table so that a status reports the kernel's state. Frequent requests for a large table reuse the last
+    /// result, which limits the reads to a tenth of the process's time.
+    pub(super) fn refresh(&mut self, ipvs: &mut Ipvs, balancer: &mut Balancer) {
+        let start = kernel::now();
+        if start < self.next_refresh {
+            return;
+        }
+        // An error means that the module was unloaded, which `look` detects and logs.
+        if let Ok(table) = ipvs.table() {
+            balancer.observe_table(&table);
+        }
+        self.next_refresh = start + 10 * kernel::now().since(start);
     }
 
     /// Asks for one virtual server, which costs the same however many there are. If it is gone, answers the table as it is.

@@ -1,5 +1,6 @@
 //! The loop of the process that balances: one thread that runs the rules and carries out what they order.
 
+use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ use crate::kernel::{self, DeadlineTimer, Fact, FileFact, FileWatch, Ipvs, Monito
 use crate::notify::{Alert, FifoWriters};
 use crate::report::{LogHandle, LogSettings};
 use crate::units::Instant;
-use crate::virtual_server::{Action, Balancer, Change, Event, Selector, ServerOrder, ServiceId, TableEntry};
+use crate::virtual_server::{Action, Balancer, Change, Event, Outage, Place, ServerOrder, TableEntry};
 
 /// When a kernel that cannot balance is asked again.
 const RETRY: Duration = Duration::from_secs(10);
@@ -143,9 +144,8 @@ struct Worker {
     table_watch: TableWatch,
     /// What the supervisor knows of refusals.
     refused: Option<Unserved>,
-    /// The kernel has yet to take everything for the first time. Until then a single refusal counts: instances wait for this to
-    /// claim, while later it would cost a master its addresses.
-    is_beginning: bool,
+    /// Changes were sent to the kernel since `refused` was computed.
+    table_changed: bool,
     /// `-I`.
     leaves_table: bool,
     stopped: bool,
@@ -199,7 +199,7 @@ impl Worker {
             traffic: TrafficWatch::default(),
             table_watch: TableWatch::new(kernel::now()),
             refused: None,
-            is_beginning: true,
+            table_changed: false,
             leaves_table,
             stopped: false,
         };
@@ -211,6 +211,8 @@ impl Worker {
         facts.into_iter().for_each(|fact| worker.see(fact));
         numbers.into_iter().for_each(|fact| worker.handle(of_file(fact)));
         worker.handle(Event::Due);
+        // Instances are waiting for this result, and must not claim a virtual IP only to release it after the first retry.
+        worker.balancer.confirm_rejections();
         worker.tell_that_it_runs();
         // What there is to tell comes after the table.
         worker.handle(Event::Due);
@@ -258,6 +260,9 @@ impl Worker {
                     self.report(&Report::Told(number, self.balancer.told_of(&server, &real)));
                 }
                 Wake::Order(Some(Order::Look(from))) => {
+                    if from == Place::default() {
+                        self.table_watch.refresh(&mut self.ipvs, &mut self.balancer);
+                    }
                     self.traffic.renew(&mut self.ipvs, &mut self.balancer);
                     self.report(&Report::Servers(self.balancer.part(from, PIECES)));
                 }
@@ -302,7 +307,7 @@ impl Worker {
         }
     }
 
-    /// Addresses that come and go matter to `ha_suspend`.
+    /// Handles a link or address event, which matters to `ha_suspend`.
     fn see(&mut self, fact: Fact) {
         match fact {
             Fact::Address(address) => self.handle(Event::AddressHeld(address.address, true)),
@@ -335,6 +340,10 @@ impl Worker {
             Some(places) => Event::ReloadSome(model, places),
             None => Event::Reload(model),
         });
+        match self.ipvs.table() {
+            Ok(table) => self.handle(Event::Reconcile(table)),
+            Err(error) => warn!("Cannot read the IPVS table to compare it with the configuration: {error}"),
+        }
         self.tell_that_it_runs();
         os::give_memory_back();
     }
@@ -362,8 +371,8 @@ impl Worker {
     }
 
     fn handle(&mut self, event: Event) {
-        let (mut orders, mut events) = (Vec::new(), vec![event]);
-        while let Some(event) = events.pop() {
+        let (mut orders, mut events) = (Vec::new(), VecDeque::from([event]));
+        while let Some(event) = events.pop_front() {
             self.balancer.handle(kernel::now(), event, &mut orders);
             events.extend(self.perform(std::mem::take(&mut orders)));
         }
@@ -401,6 +410,7 @@ impl Worker {
         if changes.is_empty() {
             return Vec::new();
         }
+        self.table_changed = true;
         let results = self.ipvs.perform(&changes);
         let refused = changes.into_iter().zip(results).filter_map(|(change, result)| {
             let error = result.err()?;
@@ -414,8 +424,11 @@ impl Worker {
         self.report(&Report::Runs(self.refused.clone()));
     }
 
-    /// Who draws the traffic of a virtual server that the kernel does not take would lose it.
+    /// Reports a change in the set of virtual IPs that cannot be served, whose instances must be in FAULT.
     fn tell_refusals(&mut self) {
+        if !std::mem::take(&mut self.table_changed) {
+            return;
+        }
         let refused = self.unserved();
         if refused != self.refused {
             self.refused = refused;
@@ -423,10 +436,9 @@ impl Worker {
         }
     }
 
-    fn unserved(&mut self) -> Option<Unserved> {
-        let refused = if self.is_beginning { self.balancer.refused() } else { self.balancer.unserved() };
-        self.is_beginning &= !refused.is_empty();
-        unserved(refused)
+    fn unserved(&self) -> Option<Unserved> {
+        let Outage { reason, addresses } = self.balancer.outage()?;
+        Some(Unserved { reason: reason.into(), addresses })
     }
 
     fn report(&mut self, report: &Report) {
@@ -444,16 +456,6 @@ impl Worker {
         drop(tokio::time::timeout(LAST_WORDS, self.reports.flush()).await);
         self.dumps.finish(LAST_WORDS);
     }
-}
-
-fn unserved(mut refused: Vec<(ServiceId, &str)>) -> Option<Unserved> {
-    refused.sort_unstable_by_key(|(_, reason)| *reason);
-    let reason = refused.first()?.1.into();
-    let address = |(service, _): &(ServiceId, _)| match service.selector {
-        Selector::Address { address, .. } => Some(address),
-        Selector::Fwmark(_) => None,
-    };
-    Some(Unserved { reason, addresses: refused.iter().map(address).collect() })
 }
 
 /// Checks that are due at about the same time begin together: to wake up for each of thousands takes more than the check.

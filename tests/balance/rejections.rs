@@ -1,0 +1,108 @@
+//! Services that the kernel rejects: which virtual IPs are lost, and what is logged and reported.
+
+use std::net::IpAddr;
+
+use vrrpd::virtual_server::{Event, Piece, Place};
+
+use crate::stage::Stage;
+
+const REASON: &str = "no scheduler fo";
+
+/// One virtual server for each pair of service and scheduler.
+fn config(services: &[(&str, &str)]) -> String {
+    let server = |(service, scheduler): &(&str, &str)| {
+        format!(
+            "virtual_server {service} {{\nlb_algo {scheduler}\nlb_kind NAT\nprotocol TCP\nsmtp_alert no\n\
+             real_server 10.1.0.1 80 {{\n}}\n}}\n"
+        )
+    };
+    services.iter().map(server).collect()
+}
+
+/// A balancer on a kernel without the scheduler `fo`, before its first event.
+fn stage(services: &[(&str, &str)]) -> Stage {
+    let mut stage = Stage::new(&config(services));
+    stage.missing_scheduler = Some("fo");
+    stage
+}
+
+/// The virtual IPs that cannot be served, separated by spaces, or `all`.
+fn lost(stage: &Stage) -> String {
+    let Some(outage) = stage.balancer.outage() else { return String::new() };
+    assert_eq!(outage.reason, REASON);
+    let join = |addresses: Vec<IpAddr>| addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(" ");
+    outage.addresses.map_or_else(|| "all".to_owned(), join)
+}
+
+/// The IPVS error of each virtual server.
+fn errors(stage: &Stage) -> Vec<Option<String>> {
+    let error = |piece| match piece {
+        Piece::Server(server) => Some(server.ipvs_error),
+        Piece::Real(_) | Piece::Turn(_) => None,
+    };
+    stage.balancer.part(Place::default(), 100).pieces.into_iter().filter_map(error).collect()
+}
+
+#[test]
+fn a_virtual_ip_is_lost_only_if_all_of_its_services_are_rejected() {
+    let cases: [(&[(&str, &str)], &str); 7] = [
+        (&[("10.0.0.1 80", "fo")], "10.0.0.1"),
+        (&[("10.0.0.1 80", "fo"), ("10.0.0.1 81", "fo")], "10.0.0.1"),
+        (&[("10.0.0.1 80", "fo"), ("10.0.0.1 81", "rr")], ""),
+        (&[("10.0.0.1 80", "rr"), ("10.0.0.2 80", "fo")], "10.0.0.2"),
+        (&[("10.0.0.1 80", "rr"), ("fwmark 1", "fo")], ""),
+        (&[("10.0.0.1 80", "fo"), ("fwmark 1", "rr")], ""),
+        (&[("10.0.0.1 80", "fo"), ("fwmark 1", "fo")], "all"),
+    ];
+    for (services, expected) in cases {
+        let mut started = stage(services);
+        started.handle(Event::Due);
+        started.balancer.confirm_rejections();
+        assert_eq!(lost(&started), expected, "start with {services:?}");
+
+        started.replace_worker(&config(services));
+        started.balancer.confirm_rejections();
+        assert_eq!(lost(&started), expected, "respawn with {services:?}");
+
+        let mut reloaded = stage(&[("10.0.0.9 80", "rr")]);
+        reloaded.run(1);
+        reloaded.reload(&config(services));
+        assert_eq!(lost(&reloaded), "", "the first rejection may be transient");
+        reloaded.run(60);
+        assert_eq!(lost(&reloaded), expected, "reload with {services:?}");
+    }
+}
+
+#[test]
+fn a_rejected_service_is_logged_once_and_reported_until_a_retry_succeeds() {
+    let services = [("10.0.0.1 80", "rr"), ("10.0.0.1 81", "fo")];
+    let mut stage = stage(&services);
+    stage.run(600);
+    stage.reload(&config(&services));
+    stage.handle(Event::Reconcile(stage.kernel.entries()));
+    stage.run(600);
+    let mut log = stage.log();
+    log.retain(|line| !line.starts_with("Gained quorum"));
+    assert_eq!(log, [REASON]);
+    assert_eq!(errors(&stage), [None, Some(REASON.to_owned())]);
+
+    stage.missing_scheduler = None;
+    stage.run(600);
+    assert_eq!(stage.kernel.weight("10.0.0.1:tcp:81", "10.1.0.1:80"), Some(1));
+    assert_eq!(errors(&stage), [None, None]);
+}
+
+#[test]
+fn a_service_whose_change_is_rejected_keeps_serving() {
+    let mut stage = stage(&[("10.0.0.1 80", "rr")]);
+    stage.run(1);
+    for _ in 0..2 {
+        stage.log();
+        stage.reload(&config(&[("10.0.0.1 80", "fo")]));
+        stage.run(600);
+        stage.expect_log(&[REASON]);
+        assert_eq!((lost(&stage), errors(&stage)), (String::new(), vec![Some(REASON.to_owned())]));
+        stage.reload(&config(&[("10.0.0.1 80", "rr")]));
+        assert_eq!(errors(&stage), [None]);
+    }
+}
