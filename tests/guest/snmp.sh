@@ -66,6 +66,7 @@ eventually "the walk has an end" walk "^.3.6.1.0 = INTEGER: 2"
 found=$(walk)
 check "the group is there" "$found" '^.3.1.1.2.1 = STRING: "some"'
 check "the sorry server comes first" "$found" "^.3.4.1.2.1.1 = INTEGER: 2"
+check "the sorry server has counters while it is unused" "$found" "^.3.4.1.14.1.1 = Gauge32: 0"
 check "a real server has its weight" "$found" "^.3.4.1.7.1.2 = INTEGER: 3"
 for client in 1 2 3 4; do ask 10.0.0.100 80 > /dev/null; done
 eventually "connections are counted" walk "^.3.3.1.38.1 = Counter64: 4"
@@ -73,6 +74,8 @@ check "those of real servers too" "$(walk)" "^.3.4.1.27.1.3 = Counter64: [1-4]"
 silence rs2
 eventually "one is down" walk "^.3.4.1.6.1.3 = INTEGER: 2"
 check "and the quorum is lost" "$(walk)" "^.3.3.1.23.1 = INTEGER: 2"
+ask 10.0.0.100 80 > /dev/null
+eventually "a connection to the sorry server is counted" walk "^.3.4.1.27.1.1 = Counter64: [1-9]"
 told() {
     sed 's/.1.3.6.1.4.1.9586.100.5//g; s/ = [A-Za-z0-9-]*: / /g' /tmp/$name.traps
 }

@@ -27,6 +27,10 @@ pub(in crate::control) enum OfServer {
     Count(u8, Form),
     /// One of [`Traffic::connections`].
     Connections(u8),
+    /// One of the sorry server's [`Traffic::counts`].
+    SorryCount(u8, Form),
+    /// One of the sorry server's [`Traffic::connections`].
+    SorryConnections(u8),
 }
 
 /// In which type a number is told.
@@ -71,6 +75,12 @@ pub(super) fn of_server(pools: &Pools, place: usize, real: Option<usize>, what: 
         OfServer::Connections(which) => {
             Value::Gauge(*traffic(server, real, one)?.connections.get(usize::from(which))?)
         }
+        OfServer::SorryCount(which, form) => {
+            number(*sorry_traffic(server)?.counts.get(usize::from(which))?, form)
+        }
+        OfServer::SorryConnections(which) => {
+            Value::Gauge(*sorry_traffic(server)?.connections.get(usize::from(which))?)
+        }
     })
 }
 
@@ -80,6 +90,11 @@ fn traffic(server: &ServerStatus, real: Option<usize>, one: Option<&RealStatus>)
         (None, _) => server.traffic,
         (Some(_), one) => one?.traffic.or(server.traffic.map(|_| Traffic::default())),
     }
+}
+
+/// The sorry server's counters, which are zero while it is not in the IPVS table.
+fn sorry_traffic(server: &ServerStatus) -> Option<Traffic> {
+    server.sorry_traffic.or(server.traffic.map(|_| Traffic::default()))
 }
 
 /// A long number in this type.

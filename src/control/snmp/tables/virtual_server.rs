@@ -14,6 +14,9 @@ use crate::config::model::virtual_server::{
 };
 use crate::units::Family;
 
+/// The first column of each group of counters in `realServerTable`, in the order that [`statistics`] expects.
+const REAL_SERVER_STATISTICS: [u8; 7] = [14, 18, 20, 22, 27, 30, 58];
+
 fn check(rest: &[u32]) -> Table {
     Table::new(&[&KEEPALIVED[..], &[3], rest].concat())
 }
@@ -23,15 +26,22 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
     for (index, server) in counted(&model.virtual_servers) {
         let row = what(servers.row(&[index]), server, &model.virtual_server_groups);
         let row = state(settings(row, server), index - 1);
-        statistics(row, index - 1, None, &[27, 28, 30, 32, 38, 41, 74]);
+        let count = |which, form| Fact::Server(index - 1, None, OfServer::Count(which, form));
+        statistics(row, count, &[27, 28, 30, 32, 38, 41, 74]);
         // The sorry server comes first.
         let sorry = u32::from(server.sorry_server.is_some());
         if let Some(sorry) = &server.sorry_server {
             let row = reals.row(&[index, 1]).word(2, 2).word(3, family(sorry.address));
             let method = sorry.forwarding.or(server.forwarding);
-            row.is(4, Value::address(sorry.address))
+            let fact = |what| Fact::Server(index - 1, None, what);
+            let row = row
+                .is(4, Value::address(sorry.address))
                 .number(5, sorry.port)
+                .asked(15, fact(OfServer::SorryConnections(0)))
+                .asked(16, fact(OfServer::SorryConnections(1)))
+                .asked(17, fact(OfServer::SorryConnections(2)))
                 .may_be(40, method.map(|method| Value::Integer(kind(method))));
+            statistics(row, |which, form| fact(OfServer::SorryCount(which, form)), &REAL_SERVER_STATISTICS);
         }
         for (place, real) in counted(&server.real_servers) {
             let row = one_real(reals.row(&[index, place + sorry]), server, real);
@@ -44,7 +54,7 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
                 .asked(16, fact(OfServer::Connections(1)))
                 .asked(17, fact(OfServer::Connections(2)))
                 .asked(63, fact(OfServer::NotRun));
-            statistics(row, index - 1, Some(place - 1), &[14, 18, 20, 22, 27, 30, 58]);
+            statistics(row, |which, form| fact(OfServer::Count(which, form)), &REAL_SERVER_STATISTICS);
         }
     }
     let mut tables = groups(&model.virtual_server_groups).to_vec();
@@ -153,8 +163,7 @@ fn state(row: Writing<'_>, place: u32) -> Writing<'_> {
 }
 
 /// Where the columns of connections, packets, bytes and rates begin, then those with 64 bits: counts, halves of rates, rates.
-fn statistics(row: Writing<'_>, place: u32, real: Option<u32>, first: &[u8; 7]) {
-    let fact = |which, form| Fact::Server(place, real, OfServer::Count(which, form));
+fn statistics(row: Writing<'_>, fact: impl Fn(u8, Form) -> Fact, first: &[u8; 7]) {
     let [connections, packets, bytes, rates, long, halves, long_rates] = *first;
     let mut row = row
         .asked(connections, fact(0, Form::Gauge))
