@@ -11,6 +11,7 @@ mod namespace;
 pub(super) mod protocol;
 mod scripts;
 mod surroundings;
+mod sync_link;
 mod synchronisation;
 mod table_watch;
 mod traffic;

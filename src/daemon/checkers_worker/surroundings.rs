@@ -10,12 +10,12 @@ use super::namespace::within;
 use super::protocol::{Report, Traces};
 use super::synchronisation::Synchronisation;
 use crate::config::model::{ConnectionTimeouts, Model};
-use crate::kernel::{self, Ipvs, Marks, Refusal, Timeouts};
+use crate::kernel::{self, Fact, Ipvs, Marks, Refusal, Timeouts};
 use crate::units::Instant;
 
 /// When what was refused is tried again.
 const RETRY: Duration = Duration::from_secs(10);
-/// Marks that somebody removes again and again are not put back more often.
+/// Minimum interval between repairs, so that a flapping link or repeated removal of the marks costs little.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Keeps it as the configuration says.
@@ -34,12 +34,12 @@ pub(super) struct Surroundings {
 }
 
 impl Surroundings {
-    /// Changes nothing yet.
-    pub(super) fn new(traces: Traces, is_master: bool) -> Self {
+    /// Creates the state without changing the kernel. `is_first` means that this is the daemon's first checker process.
+    pub(super) fn new(traces: Traces, is_master: bool, is_first: bool) -> Self {
         let Traces { timeouts, synchronised, marks } = traces;
         Self {
             timeouts,
-            synchronisation: Synchronisation::new(is_master, synchronised),
+            synchronisation: Synchronisation::new(is_master, synchronised, is_first),
             marks: None,
             old_marks: marks,
             refusal: None,
@@ -62,6 +62,7 @@ impl Surroundings {
             }
         }
         self.set_timeouts(&settings.timeouts, ipvs);
+        self.synchronisation.set_namespace(model.global.place.net_namespace_ipvs.clone());
         self.synchronisation.set(settings.sync_daemon.clone());
         self.want_marks(model);
         self.settle(ipvs);
@@ -124,15 +125,27 @@ impl Surroundings {
             error!("virtual servers get no packets by firewall marks: {why}");
         }
         self.settled_at = kernel::now();
-        self.due_at = (!synchronises || refusal.is_some()).then(|| self.settled_at + RETRY);
+        let repeats = !synchronises || refusal.is_some() || self.synchronisation.needs_polling();
+        self.due_at = repeats.then(|| self.settled_at + RETRY);
         self.refusal = refusal;
+    }
+
+    /// Handles a link or address event: the sync daemon may have to be restarted.
+    pub(super) fn handle_link_event(&mut self, fact: &Fact) {
+        if self.synchronisation.is_affected_by(fact) {
+            self.settle_soon();
+        }
+    }
+
+    fn settle_soon(&mut self) {
+        self.due_at = Some(kernel::now().max(self.settled_at + PAUSE));
     }
 
     /// Waits until something has to be put back; for ever without marks. Cancel-safe.
     pub(super) async fn disturbed(&mut self) {
         let Some(marks) = &mut self.marks else { return pending().await };
         match marks.removed().await {
-            Ok(()) => self.due_at = Some(kernel::now().max(self.settled_at + PAUSE)),
+            Ok(()) => self.settle_soon(),
             Err(_) => pending().await,
         }
     }

@@ -1,9 +1,10 @@
 //! `lvs_sync_daemon`: another balancer hears of connections, so that they go on there.
 
-use tracing::error;
+use tracing::{error, info};
 
+use super::sync_link::SyncLink;
 use crate::config::model;
-use crate::kernel::{Ipvs, SyncDaemon, SyncRole};
+use crate::kernel::{Fact, Ipvs, SyncDaemon, SyncRole};
 
 /// One end of it, and how that talks.
 type End = (SyncRole, SyncDaemon);
@@ -16,15 +17,47 @@ pub(super) struct Synchronisation {
     is_master: bool,
     /// `None` until the kernel was asked.
     running: Option<Vec<End>>,
+    /// `net_namespace_ipvs`.
+    namespace: Option<String>,
+    /// The interface as it was at the last [`Self::settle`]; `None` if it did not exist.
+    link: Option<SyncLink>,
+    /// Running sync daemons were started by the previous checker process of this daemon, and need no restart. Those of an
+    /// earlier daemon may be bound to an interface that has been recreated since.
+    adopts: bool,
     /// Said already.
     complaint: String,
 }
 
 impl Synchronisation {
-    /// Nothing is wanted yet. `may_run`: a predecessor may have started it.
-    pub(super) fn new(is_master: bool, may_run: bool) -> Self {
+    /// Creates the state without changing the kernel. `may_run` means that an earlier process may have left sync daemons
+    /// running, and `is_first` that this is the daemon's first checker process.
+    pub(super) fn new(is_master: bool, may_run: bool, is_first: bool) -> Self {
         let running = if may_run { None } else { Some(Vec::new()) };
-        Self { is_master, running, ..Self::default() }
+        Self { is_master, running, adopts: !is_first, ..Self::default() }
+    }
+
+    /// Sets the network namespace that contains the interface.
+    pub(super) fn set_namespace(&mut self, namespace: Option<String>) {
+        self.namespace = namespace;
+    }
+
+    /// Whether the interface must be polled, because netlink events of its namespace are not received.
+    pub(super) fn needs_polling(&self) -> bool {
+        self.settings.is_some() && self.namespace.is_some()
+    }
+
+    /// Whether a link or address event is about the interface.
+    pub(super) fn is_affected_by(&self, fact: &Fact) -> bool {
+        let Some(settings) = &self.settings else { return false };
+        let index = match fact {
+            Fact::Link(link) if link.name == settings.interface => return true,
+            Fact::Link(link) => link.index,
+            Fact::LinkGone(index) => *index,
+            Fact::Address(address) | Fact::AddressGone(address) | Fact::AddressSwept(address) => {
+                address.interface
+            }
+        };
+        self.link.is_some_and(|link| link.index() == index)
     }
 
     /// Lets it be as these settings say.
@@ -50,10 +83,17 @@ impl Synchronisation {
     pub(super) fn settle(&mut self, ipvs: &mut Ipvs) -> bool {
         let wanted = self.wanted();
         let mut errors = Vec::new();
+        let is_stale = self.update_link();
         let running = self.running.get_or_insert_with(|| known(ipvs, &wanted));
+        if let Some((_, daemon)) = running.iter().find(|end| wanted.contains(end))
+            && is_stale
+            && self.link.is_some()
+        {
+            info!("Restarting the IPVS sync daemon to bind it to the current interface {}", daemon.interface);
+        }
         // First what ends, as keepalived does it.
         running.retain(|end| {
-            let stays = wanted.contains(end);
+            let stays = !is_stale && wanted.contains(end);
             stays || ipvs.stop_sync_daemon(end.0).map_err(|error| errors.push(error.to_string())).is_err()
         });
         for (role, daemon) in wanted {
@@ -70,6 +110,16 @@ impl Synchronisation {
         }
         self.complaint = complaint;
         self.complaint.is_empty()
+    }
+
+    /// Looks up the interface again. Returns whether running sync daemons may be bound to an earlier state of it.
+    fn update_link(&mut self) -> bool {
+        let find = |settings: &model::SyncDaemon| {
+            SyncLink::find(self.namespace.as_deref(), &settings.interface, self.link)
+        };
+        let link = self.settings.as_ref().and_then(find);
+        let has_changed = std::mem::replace(&mut self.link, link) != link;
+        !std::mem::take(&mut self.adopts) && has_changed
     }
 
     /// One that follows an instance hears until that is master, and tells from then on; any other does both.

@@ -96,7 +96,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             Err(_) => {}
         }
     };
-    let surroundings = Surroundings::new(start.traces, start.is_master);
+    let surroundings = Surroundings::new(start.traces, start.is_master, start.is_first);
     let dumps = Dumps::new(start.config);
     let mut worker =
         Worker::start(config, start.orders, dumps, ipvs, surroundings, (reports, sessions), sign).await?;
@@ -307,8 +307,9 @@ impl Worker {
         }
     }
 
-    /// Handles a link or address event, which matters to `ha_suspend`.
+    /// Handles a link or address event, which matters to `ha_suspend` and `lvs_sync_daemon`.
     fn see(&mut self, fact: Fact) {
+        self.surroundings.handle_link_event(&fact);
         match fact {
             Fact::Address(address) => self.handle(Event::AddressHeld(address.address, true)),
             Fact::AddressGone(address) | Fact::AddressSwept(address) => {
