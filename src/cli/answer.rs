@@ -53,9 +53,16 @@ fn version(name: ProgramName) -> String {
         let [name, release, version] = [host.sysname(), host.release(), host.version()].map(OsStr::display);
         let _ = writeln!(text, "Running on {name} {release} {version}\n");
     }
-    // Exporters ask for these words before they ask for the file.
-    text.push_str("configure options: --enable-json --enable-nftables\n\n");
-    text.push_str("Config options:  NFTABLES VRRP VRRP_AUTH VRRP_VMAC JSON\n");
+    // Exporters, resource agents and Ansible roles search these two lines for the features that they need.
+    text.push_str(
+        "configure options: --enable-bfd --enable-snmp --enable-snmp-rfc --enable-dbus --enable-regex \
+         --enable-json --enable-log-file --enable-nftables\n\n",
+    );
+    text.push_str(
+        "Config options:  NFTABLES LVS REGEX VRRP VRRP_AUTH VRRP_VMAC JSON BFD OLD_CHKSUM_COMPAT SNMP_V3_FOR_V2 \
+         SNMP_VRRP SNMP_CHECKER SNMP_RFCV2 SNMP_RFCV3 DBUS FILE_LOGGING LOG_FILE_APPEND INIT=systemd \
+         SYSTEMD_NOTIFY\n",
+    );
     text
 }
 

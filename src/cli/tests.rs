@@ -181,6 +181,20 @@ fn under_keepalived_s_name_tools_find_the_version_and_the_builds_that_they_look_
 }
 
 #[test]
+fn the_version_lists_features_in_keepalived_s_words() {
+    let version = parse(ProgramName::Vrrpd, words("-v")).unwrap_err().err;
+    for (label, features) in [
+        ("configure options:", "--enable-bfd --enable-snmp --enable-snmp-rfc --enable-dbus --enable-regex"),
+        ("Config options:", "LVS REGEX VRRP BFD SNMP_VRRP SNMP_CHECKER SNMP_RFCV2 SNMP_RFCV3 DBUS"),
+    ] {
+        let line = version.lines().find_map(|line| line.strip_prefix(label)).unwrap();
+        for feature in features.split(' ') {
+            assert!(line.split(' ').any(|word| word == feature), "{feature}: {line}");
+        }
+    }
+}
+
+#[test]
 fn behind_genhash_stand_options_of_its_own() {
     let asked = |line: &str| match run(line).action {
         Action::Genhash(asked) => *asked,
