@@ -11,6 +11,11 @@ pub enum Fault {
         /// Reason.
         why: String,
     },
+    /// The main file has an execute bit.
+    #[error(
+        "the configuration file is executable; vrrpd reads it, but keepalived would not: run `chmod a-x` on it"
+    )]
+    ExecutableMainFile,
     /// The name of the main file is a pattern.
     #[error("{count} files match; all of them are read, in this order")]
     SeveralMainFiles {
@@ -391,6 +396,7 @@ impl Fault {
             }
             Self::IncludeWithoutMatch { .. }
             | Self::IncludeUnread { .. }
+            | Self::ExecutableMainFile
             | Self::LoneReturn
             | Self::Lookalike { .. }
             | Self::NoNamespace { .. }

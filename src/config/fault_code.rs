@@ -91,7 +91,7 @@ impl Fault {
             Self::ListedTwice { .. } => "listed-twice",
             Self::Undefined { .. } => "undefined",
             Self::Adjusted { .. } => "adjusted",
-            Self::Remark { .. } => "remark",
+            Self::Remark { .. } | Self::ExecutableMainFile => "remark",
             Self::UnknownUser { .. } => "unknown-user",
             Self::Doubtful { .. } => "doubtful",
             Self::Deprecated { .. } => "deprecated",

@@ -232,6 +232,25 @@ fn a_main_file_that_cannot_be_read_fails_with_4_and_does_not_start() {
 }
 
 #[test]
+fn an_executable_main_file_is_read_with_a_warning_but_an_executable_include_is_not() {
+    let folder = tempfile::tempdir().unwrap();
+    let main = folder.path().join("k.conf");
+    let text = VALID.replace("@@", "") + "include hook.sh\n";
+    for (path, text) in [(&main, text.as_str()), (&folder.path().join("hook.sh"), "exit 0\n")] {
+        std::fs::write(path, text).unwrap();
+        std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
+    }
+    let reading = read(&request(&main));
+    let found: Vec<_> = reading.problems.iter().map(|problem| (problem.code, problem.severity)).collect();
+    assert_eq!(found, [("remark", super::Severity::Warning), ("include-unread", super::Severity::Warning)]);
+    assert_eq!(reading.exit_status(), 0);
+    assert_eq!(reading.clone().for_start().unwrap().instances.len(), 1);
+    assert!(reading.for_reload().is_ok());
+    let by_pattern = read(&request(&folder.path().join("*.conf")));
+    assert_eq!(by_pattern.exit_status(), 4);
+}
+
+#[test]
 fn a_file_that_includes_itself_is_one_problem() {
     let (reading, problems) = reading(&[("k.conf", "include k.conf\n")]);
     assert_eq!(problems, "k.conf:1:1: error: `k.conf` is being read already and cannot include itself");

@@ -12,6 +12,10 @@ use glob::{MatchOptions, glob_with};
 pub(in crate::config) trait Files {
     /// The bytes of a file; `left` is how many may still be read of all files together.
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable>;
+    /// Like [`Self::read`], but also reads a file that has an execute bit.
+    fn read_executable(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
+        self.read(path, left)
+    }
     /// The files that a shell pattern names, sorted.
     ///
     /// # Errors
@@ -30,7 +34,10 @@ pub(in crate::config) struct Disk;
 
 impl Files for Disk {
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
-        read(path, left)
+        read(path, left, judge)
+    }
+    fn read_executable(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
+        read(path, left, judge_ignoring_mode)
     }
     fn matching(&self, pattern: &str) -> Result<Vec<PathBuf>, Unreadable> {
         // What is no pattern matches nothing.
@@ -107,8 +114,12 @@ impl From<io::Error> for Unreadable {
     }
 }
 
-/// The bytes of a regular file without any execute bit.
-fn read(path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
+/// Reads a file whose metadata `judge` accepts.
+fn read(
+    path: &Path,
+    left: u64,
+    judge: fn(&Metadata) -> Result<(), Unreadable>,
+) -> Result<Vec<u8>, Unreadable> {
     for _ in 0..TRIES {
         judge(&std::fs::metadata(path)?)?;
         let mut file: File =
@@ -140,14 +151,18 @@ fn is_whole(before: &Metadata, after: &Metadata, read: u64) -> bool {
 }
 
 fn judge(file: &Metadata) -> Result<(), Unreadable> {
+    if file.is_file() && file.permissions().mode() & 0o111 != 0 {
+        return Err(Unreadable::Executable);
+    }
+    judge_ignoring_mode(file)
+}
+
+fn judge_ignoring_mode(file: &Metadata) -> Result<(), Unreadable> {
     if file.is_dir() {
         return Err(Unreadable::Directory);
     }
     if !file.is_file() {
         return Err(Unreadable::NotRegular);
-    }
-    if file.permissions().mode() & 0o111 != 0 {
-        return Err(Unreadable::Executable);
     }
     if file.len() > LARGEST {
         return Err(Unreadable::TooLarge(file.len()));
@@ -167,11 +182,11 @@ mod tests {
         let program = folder.path().join("program");
         std::fs::write(&program, "x").unwrap();
         std::fs::set_permissions(&program, PermissionsExt::from_mode(0o700)).unwrap();
-        assert!(matches!(read(&pipe, LARGEST), Err(Unreadable::NotRegular)));
-        assert!(matches!(read(Path::new("/dev/null"), LARGEST), Err(Unreadable::NotRegular)));
-        assert!(matches!(read(folder.path(), LARGEST), Err(Unreadable::Directory)));
-        assert!(matches!(read(&program, LARGEST), Err(Unreadable::Executable)));
-        assert!(matches!(read(&folder.path().join("none"), LARGEST), Err(Unreadable::Missing)));
+        assert!(matches!(Disk.read(&pipe, LARGEST), Err(Unreadable::NotRegular)));
+        assert!(matches!(Disk.read(Path::new("/dev/null"), LARGEST), Err(Unreadable::NotRegular)));
+        assert!(matches!(Disk.read(folder.path(), LARGEST), Err(Unreadable::Directory)));
+        assert!(matches!(Disk.read(&program, LARGEST), Err(Unreadable::Executable)));
+        assert!(matches!(Disk.read(&folder.path().join("none"), LARGEST), Err(Unreadable::Missing)));
     }
 
     #[test]

@@ -204,7 +204,12 @@ impl Reader<'_> {
             self.about_file(file, Fault::SeveralMainFiles { count: paths.len() });
         }
         for path in paths {
-            match self.open(&path) {
+            let opened = match self.open(&path) {
+                // A pattern may also match the scripts that are kept beside the configuration.
+                Err(Unreadable::Executable) if !wildcard => self.open_executable(&path),
+                opened => opened,
+            };
+            match opened {
                 Ok(()) => self.run(),
                 Err(why) => self.about_file(&path, Fault::NoMainFile { why: why.to_string() }),
             }

@@ -71,6 +71,17 @@ impl Reader<'_> {
     /// Makes the lines of a file the next ones.
     pub(super) fn open(&mut self, path: &Path) -> Result<(), Unreadable> {
         let bytes = self.files.read(path, MOST_BYTES.saturating_sub(self.bytes))?;
+        self.push_file(path, bytes)
+    }
+
+    /// Like [`Self::open`], for a main file that has an execute bit, such as the temporary copy that Ansible validates.
+    pub(super) fn open_executable(&mut self, path: &Path) -> Result<(), Unreadable> {
+        let bytes = self.files.read_executable(path, MOST_BYTES.saturating_sub(self.bytes))?;
+        self.about_file(path, Fault::ExecutableMainFile);
+        self.push_file(path, bytes)
+    }
+
+    fn push_file(&mut self, path: &Path, bytes: Vec<u8>) -> Result<(), Unreadable> {
         self.bytes += bytes.len() as u64;
         let decoded = encoding::decode(bytes);
         let (text, lookalikes) = lookalike::replace(decoded.text);
