@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::model::{Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, VrrpInstance};
 use super::tests::{VALID, check, on_small_host};
+use super::{Level, Request, read};
 use crate::units::Priority;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
@@ -59,6 +60,84 @@ fn a_secret_of_a_file_reaches_the_model_and_a_wrong_one_leaves_the_key_out() {
             "{problems}"
         );
         assert!(!problems.contains("short") && !problems.contains("0123"), "{problems}");
+    }
+}
+
+/// Reads a configuration on this host, with `text` in the key file beside it. Returns the secret, if it is usable.
+fn secret_in_file(text: &[u8]) -> Option<Vec<u8>> {
+    let folder = tempfile::tempdir().unwrap();
+    let main = folder.path().join("k.conf");
+    std::fs::write(folder.path().join("key"), text).unwrap();
+    let block = "auth_hmac {\nkey 7 file:key\nactive_key 7\n}";
+    let configuration = "global_defs {\ndynamic_interfaces\n}\n".to_owned() + &VALID.replace("@@", block);
+    std::fs::write(&main, configuration).unwrap();
+    let model = read(&Request { level: Level::Host, ..Request::offline(&main) }).for_start().unwrap();
+    match &model.instances[0].authentication {
+        Authentication::Hmac(hmac) => Some(hmac.keys[0].secret.clone()),
+        _ => None,
+    }
+}
+
+/// The expected secrets are those that verify the adverts of keepalived 2.4.3.
+#[test]
+fn key_files_yield_the_same_secrets_as_in_keepalived() {
+    let hex = format!("hex:{}", "ab".repeat(32));
+    for (suffix, more) in [
+        (" \n", Some(&[][..])),
+        ("\t \r\n", Some(&[])),
+        ("\0 ignored", Some(&[])),
+        (" CD\tef", Some(&[0xcd, 0xef])),
+        ("c", Some(&[0x0c])),
+        ("cde f\n", Some(&[0xcd, 0x0e, 0x0f])),
+        ("c\td", None),
+        ("\n \n", None),
+        ("\ncd\n", None),
+        (" # comment", None),
+        ("xx", None),
+    ] {
+        let expected = more.map(|more| [&[0xab; 32], more].concat());
+        assert_eq!(secret_in_file(format!("{hex}{suffix}").as_bytes()), expected, "{suffix:?}");
+    }
+    for (prefix, suffix, kept) in [
+        ("", "\r\n\n", ""),
+        ("", " \n", " "),
+        ("", "\nsecond line\n", "\nsecond line"),
+        ("", "\n\0ignored", "\n"),
+        (" ", "", ""),
+        ("\u{feff}", "", ""),
+        ("HEX:", "", ""),
+    ] {
+        let (text, expected) = (format!("{prefix}{SECRET}{suffix}"), format!("{prefix}{SECRET}{kept}"));
+        assert_eq!(secret_in_file(text.as_bytes()), Some(expected.into_bytes()), "{text:?}");
+    }
+    for text in [format!("\u{feff}{hex}"), format!(" {hex}"), format!("{SECRET}{SECRET} "), String::new()] {
+        assert_eq!(secret_in_file(text.as_bytes()), None, "{text:?}");
+    }
+}
+
+#[test]
+fn authentication_that_cannot_be_used_holds_the_instance_in_fault() {
+    let password = "authentication {\nauth_type PASS\nauth_pass secret\n}";
+    let signing = format!("auth_hmac {{\nkey 7 {SECRET}\nactive_key 7\n}}");
+    for (block, unusable) in [
+        ("auth_hmac {\n}".to_owned(), true),
+        (signing.replace(SECRET, "file:/elsewhere"), true),
+        (signing.replace("active_key 7", "active_key 8"), true),
+        (signing.replace("active_key 7", "mode permissive"), true),
+        (format!("{password}\n{}", signing.replace(SECRET, "short")), true),
+        (password.replace("auth_pass secret", ""), true),
+        (password.replace("PASS", "pass"), true),
+        (password.replace("PASS", "NONE"), false),
+        (password.replace("auth_type PASS", ""), false),
+        (format!("version 3\n{password}"), false),
+        (format!("strict_mode\n{password}"), false),
+        (signing.replace("active_key", "key 8 short\nactive_key"), false),
+        (format!("authentication {{\nauth_type PASS\n}}\n{signing}"), false),
+    ] {
+        let (made, problems) = instance(&block);
+        assert_eq!(made.authentication_unusable, unusable, "{block}");
+        assert_eq!(problems.contains("stays in FAULT"), unusable, "{block}: {problems}");
+        assert!(!problems.is_empty(), "{block}");
     }
 }
 

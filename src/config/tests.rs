@@ -242,7 +242,7 @@ fn an_executable_main_file_is_read_with_a_warning_but_an_executable_include_is_n
     }
     let reading = read(&request(&main));
     let found: Vec<_> = reading.problems.iter().map(|problem| (problem.code, problem.severity)).collect();
-    assert_eq!(found, [("remark", super::Severity::Warning), ("include-unread", super::Severity::Warning)]);
+    assert_eq!(found, [("remark", Severity::Warning), ("include-unread", Severity::Warning)]);
     assert_eq!(reading.exit_status(), 0);
     assert_eq!(reading.clone().for_start().unwrap().instances.len(), 1);
     assert!(reading.for_reload().is_ok());

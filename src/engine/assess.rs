@@ -120,6 +120,9 @@ pub(super) fn assess(
     if matches!(&settings.transport, Transport::Unicast(unicast) if unicast.peers.is_empty()) {
         assessment.faults.push(Fault::NoPeers);
     }
+    if settings.authentication_unusable {
+        assessment.faults.push(Fault::AuthenticationUnusable);
+    }
     if deaf {
         assessment.faults.push(Fault::Deaf);
     }

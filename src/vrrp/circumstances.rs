@@ -84,6 +84,8 @@ pub enum Fault {
     CannotBalance(Arc<str>),
     /// Another member of the sync group of this name is in FAULT.
     SyncGroup(Arc<str>),
+    /// The configured authentication cannot be used, for example because its key file is missing.
+    AuthenticationUnusable,
 }
 
 impl fmt::Display for Fault {
@@ -94,6 +96,7 @@ impl fmt::Display for Fault {
             Self::NoMulticast(name) => write!(f, "interface {name} cannot multicast"),
             Self::NoSource => f.write_str("no source address"),
             Self::NoPeers => f.write_str("no unicast peer"),
+            Self::AuthenticationUnusable => f.write_str("the configured authentication is unusable"),
             Self::Deaf => f.write_str("cannot receive"),
             Self::Script(name) => write!(f, "script {name} failed"),
             Self::File(name) => write!(f, "tracked file {name}"),

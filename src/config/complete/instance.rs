@@ -46,6 +46,8 @@ impl Block<'_, '_> {
         let basics = self.basics();
         let advert_interval = self.advert_interval(basics.version);
         let authentication = self.authentication(basics, advert_interval);
+        let authentication_unusable = authentication.is_none();
+        let authentication = authentication.unwrap_or_default();
         let transport = self.transport(basics.family);
         let usable = self.link(&transport) && usable;
         self.unicast_source(basics.family, &transport);
@@ -80,6 +82,7 @@ impl Block<'_, '_> {
             track_source: draft.track_src_ip && draft.source.is_some(),
             source: draft.source.map(|source| source.value).or(own.source),
             authentication,
+            authentication_unusable,
             v3_checksum_as_v2: draft.v3_checksum_as_v2.unwrap_or(global.v3_checksum_as_v2),
             notify: Arc::new(notification::complete(draft.hooks, global)),
             announce: announce::schedule(draft.garp, &global.garp, strict),

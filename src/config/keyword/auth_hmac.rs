@@ -1,6 +1,6 @@
 //! `auth_hmac` of an instance: adverts with a keyed hash.
 
-use std::borrow::Cow;
+use std::path::Path;
 use std::time::Duration;
 
 use super::line::{Line, Rejected, Set, expected, number};
@@ -64,51 +64,66 @@ fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
         return Err(Rejected { place: id_place, fault });
     }
     let secret = match word.strip_prefix("file:") {
-        Some(path) => {
-            let file = line.context.host.secret(&path_of(path));
-            if file.exposed {
-                line.report(place, Fault::ExposedSecret { path: path.to_owned() });
-            }
-            decoded(Cow::Owned(file.bytes.unwrap_or_default()))
-        }
-        None => decoded(bytes_of(word)),
+        Some(path) => read_key_file(path, place, line).and_then(|text| decode(&text)),
+        None => decode(&bytes_of(word)),
     };
-    if !(32..=64).contains(&secret.len()) {
-        line.adjusted(place, "takes a secret of 32 to 64 bytes; the key is left out");
-        return Ok(());
+    match secret {
+        Ok(secret) => hmac(draft, line).keys.push(HmacKey { id: number, secret }),
+        Err(why) => {
+            line.adjusted(place, format!("takes a secret of 32 to 64 bytes, but {why}; the key is left out"))
+        }
     }
-    hmac(draft, line).keys.push(HmacKey { id: number, secret });
     Ok(())
 }
 
-/// The bytes after `hex:`, or the text itself; empty when the digits are none.
-fn decoded(text: Cow<'_, [u8]>) -> Vec<u8> {
-    let Some(digits) = text.strip_prefix(b"hex:") else { return text.into_owned() };
-    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
-    let byte = |pair: &[u8; 2]| Some(value(pair[0])? << 4 | value(pair[1])?);
-    let (pairs, rest) = digits.as_chunks::<2>();
-    if rest.is_empty() {
-        pairs.iter().map(byte).collect::<Option<_>>().unwrap_or_default()
-    } else {
-        Vec::new()
-    }
+/// Why a key cannot be used.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum KeyError {
+    #[error("`{0}` is missing, unreadable, not a regular file or too large")]
+    Unreadable(String),
+    #[error("`hex:` is followed by a character that is not a hexadecimal digit")]
+    NotHexadecimal,
+    #[error("this one has {0}")]
+    Length(usize),
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_secret_is_text_or_hexadecimal_digits() {
-        for (text, bytes) in [
-            ("text", &b"text"[..]),
-            ("hex:00fF7a", &[0, 0xff, 0x7a]),
-            ("hex:0", &[]),
-            ("hex:0g", &[]),
-            ("hex:", &[]),
-            ("HEX:00", b"HEX:00"),
-        ] {
-            assert_eq!(decoded(Cow::Borrowed(text.as_bytes())), bytes, "{text}");
-        }
+/// Reads a key file as keepalived does. A relative path starts at the configuration file that names it, and the text
+/// ends at a NUL byte.
+fn read_key_file(path: &str, place: Position, line: &mut Line<'_, '_>) -> Result<Vec<u8>, KeyError> {
+    let named_in = line.context.lines.spot(place).map(|spot| spot.file);
+    let directory = named_in.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    let resolved = directory.join(path_of(path));
+    let file = line.context.host.secret(&resolved);
+    if file.exposed {
+        line.report(place, Fault::ExposedSecret { path: path.to_owned() });
     }
+    let mut text = file.bytes.ok_or_else(|| KeyError::Unreadable(resolved.display().to_string()))?;
+    if let Some(end) = text.iter().position(|byte| *byte == 0) {
+        text.truncate(end);
+    }
+    Ok(text)
+}
+
+/// Returns the bytes that follow `hex:`, or else the text itself, including any blanks and byte order mark.
+fn decode(text: &[u8]) -> Result<Vec<u8>, KeyError> {
+    let secret = match text.strip_prefix(b"hex:") {
+        Some(digits) => decode_hex(digits).ok_or(KeyError::NotHexadecimal)?,
+        None => text.to_vec(),
+    };
+    if (32..=64).contains(&secret.len()) { Ok(secret) } else { Err(KeyError::Length(secret.len())) }
+}
+
+/// Decodes keepalived's hexadecimal notation. Spaces and tabs may separate bytes, and a single digit before a space or
+/// at the end is a byte of its own.
+fn decode_hex(text: &[u8]) -> Option<Vec<u8>> {
+    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
+    let mut bytes = Vec::new();
+    let mut rest = text.iter().copied();
+    while let Some(first) = rest.find(|character| !matches!(character, b' ' | b'\t')) {
+        bytes.push(match rest.next() {
+            None | Some(b' ') => value(first)?,
+            Some(second) => value(first)? << 4 | value(second)?,
+        });
+    }
+    Some(bytes)
 }

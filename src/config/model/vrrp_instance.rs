@@ -50,6 +50,9 @@ pub struct VrrpInstance {
     pub track_source: bool,
     /// `authentication` or `auth_hmac`.
     pub authentication: Authentication,
+    /// Authentication is configured but cannot be used, so the instance stays in FAULT.
+    #[serde(default)]
+    pub authentication_unusable: bool,
     /// `v3_checksum_as_v2`: send IPv4 VRRPv3 checksums over the message only (RFC 9568 §5.2.8).
     pub v3_checksum_as_v2: bool,
     /// `virtual_ipaddress`, of one family, in file order: the addresses that adverts list.
@@ -127,6 +130,7 @@ impl VrrpInstance {
             source: None,
             track_source: false,
             authentication: Authentication::None,
+            authentication_unusable: false,
             v3_checksum_as_v2: false,
             addresses: Vec::new(),
             excluded: Vec::new(),

@@ -229,6 +229,7 @@ fn find(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<(
     let (remarks, place) = (findings.lines(), before.place);
     let usable = findings.for_reload(&GlobalDefs { place, ..GlobalDefs::default() }, &[]);
     let Findings { model, pools, permissions, envelope, .. } = usable
+        .and_then(|findings| findings.check_authentication(|| before.model.instances))
         .map_err(|reason| {
             let reason = reason.into_iter().chain(remarks.iter().cloned()).collect::<Vec<_>>().join("\n");
             format!("the configuration is not usable\n{reason}")

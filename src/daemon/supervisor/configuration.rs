@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,7 @@ use tracing::{error, warn};
 
 use super::command_line::CommandLine;
 use crate::cli::{MessageFormat, Options, told};
-use crate::config::model::{GlobalDefs, Model, VirtualServer};
+use crate::config::model::{GlobalDefs, InstanceKey, Model, VirtualServer, VrrpInstance};
 use crate::config::{Fingerprint, Origin, Problem, Reading, read_again};
 use crate::daemon::process::os;
 use crate::daemon::vrrp_worker::instances::Instances;
@@ -67,6 +68,8 @@ pub(in crate::daemon) struct Findings {
     pub(in crate::daemon) instances: Instances,
     /// Interfaces are to be made for some of them.
     pub(in crate::daemon) needs_names: bool,
+    /// Names and keys of the instances whose authentication is unusable.
+    unusable_authentication: Vec<(String, InstanceKey)>,
     /// Its virtual servers, when the findings have been judged.
     #[serde(skip)]
     pub(in crate::daemon) pools: Pools,
@@ -192,9 +195,23 @@ impl Wanted {
         let (permissions, envelope) = (ScriptPermissions::of(&model), Envelope::new(&model.global));
         let found = take_servers(&mut model, origins);
         let needs_names = !model.own_interfaces().is_empty();
+        let unusable = model.instances.iter().filter(|instance| instance.authentication_unusable);
+        let unusable_authentication =
+            unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
         let instances = Instances::take(&mut model);
         let pools = Pools::new();
-        Findings { model, instances, needs_names, pools, found, permissions, envelope, refusal, remarks }
+        Findings {
+            model,
+            instances,
+            needs_names,
+            unusable_authentication,
+            pools,
+            found,
+            permissions,
+            envelope,
+            refusal,
+            remarks,
+        }
     }
 }
 
@@ -258,6 +275,29 @@ impl Findings {
         }
         self.settle(before);
         Ok(self)
+    }
+
+    /// Rejects a reload or upgrade that would put a running instance in FAULT for its authentication. An instance that
+    /// is new, or already in FAULT for that reason, does not block changes to the others.
+    ///
+    /// # Errors
+    /// The reason, in the form that [`Self::for_reload`] uses.
+    pub(in crate::daemon) fn check_authentication(
+        self,
+        running: impl FnOnce() -> Vec<Arc<VrrpInstance>>,
+    ) -> Result<Self, Option<String>> {
+        if self.unusable_authentication.is_empty() {
+            return Ok(self);
+        }
+        let is_affected = |old: &&Arc<VrrpInstance>| {
+            let old_key = old.key();
+            !old.authentication_unusable
+                && self.unusable_authentication.iter().any(|(name, key)| *name == old.name || *key == old_key)
+        };
+        match running().iter().find(is_affected) {
+            Some(old) => Err(Some(format!("the authentication of vrrp_instance `{}` is unusable", old.name))),
+            None => Ok(self),
+        }
     }
 
     /// The same with the instances in the Model.

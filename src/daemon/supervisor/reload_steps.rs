@@ -44,7 +44,9 @@ impl Supervisor<'_> {
                 let usable = answer.map_err(|error| Some(error.to_string()));
                 match usable
                     .and_then(|findings| findings.for_reload(&self.current.global, self.current.pools()))
-                {
+                    .and_then(|findings| {
+                        findings.check_authentication(|| self.current.config.unpack().model.instances)
+                    }) {
                     Ok(findings) => {
                         self.fifos.end_readers();
                         Reload::EndingReaders(Box::new(findings), marker)

@@ -298,7 +298,7 @@ fn flag(fault: &Fault) -> Option<&'static str> {
         | Fault::CannotBalance(_) => Some(TRACKER),
         Fault::InterfaceMissing(_) | Fault::InterfaceDown(_) | Fault::NoMulticast(_) => Some(DOWN),
         Fault::NoSource => Some(NO_SOURCE),
-        Fault::NoPeers => Some(NO_PEER),
+        Fault::NoPeers | Fault::AuthenticationUnusable => Some(NO_PEER),
         Fault::Deaf => Some(DEAF),
         Fault::SyncGroup(_) => None,
     }
