@@ -1,8 +1,9 @@
 //! Who a script runs as: names of the host's user database, resolved to numbers once.
 
+use std::collections::BTreeSet;
 use std::ffi::CString;
 
-use nix::unistd::{Gid, Group, User, getegid, geteuid, getgrouplist, getgroups};
+use nix::unistd::{Gid, Group, Uid, User, getegid, geteuid, getgrouplist, getgroups};
 use serde::{Deserialize, Serialize};
 
 /// Numbers that a process runs with.
@@ -37,13 +38,15 @@ impl Identity {
         Self { uid: geteuid().as_raw(), gid: getegid().as_raw(), groups }
     }
 
-    /// That of a user, and of a group if it is not the user's own. Both are names; numbers are none to keepalived either.
+    /// Looks up a user with its supplementary groups, and a group that replaces the user's primary group. The group
+    /// may start with `:`, and `:` alone names no group. As in keepalived, numbers are not accepted as names.
     ///
     /// # Errors
     /// When the host does not know the user or the group.
     pub fn of(user: &str, group: Option<&str>) -> Result<Self, AccountError> {
         let known = User::from_name(user).ok().flatten();
         let user = known.ok_or_else(|| AccountError::User(user.to_owned()))?;
+        let group = group.filter(|word| *word != ":").map(|word| word.strip_prefix(':').unwrap_or(word));
         let gid = match group {
             Some(name) => {
                 let known = Group::from_name(name).ok().flatten();
@@ -59,9 +62,23 @@ impl Identity {
         Self::of(Self::DEFAULT_USER, None).unwrap_or_else(|_| Self::own())
     }
 
-    /// Whether a child of ours runs as this without changing anything.
-    pub(crate) fn is_own(&self) -> bool {
+    /// Replaces the supplementary groups with those that the user database lists for this user.
+    pub(crate) fn with_listed_groups(self) -> Self {
+        match User::from_uid(Uid::from_raw(self.uid)) {
+            Ok(Some(user)) => Self { groups: groups(&user, Gid::from_raw(self.gid)), ..self },
+            _ => self,
+        }
+    }
+
+    /// Whether this process has the same user and primary group.
+    pub(crate) fn has_own_ids(&self) -> bool {
         self.uid == geteuid().as_raw() && self.gid == getegid().as_raw()
+    }
+
+    /// Whether a child process inherits this identity, including the supplementary groups.
+    pub(crate) fn is_own(&self) -> bool {
+        let all = |groups: &[u32]| groups.iter().copied().chain([self.gid]).collect::<BTreeSet<u32>>();
+        self.has_own_ids() && all(&self.groups) == all(&Self::own().groups)
     }
 }
 
@@ -80,6 +97,9 @@ mod tests {
         let ids = |user, group| Identity::of(user, group).map(|found| (found.uid, found.gid));
         assert_eq!(ids("root", None), Ok((0, 0)));
         assert_eq!(ids("root", Some("daemon")), Ok((0, 1)));
+        assert_eq!(ids("root", Some(":daemon")), Ok((0, 1)));
+        assert_eq!(ids("daemon", Some(":")), Ok((1, 1)));
+        assert_eq!(ids("root", Some(":0")), Err(AccountError::Group("0".into())));
         assert_eq!(ids("0", None), Err(AccountError::User("0".into())));
         assert_eq!(ids("root", Some("0")), Err(AccountError::Group("0".into())));
         assert_eq!(ids("nobody-of-this-name", None), Err(AccountError::User("nobody-of-this-name".into())));

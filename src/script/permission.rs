@@ -36,6 +36,8 @@ pub struct ScriptPermissions {
     /// Who that is, or who it is without; `None` while nothing needs it.
     default: Option<Result<Identity, AccountError>>,
     script_security: bool,
+    /// `set_supplementary_groups`.
+    supplementary_groups: bool,
     /// `use_symlink_paths`: a script finds itself by the path that was written.
     symlink_paths: bool,
     known: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
@@ -76,17 +78,26 @@ impl ScriptPermissions {
         match account {
             None => self.default = Some(self.owner(None)),
             Some(account) if !self.accounts.contains_key(account) => {
-                self.accounts.insert(account.clone(), identity_of(account));
+                self.accounts.insert(account.clone(), self.look_up(Some(account)));
             }
             Some(_) => {}
         }
     }
 
     fn without_commands(global: &GlobalDefs) -> Self {
-        let GlobalDefs { script_security, symlink_paths, .. } = *global;
+        let GlobalDefs { script_security, supplementary_groups, symlink_paths, .. } = *global;
         let (known, of_daemon, accounts) = (FxHashMap::default(), FxHashMap::default(), FxHashMap::default());
         let default_account = global.script_user.clone();
-        Self { default_account, default: None, script_security, symlink_paths, known, of_daemon, accounts }
+        Self {
+            default_account,
+            default: None,
+            script_security,
+            supplementary_groups,
+            symlink_paths,
+            known,
+            of_daemon,
+            accounts,
+        }
     }
 
     /// Whom a command runs as or a FIFO is made for.
@@ -94,12 +105,27 @@ impl ScriptPermissions {
     /// # Errors
     /// When the host does not know the account.
     pub fn owner(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
-        let Some(account) = account else {
-            let find =
-                || self.default_account.as_ref().map_or_else(|| Ok(Identity::of_nobody_named()), identity_of);
-            return self.default.clone().unwrap_or_else(find);
+        match account {
+            Some(account) => self.accounts.get(account).cloned(),
+            None => self.default.clone(),
+        }
+        .unwrap_or_else(|| self.look_up(account.or(self.default_account.as_ref())))
+    }
+
+    /// Queries the user database. Scripts of other users always get their supplementary groups. Scripts of the daemon's
+    /// own user inherit the daemon's groups unless the configuration requests the listed ones.
+    fn look_up(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
+        let identity = match account {
+            Some(account) => Identity::of(&account.user, account.group.as_deref())?,
+            None => Identity::of_nobody_named(),
         };
-        self.accounts.get(account).cloned().unwrap_or_else(|| identity_of(account))
+        let requested =
+            self.supplementary_groups || account.is_some_and(Account::requests_supplementary_groups);
+        Ok(match (identity.has_own_ids(), requested) {
+            (true, true) => identity.with_listed_groups(),
+            (true, false) => Identity::own(),
+            (false, _) => identity,
+        })
     }
 
     /// The commands that are disabled, with the reason; in no order.
@@ -163,10 +189,6 @@ impl ScriptPermissions {
         let program = if self.symlink_paths { written.clone() } else { real };
         Ok(ScriptPermission { program, called: written, identity })
     }
-}
-
-fn identity_of(account: &Account) -> Result<Identity, AccountError> {
-    Identity::of(&account.user, account.group.as_deref())
 }
 
 /// As ourselves, whoever else this host knows, with nothing decided yet.

@@ -30,8 +30,8 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     super::spawn::leave_to_the_oom_killer(&"self");
     // One that cannot be had is no reason to run nothing.
     let _ = inherited.take();
-    // Who is that already may lack the right to change.
-    if !identity.is_own() && become_user(&identity).is_err() {
+    // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
+    if !identity.is_own() && become_user(&identity).is_err() && !identity.has_own_ids() {
         return CANNOT_EXECUTE;
     }
     // Only a failure comes back. `exec` also gives SIGPIPE its default action again.

@@ -24,6 +24,11 @@ const WITHOUT_TABLE: &[&str] = &["vrrp_track_file"];
 const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "global_defs",
+        "set_supplementary_groups",
+        "Gives every script the supplementary groups of its user, as a colon before the group does for one script (USER :GROUP, or USER : for the primary group). Without it, only scripts of other users than the daemon's get them. keepalived accepts this after 2.4.3.",
+    ),
+    (
+        "global_defs",
         "control",
         "With off nobody answers vrrpd status and its kin. Default: on. Write @vrrpd before it, and keepalived passes over it.",
     ),

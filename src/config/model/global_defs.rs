@@ -33,6 +33,8 @@ pub struct GlobalDefs {
     pub dynamic_interfaces: DynamicInterfaces,
     /// `script_user`: default account of scripts.
     pub script_user: Option<Account>,
+    /// `set_supplementary_groups`: every script gets its user's supplementary groups.
+    pub supplementary_groups: bool,
     /// `enable_script_security`.
     pub script_security: bool,
     /// `use_symlink_paths`: scripts run by the path that is written, not by the one that its links lead to.
@@ -102,6 +104,7 @@ impl Default for GlobalDefs {
             router_id: None,
             dynamic_interfaces: DynamicInterfaces::Off,
             script_user: None,
+            supplementary_groups: false,
             script_security: false,
             symlink_paths: false,
             startup_delay: Duration::ZERO,

@@ -16,8 +16,15 @@ pub struct Command {
 pub struct Account {
     /// User name or number.
     pub user: String,
-    /// Group name or number; `None` means the user's own group.
+    /// The group as written: `GROUP`, `:GROUP` or `:`. Without a name, the user's primary group is used.
     pub group: Option<String>,
+}
+
+impl Account {
+    /// Whether the group starts with `:`, which requests the user's supplementary groups.
+    pub fn requests_supplementary_groups(&self) -> bool {
+        self.group.as_ref().is_some_and(|group| group.starts_with(':'))
+    }
 }
 
 /// The `notify*` keywords of an instance or a group, and whether its changes are told in other ways. Most have few hooks

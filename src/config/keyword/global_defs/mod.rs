@@ -167,6 +167,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         // Scripts.
         Row::words("script_user", "<user> [<group>]", script_user).bare_is_error(),
         Row::flag("enable_script_security", |g| g.model.script_security = true),
+        Row::flag("set_supplementary_groups", |g| g.model.supplementary_groups = true),
         Row::boolean("use_symlink_paths", |g, yes| g.model.symlink_paths = yes),
         Row::script("startup_script", |g, script| remember(g, "startup_script", script)).bare_is_error(),
         Row::words("startup_script_timeout", "<seconds>", |g, l| {
