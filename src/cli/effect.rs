@@ -12,7 +12,7 @@ pub(super) enum Effect {
 /// The effect of the option with this long name.
 pub(super) fn of(long: &str) -> Effect {
     match long {
-        "all" | "address-monitoring" | "core-dump" | "core-dump-pattern" | "config-fd" | "ignore-sigint" => {
+        "address-monitoring" | "core-dump" | "core-dump-pattern" | "config-fd" | "ignore-sigint" => {
             Effect::None
         }
         _ => Effect::Full,
@@ -31,7 +31,6 @@ mod tests {
             let (long, help) = (arg.get_long().unwrap(), arg.get_help().unwrap().to_string());
             match of(long) {
                 Effect::Full => assert!(!help.contains("(refused)"), "{long}: {help}"),
-                Effect::None if long == "all" => {}
                 Effect::None => assert!(help.contains("(no effect"), "{long}: {help}"),
             }
         }

@@ -9,6 +9,7 @@ use super::flags::Flags;
 use super::judging::Judging;
 use super::message::MessageFormat;
 use super::program_name::ProgramName;
+use super::verb_options;
 use crate::report::Facility;
 
 /// How the daemon is to run.
@@ -24,6 +25,8 @@ pub struct Options {
     pub without_vrrp: bool,
     /// `-B`: no BFD.
     pub without_bfd: bool,
+    /// `--all`: the checker process runs even without virtual servers.
+    pub all_processes: bool,
     /// `-V`: what a master holds stays when the daemon stops.
     pub keep_at_stop: bool,
     /// `-I`: at a stop the kernel goes on balancing.
@@ -90,6 +93,7 @@ impl Options {
             vrrp_only: flags.vrrp_only,
             without_vrrp: flags.check_only,
             without_bfd: flags.no_bfd,
+            all_processes: flags.all,
             keep_at_stop: flags.dont_release_vrrp,
             keep_ipvs: flags.dont_release_ipvs,
             log_console: flags.log_console,
@@ -116,6 +120,12 @@ impl Options {
             message_format: flags.message_format.as_deref().and_then(MessageFormat::named),
             judging: Judging::default(),
         }
+    }
+
+    /// Parses the arguments of another process. Paths stay as written, because its working directory is unknown.
+    pub(crate) fn of_other_process(words: impl IntoIterator<Item = OsString>) -> Option<Self> {
+        let flags = verb_options::read::<Flags>(words).ok()?;
+        Some(Self::new(ProgramName::Keepalived, &flags, &mut Vec::new()))
     }
 
     /// Makes every path absolute: a daemon changes its directory to `/`.

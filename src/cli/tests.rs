@@ -30,6 +30,7 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         vrrp_only: true,
         without_vrrp: false,
         without_bfd: false,
+        all_processes: false,
         keep_at_stop: false,
         keep_ipvs: false,
         log_console: true,

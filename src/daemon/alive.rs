@@ -13,7 +13,7 @@ use crate::control::{self, Verb};
 /// that somebody is writing just now says nothing about the daemon.
 pub fn alive(options: &Options) -> Outcome {
     let global = CommandLine::alone(options);
-    let paths = PidPaths::of(options, &global);
+    let paths = PidPaths::of_running(options, &global);
     for path in [&paths.daemon, &paths.worker] {
         if !pid_file::holder(path).is_some_and(runs) {
             let err = format!("no daemon runs that is named in {}\n", path.display());
@@ -26,7 +26,7 @@ pub fn alive(options: &Options) -> Outcome {
 /// Asks the running daemon something and shows its answer; answers the exit status.
 pub fn ask(options: &Options, verb: &Verb) -> u8 {
     let global = CommandLine::alone(options);
-    control::run(verb, &PidPaths::of(options, &global).control_socket())
+    control::run(verb, &PidPaths::of_running(options, &global).control_socket())
 }
 
 /// A process that we may not signal runs too.

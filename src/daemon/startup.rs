@@ -11,11 +11,11 @@ use super::dumps;
 use super::init;
 use super::process::os;
 use super::process::os::Caller;
-use super::process::pid_file::PidFileError;
+use super::process::pid_file::{self, PidFileError};
 use super::process::pid_files::PidFiles;
 use super::process::pid_paths::PidPaths;
 use super::process::run_files::RunFile;
-use super::process::signals;
+use super::process::{shm_owner, signals};
 use super::supervisor::candidate::Found;
 use super::supervisor::command_line::CommandLine;
 use super::supervisor::configuration::{Findings, Wanted};
@@ -109,17 +109,22 @@ fn start(options: &Options, log: LogSettings, handle: Option<&LogHandle>) -> Res
     // Before any socket is opened.
     enter_namespace(&global.place)?;
     // Before the fork, so that our caller sees why nothing runs; the locks stay with the child.
-    let mut pid_files = PidFiles::take(PidPaths::of(options, global)).map_err(|error| match error {
-        PidFileError::AlreadyRunning(_) | PidFileError::Running(..) => {
-            info!("{error}");
-            handle.iter().for_each(|handle| handle.tell_caller(&error.to_string()));
-            exit::OK
-        }
-        PidFileError::Unwritable(..) => {
-            error!("{error}");
-            exit::FATAL
-        }
-    })?;
+    let mut pid_files =
+        PidFiles::take(PidPaths::of(options, global), options).map_err(|error| match error {
+            PidFileError::AlreadyRunning(_) | PidFileError::Running(..) => {
+                info!("{error}");
+                handle.iter().for_each(|handle| handle.tell_caller(&error.to_string()));
+                exit::OK
+            }
+            PidFileError::Unwritable(..) => {
+                error!("{error}");
+                exit::FATAL
+            }
+        })?;
+    shm_owner::remove_abandoned_files();
+    if options.without_vrrp {
+        adopt_lvs_files(&PidPaths::with_vrrp(options, global).worker, &pid_files.paths().worker);
+    }
     os::prepare_supervisor(&global.process, options.umask);
     if startup_script(&mut findings)? {
         // It may have made what the file names.
@@ -142,6 +147,22 @@ fn start(options: &Options, log: LogSettings, handle: Option<&LogHandle>) -> Res
     })
 }
 
+/// Earlier releases kept the server overrides and the IPVS undo log of a `-C` daemon beside the VRRP pid file. Moves them
+/// to `worker`, unless a running daemon holds that pid file.
+fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
+    if pid_file::is_locked(vrrp) {
+        return;
+    }
+    for kind in ["servers", "balancing"] {
+        if let (Some(old), Some(new)) = (RunFile::beside(vrrp, kind), RunFile::beside(worker, kind))
+            && let (Ok(Some(text)), Ok(None)) = (old.read(), new.read())
+            && new.replace(&text).is_ok()
+        {
+            old.remove();
+        }
+    }
+}
+
 /// Goes on where another program was in this process.
 fn take_over(
     options: &Options,
@@ -156,7 +177,7 @@ fn take_over(
         // It has been there before.
         drop(std::env::set_current_dir("/"));
     }
-    let opened = heritage.configuration().and_then(|found| Ok((found, heritage.pid_files()?)));
+    let opened = heritage.configuration().and_then(|found| Ok((found, heritage.pid_files(options)?)));
     let (found, mut pid_files) = opened.map_err(|error| {
         heritage.go_back(&error.to_string());
         exit::FATAL
@@ -218,11 +239,11 @@ fn read(options: &Options) -> Result<Option<Findings>, u8> {
 /// can say.
 fn tidy_up(options: &Options) {
     let global = CommandLine::alone(options);
-    if options.keep_at_stop || enter_namespace(&global.place).is_err() {
+    if options.keep_at_stop || options.without_vrrp || enter_namespace(&global.place).is_err() {
         return;
     }
     // Whoever runs looks after everything.
-    let Ok(pid_files) = PidFiles::take(PidPaths::of(options, &global)) else { return };
+    let Ok(pid_files) = PidFiles::take(PidPaths::of(options, &global), options) else { return };
     let [states, inventory] =
         ["state", "inventory"].map(|what| RunFile::beside(&pid_files.paths().worker, what));
     Predecessor::find(states.as_ref(), inventory.as_ref()).clear_away(&Model::default(), &[]);

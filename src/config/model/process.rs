@@ -58,6 +58,13 @@ pub struct ProcessOptions {
     pub keep_at_stop: bool,
     /// `-I`: the kernel goes on balancing when the daemon ends.
     pub keep_table: bool,
+    /// `-C`: another daemon may run VRRP on this host, so its firewall table must not be removed.
+    #[serde(default)]
+    pub without_vrrp: bool,
+    /// The file has a `virtual_server` block, usable or not, or `--all` is given. The checker process then runs even if
+    /// it has nothing to check, because monitoring tools expect its pid file.
+    #[serde(default)]
+    pub runs_checker: bool,
     /// `startup_script`: runs before the worker does.
     pub startup: Option<TimedCommand>,
     /// `shutdown_script`: runs after the worker.

@@ -19,5 +19,6 @@ pub(super) mod respawn;
 pub(super) mod role;
 pub(super) mod run;
 pub(super) mod run_files;
+pub(super) mod shm_owner;
 pub(super) mod signals;
 pub(super) mod wall_clock;

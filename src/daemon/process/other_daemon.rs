@@ -4,16 +4,21 @@
 use std::ffi::OsString;
 use std::fs;
 use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use nix::time::{ClockId, clock_gettime};
+use nix::unistd::{SysconfVar, sysconf};
 use tracing::warn;
 
 use super::pid_file;
-use crate::cli::{self, Options, ProgramName};
+use crate::cli::Options;
 
 /// Between two looks at a process that is to end.
 const LOOK: Duration = Duration::from_millis(10);
+/// Some file systems round modification times down to whole seconds.
+const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(1);
 
 /// Whose process a pid file names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,8 +27,32 @@ pub(in crate::daemon) enum Role {
     Daemon,
     /// The one that speaks VRRP.
     Vrrp,
-    /// One that has nothing to do with VRRP; its daemon may speak it all the same.
-    Other,
+    /// The checker process.
+    Checker,
+    /// The BFD process.
+    Bfd,
+}
+
+impl Role {
+    /// Whether a daemon with these options may run a process of this role.
+    pub(in crate::daemon) const fn is_enabled(self, options: &Options) -> bool {
+        match self {
+            Self::Daemon => true,
+            Self::Vrrp => !options.without_vrrp,
+            Self::Checker => !options.vrrp_only,
+            Self::Bfd => !options.without_bfd,
+        }
+    }
+
+    /// The pid file that these options name for this role.
+    const fn pid_file(self, options: &Options) -> Option<&PathBuf> {
+        match self {
+            Self::Daemon => options.pid_file.as_ref(),
+            Self::Vrrp => options.vrrp_pid_file.as_ref(),
+            Self::Checker => options.checkers_pid_file.as_ref(),
+            Self::Bfd => options.bfd_pid_file.as_ref(),
+        }
+    }
 }
 
 /// A keepalived or vrrpd that runs.
@@ -46,20 +75,15 @@ impl OtherDaemon {
         if role != Role::Daemon && process.is_orphan() {
             return None;
         }
-        let minds = process.options().is_none_or(|options| {
-            let leaves_vrrp = role == Role::Other && options.without_vrrp;
-            !leaves_vrrp && !is_another(own_file(&options, role), path)
-        });
-        minds.then_some(Self { pid: process.pid, program })
+        process.owns(path, role).then_some(Self { pid: process.pid, program })
     }
 }
 
-/// The process of a keepalived or vrrpd that a pid file names, although its supervisor is gone: it gives everything up, and
-/// may still be at it.
+/// Returns the checker process that a pid file names if its supervisor has exited. It may still be removing its services.
 pub(in crate::daemon) fn orphan_named_in(path: &Path) -> Option<i32> {
     let process = Process::of(pid_file::named(path)?)?;
     let is_ours = process.program().is_some() && !process.has_started_us();
-    (is_ours && process.is_orphan()).then_some(process.pid)
+    (is_ours && process.is_orphan() && process.owns(path, Role::Checker)).then_some(process.pid)
 }
 
 /// Waits for the end of such a process, but no longer than this.
@@ -74,26 +98,13 @@ pub(in crate::daemon) async fn until_gone(orphan: i32, patience: Duration) {
     }
 }
 
-/// The pid file that a command line gives to a process of this role.
-fn own_file(options: &Options, role: Role) -> Option<&PathBuf> {
-    match role {
-        Role::Daemon => options.pid_file.as_ref(),
-        Role::Vrrp => options.vrrp_pid_file.as_ref(),
-        Role::Other => None,
-    }
-}
-
-/// Whether it is certain that these are two files. A path may be relative to a folder that nobody knows any more, so only
-/// the names count.
-fn is_another(own: Option<&PathBuf>, path: &Path) -> bool {
-    own.is_some_and(|own| own.file_name() != path.file_name())
-}
-
 /// What /proc says of one.
 struct Process {
     pid: i32,
     parent: i32,
     name: String,
+    /// Start time in clock ticks since boot.
+    started: u64,
 }
 
 impl Process {
@@ -105,7 +116,50 @@ impl Process {
         let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
         let mut rest = rest.split_ascii_whitespace();
         let lives = !matches!(rest.next()?, "Z" | "X" | "x");
-        lives.then_some(Self { pid, parent: rest.next()?.parse().ok()?, name: name.to_owned() })
+        let parent = rest.next()?.parse().ok()?;
+        // Field 22 of proc_pid_stat(5); the parent is field 4.
+        let started = rest.nth(17)?.parse().ok()?;
+        lives.then_some(Self { pid, parent, name: name.to_owned(), started })
+    }
+
+    /// Whether the pid file at `path`, which contains this process's pid, was written for it. After a crash or a reboot,
+    /// the pid may have been reused by a process of another daemon.
+    fn owns(&self, path: &Path, role: Role) -> bool {
+        let Some(options) = self.options() else { return !self.is_newer_than(path) };
+        if !role.is_enabled(&options) {
+            return false;
+        }
+        match role.pid_file(&options) {
+            // The age is not consulted here, because a step of the wall clock distorts it.
+            Some(own) if own.is_absolute() => self.is_same_file(own, path),
+            // The directory that a relative path started from is unknown: daemons change to `/`.
+            Some(own) => own.file_name() == path.file_name() && !self.is_newer_than(path),
+            None => !self.is_newer_than(path),
+        }
+    }
+
+    /// Whether `own`, in this process's mount namespace, is the file that we know as `path`.
+    fn is_same_file(&self, own: &Path, path: &Path) -> bool {
+        let root = PathBuf::from(format!("/proc/{}/root", self.pid));
+        let inode = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino()));
+        match (inode(&root.join(own.strip_prefix("/").unwrap_or(own))), inode(path)) {
+            (Ok(theirs), Ok(ours)) => theirs == ours,
+            _ => own == path,
+        }
+    }
+
+    /// Whether the process started after the file was last written.
+    fn is_newer_than(&self, path: &Path) -> bool {
+        let file_age =
+            fs::metadata(path).and_then(|file| file.modified()).ok().and_then(|at| at.elapsed().ok());
+        file_age.zip(self.age()).is_some_and(|(file, process)| file > process + TIMESTAMP_RESOLUTION)
+    }
+
+    fn age(&self) -> Option<Duration> {
+        let ticks_per_second = u32::try_from(sysconf(SysconfVar::CLK_TCK).ok()??).ok()?;
+        let started = Duration::from_secs(self.started).checked_div(ticks_per_second)?;
+        let uptime = Duration::from(clock_gettime(ClockId::CLOCK_BOOTTIME).ok()?);
+        Some(uptime.saturating_sub(started))
     }
 
     /// The name of its program if that is keepalived or vrrpd. `process_name` changes the process's own name, and a
@@ -140,8 +194,7 @@ impl Process {
         let line = fs::read(format!("/proc/{}/cmdline", self.pid)).ok()?;
         let line = line.strip_suffix(b"\0").unwrap_or(&line);
         let words = line.split(|byte| *byte == 0).skip(1).map(|word| OsString::from_vec(word.to_vec()));
-        let asked = cli::parse(ProgramName::Keepalived, words).ok()?;
-        (asked.action == cli::Action::Run).then_some(asked.options)
+        Options::of_other_process(words)
     }
 }
 
@@ -156,7 +209,7 @@ fn is_of_ours(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use std::os::unix::process::CommandExt;
-    use std::process::{Child, Command};
+    use std::process::{Child, Command, Stdio};
 
     use super::*;
 
@@ -168,11 +221,21 @@ mod tests {
 
     impl Running {
         fn start(name: &str) -> Self {
+            Self::copy_of("/bin/sleep", name, &["60"])
+        }
+
+        /// Runs a copy of `original` with a standard input that stays open.
+        fn copy_of(original: &str, name: &str, arguments: &[&str]) -> Self {
             let folder = tempfile::tempdir().unwrap();
             let program = folder.path().join(name);
             // By another process: a child of another test may hold what we write open, and could then not be executed.
-            assert!(Command::new("cp").arg("/bin/sleep").arg(&program).status().unwrap().success());
-            let child = Command::new(&program).arg0("keepalived").arg("60").spawn().unwrap();
+            assert!(Command::new("cp").arg(original).arg(&program).status().unwrap().success());
+            let child = Command::new(&program)
+                .arg0("keepalived")
+                .args(arguments)
+                .stdin(Stdio::piped())
+                .spawn()
+                .unwrap();
             Self { child, _folder: folder }
         }
 
@@ -247,11 +310,37 @@ mod tests {
     }
 
     #[test]
-    fn a_pid_file_of_another_name_is_that_of_another_daemon() {
-        let path = Path::new("/run/keepalived.pid");
-        let another = |own: &str| is_another(Some(&own.into()), path);
-        let names = ["/run/keepalived.pid", "keepalived.pid", "/run/blue.pid", "blue.pid"];
-        assert_eq!(names.map(another), [false, false, true, true]);
-        assert!(!is_another(None, path));
+    fn a_stale_pid_file_whose_pid_was_reused_by_another_daemon_is_ignored() {
+        let folder = tempfile::tempdir().unwrap();
+        let [ours, theirs] = ["ours", "theirs"].map(|name| {
+            fs::create_dir(folder.path().join(name)).unwrap();
+            folder.path().join(name).join("main.pid")
+        });
+        let link = folder.path().join("link");
+        std::os::unix::fs::symlink("ours", &link).unwrap();
+        fs::write(&theirs, "").unwrap();
+        let (fresh, old) = (Duration::ZERO, Duration::from_secs(3600));
+        for (own, age, is_running) in [
+            (Some(ours.clone()), old, true),
+            (Some(link.join("main.pid")), fresh, true),
+            (Some(theirs), fresh, false),
+            (Some("main.pid".into()), fresh, true),
+            (Some("main.pid".into()), old, false),
+            (Some("other.pid".into()), fresh, false),
+            (None, fresh, true),
+            (None, old, false),
+        ] {
+            // The shell reads commands from its standard input and ignores the arguments.
+            let mut arguments = vec!["-s", "namespace"];
+            arguments.extend(own.iter().flat_map(|own| ["-p", own.to_str().unwrap()]));
+            let other = Running::copy_of("/bin/sh", "keepalived", &arguments);
+            // The kernel publishes the arguments shortly after `spawn` returns.
+            while fs::read(format!("/proc/{}/cmdline", other.pid())).unwrap().is_empty() {
+                std::thread::yield_now();
+            }
+            fs::write(&ours, format!("{}\n", other.pid())).unwrap();
+            fs::File::open(&ours).unwrap().set_modified(std::time::SystemTime::now() - age).unwrap();
+            assert_eq!(OtherDaemon::named_in(&ours, Role::Daemon).is_some(), is_running, "{own:?} {age:?}");
+        }
     }
 }

@@ -123,11 +123,14 @@ pub(in crate::daemon) fn named(path: &Path) -> Option<i32> {
 
 /// The same if somebody holds the file.
 pub(in crate::daemon) fn holder(path: &Path) -> Option<i32> {
-    let file = open(path)?;
+    named(path).filter(|_| is_locked(path))
+}
+
+/// Whether any process holds a lock on the file.
+pub(in crate::daemon) fn is_locked(path: &Path) -> bool {
     let mut held = whole_file(libc::F_WRLCK);
-    fcntl(&file, FcntlArg::F_OFD_GETLK(&mut held)).ok()?;
-    let locked = i32::from(held.l_type) != libc::F_UNLCK;
-    number_in(file).filter(|_| locked)
+    open(path).is_some_and(|file| fcntl(&file, FcntlArg::F_OFD_GETLK(&mut held)).is_ok())
+        && i32::from(held.l_type) != libc::F_UNLCK
 }
 
 /// To be read, without a wait for whoever writes to what is no file.

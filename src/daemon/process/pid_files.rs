@@ -9,7 +9,9 @@ use tracing::{info, warn};
 use super::other_daemon::{OtherDaemon, Role};
 use super::pid_file::{LAST_BREATH, PidFile, PidFileError};
 use super::pid_paths::PidPaths;
+use super::shm_owner::ShmOwner;
 use super::signals;
+use crate::cli::Options;
 use crate::daemon::systemd;
 use crate::kernel;
 
@@ -20,6 +22,10 @@ const LOOK: Duration = Duration::from_millis(20);
 
 /// The pid files of both processes.
 pub(in crate::daemon) struct PidFiles {
+    /// Dropped first, while the locks still keep the next daemon from starting.
+    _shm_owner: Option<ShmOwner>,
+    /// False with `-P`, where the checker process only runs `lvs_sync_daemon` and the pid file belongs to another daemon.
+    writes_checkers: bool,
     worker: PidFile,
     /// That of the process that balances, once there was one.
     checkers: Option<PidFile>,
@@ -41,16 +47,28 @@ impl Drop for PidFolders {
 }
 
 impl PidFiles {
-    /// Takes them, unless one of keepalived's pid files names a daemon that runs.
-    pub(in crate::daemon) fn take(paths: PidPaths) -> Result<Self, PidFileError> {
+    /// Locks the pid files, unless a running daemon owns the pid file of a process that `options` enable.
+    pub(in crate::daemon) fn take(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
         // First, for what is taken is removed in the end.
         let patience = if systemd::started_us() { HANDOVER } else { LAST_BREATH };
-        until_nobody_runs(&paths, patience)?;
+        until_nobody_runs(&paths, options, patience)?;
         paths.make_folders();
         let folders = PidFolders(paths);
         let daemon = PidFile::take(&folders.0.daemon)?;
         let worker = PidFile::take(&folders.0.worker)?;
-        Ok(Self { worker, checkers: None, bfd: None, daemon, folders })
+        Ok(Self::new(folders, [daemon, worker], None, options))
+    }
+
+    fn new(
+        folders: PidFolders,
+        [daemon, worker]: [PidFile; 2],
+        checkers: Option<PidFile>,
+        options: &Options,
+    ) -> Self {
+        let _shm_owner = ShmOwner::register(&folders.0.worker);
+        let writes_checkers = Role::Checker.is_enabled(options);
+        let checkers = checkers.filter(|_| writes_checkers);
+        Self { _shm_owner, writes_checkers, worker, checkers, bfd: None, daemon, folders }
     }
 
     /// Those that the program before this one held: that of the daemon, of its worker, and of the process that balances.
@@ -58,6 +76,7 @@ impl PidFiles {
         paths: PidPaths,
         [daemon, worker]: [OwnedFd; 2],
         checkers: Option<OwnedFd>,
+        options: &Options,
     ) -> Result<Self, PidFileError> {
         // That program may have removed them.
         paths.make_folders();
@@ -65,7 +84,7 @@ impl PidFiles {
         let daemon = PidFile::left_open(&folders.0.daemon, daemon)?;
         let worker = PidFile::left_open(&folders.0.worker, worker)?;
         let checkers = checkers.map(|file| PidFile::left_open(&folders.0.others[0], file)).transpose()?;
-        Ok(Self { worker, checkers, bfd: None, daemon, folders })
+        Ok(Self::new(folders, [daemon, worker], checkers, options))
     }
 
     /// Them, in that order.
@@ -86,7 +105,9 @@ impl PidFiles {
 
     /// The same for the process that balances. Without its file it balances all the same.
     pub(in crate::daemon) fn note_checkers(&mut self, pid: Option<u32>) {
-        note(&mut self.checkers, &self.folders.0.others[0], pid);
+        if self.writes_checkers {
+            note(&mut self.checkers, &self.folders.0.others[0], pid);
+        }
     }
 
     /// The same for the process that speaks BFD.
@@ -111,10 +132,10 @@ fn note(file: &mut Option<PidFile>, path: &Path, pid: Option<u32>) {
     file.iter_mut().for_each(|file| file.write(pid));
 }
 
-fn until_nobody_runs(paths: &PidPaths, patience: Duration) -> Result<(), PidFileError> {
+fn until_nobody_runs(paths: &PidPaths, options: &Options, patience: Duration) -> Result<(), PidFileError> {
     let until = kernel::now() + patience;
     let mut told = patience == LAST_BREATH;
-    while let Some((path, other)) = who_runs(paths) {
+    while let Some((path, other)) = who_runs(paths, options) {
         if kernel::now() >= until {
             return Err(PidFileError::Running(path.to_owned(), other));
         }
@@ -126,13 +147,14 @@ fn until_nobody_runs(paths: &PidPaths, patience: Duration) -> Result<(), PidFile
     Ok(())
 }
 
-fn who_runs(paths: &PidPaths) -> Option<(&Path, OtherDaemon)> {
+fn who_runs<'p>(paths: &'p PidPaths, options: &Options) -> Option<(&'p Path, OtherDaemon)> {
     let [checkers, bfd] = &paths.others;
     let named = [
         (&paths.daemon, Role::Daemon),
         (&paths.worker, Role::Vrrp),
-        (checkers, Role::Other),
-        (bfd, Role::Other),
+        (checkers, Role::Checker),
+        (bfd, Role::Bfd),
     ];
-    named.into_iter().find_map(|(path, role)| Some((path.as_path(), OtherDaemon::named_in(path, role)?)))
+    let mut enabled = named.into_iter().filter(|(_, role)| role.is_enabled(options));
+    enabled.find_map(|(path, role)| Some((path.as_path(), OtherDaemon::named_in(path, role)?)))
 }

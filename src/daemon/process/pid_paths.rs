@@ -15,6 +15,8 @@ const FOLDER: &str = "/run/keepalived";
 /// keepalived's defaults of `-c` and `-b`.
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
 const BFD_PID_FILE: &str = "/run/bfd.pid";
+/// Ends the name of the pid file that the idle VRRP process of a `-C` daemon has.
+const WITHOUT_VRRP: &str = ".lvs";
 /// Where sockets are.
 const CONTROL_FOLDER: &str = "/run/vrrpd";
 
@@ -23,17 +25,43 @@ const CONTROL_FOLDER: &str = "/run/vrrpd";
 pub(in crate::daemon) struct PidPaths {
     pub(in crate::daemon) daemon: PathBuf,
     pub(in crate::daemon) worker: PathBuf,
-    /// Those of keepalived's further processes, which nobody here has.
+    /// The pid files of the checker process and the BFD process.
     pub(in crate::daemon) others: [PathBuf; 2],
     /// The outermost first.
     folders: Vec<PathBuf>,
 }
 
 impl PidPaths {
-    /// As the command line says, else as `global` does.
+    /// Returns the paths for a daemon that starts with these options and global settings.
     pub(in crate::daemon) fn of(options: &Options, global: &GlobalDefs) -> Self {
+        if options.without_vrrp {
+            Self::without_vrrp(options, global)
+        } else {
+            Self::with_vrrp(options, global)
+        }
+    }
+
+    /// Returns the paths of the running daemon that these options refer to. A command without `-C` also reaches a `-C`
+    /// daemon, and the reverse, unless a daemon of the named kind has a pid file.
+    pub(in crate::daemon) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
+        let named = Self::of(options, global);
+        let kinds = [named.clone(), Self::with_vrrp(options, global), Self::without_vrrp(options, global)];
+        kinds.into_iter().find(|paths| paths.worker.exists()).unwrap_or(named)
+    }
+
+    /// Returns the paths that apply without `-C`.
+    pub(in crate::daemon) fn with_vrrp(options: &Options, global: &GlobalDefs) -> Self {
         let Options { pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file, .. } = options;
         Self::named([pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file].map(Option::as_ref), global)
+    }
+
+    /// Sockets and state files are named after the worker's pid file. With `-C` it gets a name of its own, so that a
+    /// `-P` daemon can run beside this one.
+    fn without_vrrp(options: &Options, global: &GlobalDefs) -> Self {
+        let paths = Self::with_vrrp(options, global);
+        let mut worker = options.vrrp_pid_file.as_ref().unwrap_or(&paths.others[0]).clone().into_os_string();
+        worker.push(WITHOUT_VRRP);
+        Self { worker: worker.into(), ..paths }
     }
 
     /// Where they are unless the command line says otherwise.
@@ -56,7 +84,9 @@ impl PidPaths {
         let daemon = named(daemon, Options::PID_FILE, "keepalived");
         let worker = named(worker, Options::VRRP_PID_FILE, "vrrp");
         let others = [named(checkers, CHECKERS_PID_FILE, "checkers"), named(bfd, BFD_PID_FILE, "bfd")];
-        let used = |folder: &PathBuf| [&daemon, &worker].iter().any(|path| path.starts_with(folder));
+        let used = |folder: &PathBuf| {
+            [&daemon, &worker].into_iter().chain(&others).any(|path| path.starts_with(folder))
+        };
         folders.retain(used);
         Self { daemon, worker, others, folders }
     }

@@ -17,7 +17,9 @@ use tracing::warn;
 use super::pid_file::lock_within;
 
 /// Where shared memory has its names.
-const SHARED_MEMORY: &str = "/dev/shm";
+pub(super) const SHARED_MEMORY: &str = "/dev/shm";
+/// Starts the name of every file that is kept in [`SHARED_MEMORY`] instead of beside its pid file.
+pub(super) const PREFIX: &str = "vrrpd-";
 /// More than the addresses of any configuration take.
 const LONGEST: u64 = 1 << 30;
 
@@ -26,7 +28,7 @@ const ORDERLY_END: Duration = Duration::from_secs(1);
 
 /// A file that a successor may find.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::daemon) struct RunFile(PathBuf);
+pub(in crate::daemon) struct RunFile(pub(super) PathBuf);
 
 impl fmt::Display for RunFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -46,7 +48,7 @@ impl RunFile {
         }
         let flat = name.to_str()?.trim_start_matches('/').replace('/', "-");
         is_memory(Path::new(SHARED_MEMORY))
-            .then(|| Self(Path::new(SHARED_MEMORY).join(format!("vrrpd-{flat}"))))
+            .then(|| Self(Path::new(SHARED_MEMORY).join(format!("{PREFIX}{flat}"))))
     }
 
     /// What a predecessor wrote; `None` when there is nothing.
@@ -114,7 +116,7 @@ impl RunFile {
     }
 }
 
-fn is_memory(folder: &Path) -> bool {
+pub(super) fn is_memory(folder: &Path) -> bool {
     statfs(folder).is_ok_and(|about| about.filesystem_type() == TMPFS_MAGIC)
 }
 

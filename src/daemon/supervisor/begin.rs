@@ -70,7 +70,9 @@ impl<'a> Supervisor<'a> {
         };
         let signals = Signals::new()?;
         let beside = |what| RunFile::beside(&pid_files.paths().worker, what);
-        let (states, inventory) = (beside("state"), beside("inventory"));
+        let states = beside("state");
+        // Every inventory names the firewall table, which a `-C` daemon does not own.
+        let inventory = beside("inventory").filter(|_| !options.without_vrrp);
         let of_servers = [beside("servers"), beside("balancing")];
         let (vrrp, resumed) = if heritage.is_some() {
             // Its predecessor serves on until everything else is ready.

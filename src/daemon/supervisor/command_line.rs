@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::Options;
-use crate::config::model::{GlobalDefs, Model};
+use crate::config::model::{Balancing, GlobalDefs, Model};
 use crate::config::{Level, Request};
 
 /// Those [`Options`], for the process that reads. It could not find them all again: the daemon may have left the folder that `-f`
@@ -18,6 +18,7 @@ pub(in crate::daemon) struct CommandLine {
     strict_includes: bool,
     vrrp_only: bool,
     without_vrrp: bool,
+    all_processes: bool,
     namespace: Option<String>,
     snmp: bool,
     snmp_socket: Option<String>,
@@ -33,6 +34,7 @@ impl CommandLine {
             strict_includes: options.strict_includes,
             vrrp_only: options.vrrp_only,
             without_vrrp: options.without_vrrp,
+            all_processes: options.all_processes,
             namespace: options.namespace.clone(),
             snmp: options.snmp,
             snmp_socket: options.snmp_socket.clone(),
@@ -72,16 +74,65 @@ impl CommandLine {
         *socket = self.snmp_socket.clone().or(socket.take());
         model.global.process.keep_at_stop = self.keep_at_stop;
         model.global.process.keep_table = self.keep_ipvs;
-        if self.without_vrrp {
-            let Model { global, bfd_instances, virtual_server_groups, virtual_servers, .. } = model;
-            return Model {
-                global,
-                bfd_instances,
-                virtual_server_groups,
-                virtual_servers,
-                ..Model::default()
-            };
+        model.global.process.runs_checker |= self.all_processes;
+        if self.vrrp_only {
+            remove_lvs(&mut model.global);
         }
-        model
+        if self.without_vrrp { remove_vrrp(model) } else { model }
+    }
+}
+
+/// `-P`: removes the global settings that belong to a `-C` daemon, which may read the same file.
+fn remove_lvs(global: &mut GlobalDefs) {
+    // A sync daemon that follows an instance is run by the daemon that runs the instance.
+    let sync_daemon = global.balancing.sync_daemon.take().filter(|daemon| daemon.instance.is_some());
+    global.balancing = Balancing { sync_daemon, ..Balancing::default() };
+    global.fifos.retain(|fifo| !fifo.virtual_servers_only);
+    global.snmp.checkers = false;
+    global.process.runs_checker = false;
+}
+
+/// `-C`: removes the blocks and global settings that belong to a `-P` daemon, which may read the same file.
+fn remove_vrrp(model: Model) -> Model {
+    let Model { mut global, track_files, bfd_instances, virtual_server_groups, virtual_servers, .. } = model;
+    global.balancing.sync_daemon.take_if(|daemon| daemon.instance.is_some());
+    global.fifos.retain(|fifo| !fifo.instances_only);
+    global.snmp.vrrp = false;
+    global.snmp.rfc_v2 = false;
+    global.snmp.rfc_v3 = false;
+    global.message_bus.enabled = false;
+    global.process.without_vrrp = true;
+    // `FILE_CHECK` refers to `track_file` blocks.
+    Model { global, track_files, bfd_instances, virtual_server_groups, virtual_servers, ..Model::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::{ProgramName, parse};
+    use crate::config::read;
+
+    const SHARED: &str = "global_defs {\nlvs_flush\nlvs_sync_daemon eth0 inst V\nenable_dbus\nenable_snmp_vrrp\n\
+        enable_snmp_checker\nvrrp_notify_fifo /vrrp\nlvs_notify_fifo /lvs\n}\ntrack_file weight {\nfile /run/weight\n}\n\
+        vrrp_instance V {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress {\n192.0.2.1\n}\n}\n";
+
+    fn model(option: &str) -> Model {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), SHARED).unwrap();
+        let options = parse(ProgramName::Vrrpd, [OsString::from(option)]).unwrap().options;
+        CommandLine::of(&options).overrule(read(&Request::offline(file.path())).for_start().unwrap())
+    }
+
+    #[test]
+    fn each_global_setting_belongs_to_either_the_vrrp_daemon_or_the_checker_daemon() {
+        for (option, is_vrrp, fifo) in [("-P", true, "/vrrp"), ("-C", false, "/lvs")] {
+            let Model { global, track_files, .. } = model(option);
+            let of_vrrp =
+                [global.balancing.sync_daemon.is_some(), global.message_bus.enabled, global.snmp.vrrp];
+            assert_eq!(of_vrrp, [is_vrrp; 3], "{option}");
+            assert_eq!([global.balancing.flush_at_start, global.snmp.checkers], [!is_vrrp; 2], "{option}");
+            assert_eq!(global.fifos.iter().map(|fifo| &fifo.path).collect::<Vec<_>>(), [fifo]);
+            assert_eq!(track_files.len(), 1, "{option}");
+        }
     }
 }

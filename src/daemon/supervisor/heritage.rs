@@ -23,6 +23,7 @@ use super::doors::Doors;
 use super::fallback;
 use super::handover::{Handover, OpenBfd, VERSION};
 use super::json;
+use crate::cli::Options;
 use crate::control::{Changed, Outcome, tell_outcome};
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::{exec, os, signals};
@@ -71,12 +72,12 @@ impl Heritage {
     }
 
     /// The pid files, with their locks.
-    pub(in crate::daemon) fn pid_files(&self) -> io::Result<PidFiles> {
+    pub(in crate::daemon) fn pid_files(&self, options: &Options) -> io::Result<PidFiles> {
         let open = &self.before.open;
         let [daemon, worker] = open.pid_files;
         let checkers = open.checkers.map(|number| self.copy(number)).transpose()?;
         let files = [self.copy(daemon)?, self.copy(worker)?];
-        PidFiles::left_open(self.before.pid_files.clone(), files, checkers).map_err(io::Error::other)
+        PidFiles::left_open(self.before.pid_files.clone(), files, checkers, options).map_err(io::Error::other)
     }
 
     /// What the process that speaks BFD leaves, and that process with its socket.

@@ -21,7 +21,8 @@ pub(in crate::daemon) struct Leftovers {
 impl Leftovers {
     /// What only a master holds.
     pub(in crate::daemon) fn virtual_of(model: &Model) -> Self {
-        let mut leftovers = Self { firewall: Some(model.global.firewall.clone()), ..Self::default() };
+        let firewall = (!model.global.process.without_vrrp).then(|| model.global.firewall.clone());
+        let mut leftovers = Self { firewall, ..Self::default() };
         for instance in &model.instances {
             for address in instance.all_addresses() {
                 leftovers.address(address, instance.device_of(address));

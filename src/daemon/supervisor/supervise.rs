@@ -272,7 +272,10 @@ impl Supervisor<'_> {
         if dump == Dump::Data {
             self.dumps.write(DumpFile::ParentData, dumps::of_supervisor(&self.current.global));
         }
-        self.vrrp.child.order(&Order::Dump(dump));
+        // The dump files of VRRP belong to the daemon that runs VRRP.
+        if !self.options.without_vrrp {
+            self.vrrp.child.order(&Order::Dump(dump));
+        }
         self.checkers.dump(dump);
         self.bfd.dump(dump);
     }

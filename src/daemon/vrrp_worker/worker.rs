@@ -150,6 +150,7 @@ impl Worker {
         executor.set_receive_buffer(&model.global.netlink);
         monitor.set_receive_buffer(&model.global.netlink);
         let (watches, tracked) = Watches::start(&model).doing("follow files and processes")?;
+        let owns_firewall = !model.global.process.without_vrrp;
         let mut worker = Self {
             executor,
             flooded: false,
@@ -206,7 +207,9 @@ impl Worker {
         worker.assume_leases();
         worker.handle(Event::Start(&past));
         worker.want_own_packets();
-        worker.executor.sweep_firewall();
+        if owns_firewall {
+            worker.executor.sweep_firewall();
+        }
         worker.report(Report::Ready);
         os::give_memory_back();
         Ok(worker)

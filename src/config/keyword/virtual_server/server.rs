@@ -121,6 +121,7 @@ impl HasDefaults for ServerDraft {
 
 /// Reads a block; what cannot be is reported and left out.
 pub(in crate::config::keyword) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+    draft.global.model.process.runs_checker = true;
     let service = match service(&Line::new(statement, "virtual_server", context)) {
         Ok(service) => service,
         Err(rejected) => return context.problems.add(rejected.place, rejected.fault),
