@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::calls::{Call, calls};
-use super::lane::Turn;
+use super::lane::{Lane, Turn};
 use super::queue::{HookId, Queue, Step};
 use crate::engine::InstanceId;
 use crate::script::{Group, ScriptPermissions, Starter};
@@ -31,7 +31,7 @@ pub struct Hooks {
     ready: VecDeque<(Instant, HookId, Call)>,
     /// How many of them each instance has.
     ready_of: HashMap<InstanceId, usize>,
-    groups: HashMap<HookId, Group>,
+    groups: HashMap<HookId, (Group, Call)>,
     starter: Starter,
     /// Those that were ordered a moment ago and may need the processor.
     fresh: HashSet<HookId>,
@@ -66,6 +66,8 @@ impl Hooks {
     const STARTING: Duration = Duration::from_secs(1);
     /// Processes ordered at a time; adverts that are due go out between.
     const BURST: usize = 2;
+    /// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
+    const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
     /// Runs what `permissions` allows.
     pub fn new(permissions: ScriptPermissions) -> Self {
@@ -144,7 +146,7 @@ impl Hooks {
                 self.not_ready_any_more(instance);
             }
             self.queue.instance(id).filter(|instance| !self.wait(*instance)).into_iter().for_each(&mut tells);
-            if !self.start(id, &call) {
+            if !self.start(id, call) {
                 self.ended(now, HookEnded(News::Ended(id)));
             }
         }
@@ -185,9 +187,25 @@ impl Hooks {
         self.take_steps(now, "");
     }
 
-    /// Whether hooks of a stop have not ended.
+    /// The longest time that [`Self::stop`] can return.
+    pub fn longest_stop(child_wait_time: Duration) -> Duration {
+        child_wait_time.max(Self::MIN_TIME_AT_STOP) + Lane::<Call>::PATIENCE_AT_STOP
+    }
+
+    /// Begins the shutdown. Returns how long to wait, so that a script that starts late also gets `child_wait_time`.
+    pub fn stop(&mut self, now: Instant, child_wait_time: Duration) -> Duration {
+        self.queue.stop_all(now, &mut self.steps);
+        self.take_steps(now, "");
+        if self.queue.has_waiting() {
+            Self::longest_stop(child_wait_time)
+        } else {
+            child_wait_time.max(Self::MIN_TIME_AT_STOP)
+        }
+    }
+
+    /// Whether a script has yet to be started, or a script of the shutdown is still running.
     pub fn is_stopping(&self) -> bool {
-        self.queue.is_stopping()
+        self.queue.is_stopping() || !self.ready.is_empty() || !self.fresh.is_empty()
     }
 
     /// Whether hooks of the last state of an instance have not been started.
@@ -201,10 +219,19 @@ impl Hooks {
         self.queue.is_empty()
     }
 
-    /// Kills all hooks with their children: the time to stop is over.
+    /// Kills every running script with its children, and logs each script that is killed or was never started.
     pub fn kill_all(&self) {
-        for group in self.groups.values() {
+        for (group, call) in self.groups.values() {
+            let script = call.command.argv.join(" ");
+            warn!(instance = &*call.instance, "Script {script} still runs after child_wait_time; killing it");
             group.end(Signal::SIGKILL);
+        }
+        for (.., call) in &self.ready {
+            let script = call.command.argv.join(" ");
+            warn!(
+                instance = &*call.instance,
+                "Script {script} could not start within child_wait_time - not run"
+            );
         }
     }
 
@@ -244,14 +271,14 @@ impl Hooks {
     }
 
     /// Has a process started; false when it may not run.
-    fn start(&mut self, id: HookId, call: &Call) -> bool {
+    fn start(&mut self, id: HookId, call: Call) -> bool {
         let Ok(permission) = self.permissions.get(&call.command) else { return false };
         let configured = call.command.argv.iter().skip(1);
         let args = configured.chain(&call.appended).cloned().collect();
         let (group, permission, starter) = (Group::default(), permission.clone(), self.starter.clone());
         let (script, instance, variables) =
             (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
-        self.groups.insert(id, group.clone());
+        self.groups.insert(id, (group.clone(), call));
         self.fresh.insert(id);
         let settled = self.settled.0.clone();
         self.ended.spawn(async move {

@@ -176,3 +176,21 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
     assert_eq!(begun, (Hooks::MOST_FRESH, None), "until one of these has ended or waits");
     lab.all_end().await;
 }
+
+#[tokio::test]
+async fn a_script_that_waits_at_shutdown_still_gets_the_whole_child_wait_time() {
+    let mut lab = Lab::new();
+    let scripts = Arc::new(NotifyScripts {
+        master: lab.hook("master", "true"),
+        backup: lab.hook("backup", "true"),
+        ..NotifyScripts::default()
+    });
+    lab.tell(MASTER, &scripts);
+    assert!(lab.hooks.is_stopping(), "the process must not exit before the script is spawned");
+    lab.tell(BACKUP, &scripts);
+    for (child_wait_time, total) in [(0, 2), (1, 2), (5, 6)] {
+        assert_eq!(lab.hooks.stop(lab.now, Duration::from_secs(child_wait_time)).as_secs(), total);
+    }
+    lab.all_end().await;
+    assert_eq!(lab.hooks.stop(lab.now, Duration::from_secs(5)).as_secs(), 5);
+}

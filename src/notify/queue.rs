@@ -81,6 +81,19 @@ impl<H> Queue<H> {
         self.advance(now, instance, out);
     }
 
+    /// Shortens the wait in every lane, including those of alerts and of deleted instances, which get no stop notice.
+    pub(super) fn stop_all(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
+        let instances: Vec<InstanceId> = self.lanes.keys().copied().collect();
+        for instance in instances {
+            self.stop(now, instance, Vec::new(), out);
+        }
+    }
+
+    /// Whether any hook waits for an earlier one.
+    pub(super) fn has_waiting(&self) -> bool {
+        self.lanes.values().any(Lane::waits)
+    }
+
     /// The hook of a losing advert: it belongs to the state that runs. One that a peer causes while the one before
     /// still runs, or while a state waits, is left out.
     pub(super) fn heard_lower(&mut self, instance: InstanceId, hook: H, out: &mut Vec<Step<H>>) {

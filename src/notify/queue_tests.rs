@@ -181,3 +181,15 @@ fn an_end_that_was_told_already_changes_nothing() {
     assert_eq!(lab.ended(2, "one"), "");
     assert!(!lab.queue.is_empty());
 }
+
+#[test]
+fn a_shutdown_also_starts_scripts_of_lanes_without_a_stop_notice() {
+    let mut lab = Lab::default();
+    lab.state(0, B, &["endless"]);
+    lab.state(1, B, &["deleted"]);
+    lab.queue.stop_all(at(2), &mut lab.steps);
+    assert!(lab.queue.is_stopping());
+    assert_eq!(lab.due(1_002), "deleted");
+    lab.ended(1_003, "deleted");
+    assert!(!lab.queue.is_stopping());
+}

@@ -10,6 +10,7 @@ use super::supervise::Supervisor;
 use crate::daemon::process::child::ChildEvent;
 use crate::daemon::systemd;
 use crate::daemon::vrrp_worker::protocol::{Order, Report};
+use crate::notify::Hooks;
 use crate::vrrp::State;
 
 /// What a worker gets over `child_wait_time` before it is killed.
@@ -52,7 +53,8 @@ impl Supervisor<'_> {
     }
 
     async fn stops_in_time(&mut self) -> bool {
-        let patience = self.current.global.child_wait_time + self.current.longest_stop + GRACE;
+        let patience =
+            Hooks::longest_stop(self.current.global.child_wait_time) + self.current.longest_stop + GRACE;
         systemd::extend(patience + GRACE);
         self.vrrp.child.order(&Order::Stop);
         if let Ok(status) = tokio::time::timeout(patience, self.end_of_worker()).await {

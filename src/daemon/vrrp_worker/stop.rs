@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tracing::{debug, error, warn};
+use tracing::{debug, error};
 
 use super::executor::Executor;
 use super::worker::Worker;
@@ -31,11 +31,12 @@ impl Worker {
     /// Addresses are gone and peers know; the hooks of the stop may still say their last.
     pub(super) async fn finish(&mut self) {
         let global = &self.engine.model().global;
-        let (patience, stays) = (global.child_wait_time, global.process.keep_at_stop);
+        let (child_wait_time, stays) = (global.child_wait_time, global.process.keep_at_stop);
         // Nobody need take the silence from here on for that of a worker that hangs.
         let farewell: Duration =
             self.engine.model().takeovers.iter().map(VrrpTakeover::longest_farewell).sum();
-        self.executor.states.alive(kernel::now() + patience + farewell + FIFO_PATIENCE + REPORT_PATIENCE);
+        let scripts = Hooks::longest_stop(child_wait_time);
+        self.executor.states.alive(kernel::now() + scripts + farewell + FIFO_PATIENCE + REPORT_PATIENCE);
         let given_up = async {
             self.executor.work_to_the_end().await?;
             self.verify_removals(kernel::now());
@@ -55,10 +56,9 @@ impl Worker {
         self.report_notices();
         self.tell();
         let Executor { hooks, fifos, .. } = &mut self.executor;
-        let (ended, ()) =
-            tokio::join!(tokio::time::timeout(patience, end(hooks)), fifos.finish(FIFO_PATIENCE));
+        let limit = hooks.stop(kernel::now(), child_wait_time);
+        let (ended, ()) = tokio::join!(tokio::time::timeout(limit, end(hooks)), fifos.finish(FIFO_PATIENCE));
         if ended.is_err() {
-            warn!("hooks still run {} s after the stop; killing them", patience.as_secs());
             self.executor.hooks.kill_all();
         }
         self.executor.scripts.kill_all();
