@@ -152,8 +152,11 @@ impl Balancer {
 
     /// How a real server is after an order for it, in sentences for who gave it; nothing when there is none of this name.
     pub fn told_of(&self, server: &str, real: &str) -> Option<String> {
-        let pool = self.pools.iter().find(|pool| pool.plan.title() == server)?;
-        let place = (0..pool.reals.len()).find(|place| pool.name_of(*place) == real)?;
+        // The IPv4 and the IPv6 service of a fwmark have the same title.
+        let (pool, place) =
+            self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
+                Some((pool, (0..pool.reals.len()).find(|place| pool.name_of(*place) == real)?))
+            })?;
         let known = &pool.reals[place];
         let how = if known.plan.is_drained() {
             format!("{real} gets no new connections of {server}; those that are there go on")

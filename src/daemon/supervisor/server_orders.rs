@@ -65,17 +65,20 @@ impl ServerOrders {
         };
         let all: Vec<(String, Vec<String>)> = titles(model).collect();
         let mut called = all.iter().filter(|(title, _)| is_called(title, server));
-        let Some((title, reals)) = called.next() else {
+        let Some((title, _)) = called.next() else {
             let names: Vec<String> = all.into_iter().map(|(title, _)| title).collect();
             return Err(unknown("virtual server", server, &names));
         };
-        if let Some((other, _)) = called.next() {
+        if let Some((other, _)) = called.find(|(other, _)| other != title) {
             let message = format!("\"{server}\" may be {title} or {other}");
             return Err(NotTaken::Unknown(message, None));
         }
+        // The IPv4 and the IPv6 service of a fwmark have the same title.
+        let same_title = all.iter().filter(|(other, _)| other == title);
+        let reals: Vec<String> = same_title.flat_map(|(_, reals)| reals.clone()).collect();
         match reals.iter().find(|name| is_called(name, real)) {
             Some(real) => Ok((title.clone(), real.clone())),
-            None => Err(unknown(&format!("real server of {title} is called"), real, reals)),
+            None => Err(unknown(&format!("real server of {title} is called"), real, &reals)),
         }
     }
 
@@ -100,7 +103,10 @@ impl ServerOrders {
         if self.orders.is_empty() {
             return false;
         }
-        let known: std::collections::HashMap<String, Vec<String>> = titles(model).collect();
+        let mut known = std::collections::HashMap::<String, Vec<String>>::new();
+        for (title, reals) in titles(model) {
+            known.entry(title).or_default().extend(reals);
+        }
         let before = self.orders.len();
         self.orders.retain(|order| {
             let stays = known.get(&order.server).is_some_and(|reals| reals.contains(&order.real));
