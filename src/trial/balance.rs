@@ -262,6 +262,7 @@ impl<'m> Director<'m> {
                 Action::Cancel(cancelled) => self.looks.retain(|(_, id), _| id != cancelled),
                 Action::Change(_)
                 | Action::Run(_)
+                | Action::AwaitDownScripts
                 | Action::Tell(_)
                 | Action::Turned(_)
                 | Action::Mail { .. } => {}

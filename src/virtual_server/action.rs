@@ -15,6 +15,8 @@ pub enum Action {
     Cancel(CheckId),
     /// Run a script when it is its turn ([`super::HookQueue`]), and do not wait for it.
     Run(Hook),
+    /// Start no UP script until the DOWN scripts so far have exited ([`super::HookQueue::await_down_scripts`]).
+    AwaitDownScripts,
     /// Write a line, which has its end, into `lvs_notify_fifo` and `notify_fifo`.
     Tell(String),
     /// Something is up or down since now: for people who watch.

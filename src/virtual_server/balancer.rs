@@ -38,6 +38,8 @@ pub struct Balancer {
     pub(super) facts: Facts,
     mails: Mails,
     next_id: u32,
+    /// This is the daemon's first checker process, so nothing in the table has been reported yet.
+    pub(super) is_daemon_start: bool,
     /// How the table is left.
     pub(super) at_stop: TableAtStop,
     /// Since when there is something to tell of a start. Clients are served first: this is for the next event, whatever it
@@ -97,6 +99,7 @@ impl Balancer {
             facts: Facts::default(),
             mails: Mails::default(),
             next_id: 0,
+            is_daemon_start: false,
             at_stop: model.global.balancing.at_stop,
             to_tell: None,
             reloads: 0,
@@ -104,6 +107,12 @@ impl Balancer {
             counted: Counted::default(),
             spread: 0,
         }
+    }
+
+    /// Makes the start report every quorum, even of services that are already in the table. Without this, they are assumed
+    /// to have been reported by an earlier checker process of the same daemon.
+    pub fn mark_daemon_start(&mut self) {
+        self.is_daemon_start = true;
     }
 
     /// When to say [`Event::Due`].
@@ -227,9 +236,15 @@ impl Balancer {
         self.due.extend(at.map(|at| (at, id)));
     }
 
+    /// An unused number for a check or a virtual server.
+    pub(super) fn new_id(&mut self) -> u32 {
+        let id = self.next_id;
+        self.next_id = id.wrapping_add(1);
+        id
+    }
+
     pub(super) fn new_check(&mut self, plan: CheckPlan, birth: Birth) -> Check {
-        let id = CheckId(self.next_id);
-        self.next_id = self.next_id.wrapping_add(1);
+        let id = CheckId(self.new_id());
         let mut check = Check::new(id, plan, birth);
         match &check.plan.subject {
             Subject::Looks { .. } => {}
@@ -390,7 +405,7 @@ impl Balancer {
         };
         let turns = pool.turn(real, table, out);
         let mail = mail.filter(|_| turns || pool.reals[real].plan.mails_checks);
-        if has_failed && !pool.reals[real].is_known {
+        if (has_failed && !pool.reals[real].is_known) || pool.reals[real].is_up_report_due() {
             pool.tell(real, out);
         }
         pool.keep_quorum(table, out);

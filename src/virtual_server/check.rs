@@ -49,7 +49,7 @@ pub(super) enum News {
 }
 
 /// A check with its history.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Check {
     pub(super) id: CheckId,
     pub(super) plan: CheckPlan,
@@ -75,7 +75,7 @@ pub(super) struct Check {
 }
 
 /// A look that has ended.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Look {
     pub(super) began: Instant,
     pub(super) ended: Instant,

@@ -1,100 +1,147 @@
-//! Scripts that wait for their turn, so that ten thousand real servers that fail at once do not start ten thousand.
+//! The queue of notify scripts, which keeps ten thousand failing real servers from starting ten thousand processes.
 //!
-//! Scripts about one server run one after the other, and of those that wait the last one counts: who hears late hears how
-//! things are by now. One that takes longer than [`HookQueue::PATIENCE`] may never end, so the others go on beside it.
+//! The scripts of one server run in sequence, and a waiting one is replaced by a newer one, so the last state is always
+//! reported. A script that runs longer than [`HookQueue::WAIT_TIMEOUT`] may never exit and no longer delays others.
 
 use std::collections::{HashMap, VecDeque};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::config::model::Command;
 use crate::units::Instant;
 
-/// A script that is to run.
+/// A notify script to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hook {
-    /// The real or virtual server that it tells of, as the log has it.
-    pub about: String,
+    /// The server whose state it reports.
+    pub subject: HookSubject,
+    /// Whether it is `quorum_up` or `notify_up`.
+    pub is_up: bool,
     /// What to run.
     pub command: Command,
 }
 
-/// Number of a script that runs; never used again.
+/// Identifies a virtual server, or one of its real servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct HookSubject {
+    pub(super) pool: u32,
+    pub(super) real: Option<(IpAddr, u16)>,
+}
+
+/// Identifies a started script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct HookId(u64);
 
-/// Those that wait, and who is in their way.
+/// A running script that still delays others.
+#[derive(Debug)]
+struct Awaited {
+    id: HookId,
+    subject: HookSubject,
+    is_up: bool,
+    until: Instant,
+}
+
+/// Decides when each script starts.
 #[derive(Debug, Default)]
 pub struct HookQueue {
-    /// Of whom there is news, in the order in which it came.
-    order: VecDeque<String>,
-    waiting: HashMap<String, Command>,
-    /// Servers whose script is waited for.
-    busy: HashMap<String, HookId>,
-    begun: VecDeque<(Instant, HookId, String)>,
+    /// The keys of `waiting`, oldest first.
+    order: VecDeque<HookSubject>,
+    waiting: HashMap<HookSubject, Hook>,
+    /// The number of DOWN scripts in `waiting`.
+    waiting_down: usize,
+    /// Oldest first; at most [`Self::MOST`].
+    awaited: VecDeque<Awaited>,
+    /// Until this time, UP scripts wait for DOWN scripts.
+    down_first_until: Option<Instant>,
+    /// From this time on, scripts no longer wait for each other, because the process is stopping.
+    drain_at: Option<Instant>,
     running: usize,
     last: u64,
 }
 
 impl HookQueue {
-    /// Scripts that run at a time and are waited for.
+    /// Limit for running scripts that are younger than [`Self::WAIT_TIMEOUT`].
     pub const MOST: usize = 64;
-    /// How long one is waited for.
-    pub const PATIENCE: Duration = Duration::from_secs(10);
-    /// Scripts that run at a time, however long they have been at it.
+    /// How long a running script delays others.
+    pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
+    /// Limit for all running scripts.
     pub const MOST_ENDLESS: usize = 1024;
+    /// How long a reload delays UP scripts in total. A DOWN script may first have to wait for its own predecessor.
+    const DOWN_FIRST_TIMEOUT: Duration = Self::WAIT_TIMEOUT.saturating_mul(2);
+    /// How long scripts still wait for each other at shutdown.
+    const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Lets a script wait for its turn. One that waits and tells of the same server is out of date.
-    pub fn push(&mut self, hook: Hook) {
-        if self.waiting.insert(hook.about.clone(), hook.command).is_none() {
-            self.order.push_back(hook.about);
+    /// Queues a script. Returns the waiting script of the same server that it replaces.
+    pub fn push(&mut self, hook: Hook) -> Option<Hook> {
+        let subject = hook.subject;
+        self.waiting_down += usize::from(!hook.is_up);
+        let replaced = self.waiting.insert(subject, hook);
+        match &replaced {
+            Some(replaced) => self.waiting_down -= usize::from(!replaced.is_up),
+            None => self.order.push_back(subject),
         }
+        replaced
     }
 
-    /// The next one that may start now; its end must be told to [`Self::ended`].
-    pub fn next(&mut self, now: Instant) -> Option<(HookId, Command)> {
-        while self.begun.front().is_some_and(|(at, ..)| *at + Self::PATIENCE <= now)
-            && let Some((_, id, about)) = self.begun.pop_front()
-        {
-            self.let_go(id, &about);
-        }
-        if self.busy.len() >= Self::MOST || self.running >= Self::MOST_ENDLESS {
+    /// Holds UP scripts back until the waiting and running DOWN scripts have exited.
+    pub fn await_down_scripts(&mut self, now: Instant) {
+        self.down_first_until = self.has_down_scripts().then(|| now + Self::DOWN_FIRST_TIMEOUT);
+    }
+
+    fn has_down_scripts(&self) -> bool {
+        self.waiting_down > 0 || self.awaited.iter().any(|script| !script.is_up)
+    }
+
+    /// Begins the shutdown: shortly after `now`, every waiting script may start.
+    pub fn stop(&mut self, now: Instant) {
+        self.drain_at = Some(now + Self::STOP_WAIT_TIMEOUT);
+    }
+
+    /// Takes the next script that may start. The caller must report its exit to [`Self::ended`].
+    pub fn next(&mut self, now: Instant) -> Option<(HookId, Hook)> {
+        self.expire(now);
+        if self.awaited.len() >= Self::MOST || self.running >= Self::MOST_ENDLESS {
             return None;
         }
-        // Few are in the way at a time, so this looks at few.
-        let place = self.order.iter().position(|about| !self.busy.contains_key(about))?;
-        let about = self.order.remove(place)?;
-        let command = self.waiting.remove(&about)?;
+        let is_down_first = self.down_first_until.is_some();
+        if is_down_first && self.waiting_down == 0 {
+            return None;
+        }
+        let may_start = |subject: &HookSubject| {
+            let is_held = is_down_first && self.waiting[subject].is_up;
+            !is_held && self.awaited.iter().all(|script| script.subject != *subject)
+        };
+        let place = self.order.iter().position(may_start)?;
+        let subject = self.order.remove(place)?;
+        let hook = self.waiting.remove(&subject)?;
+        self.waiting_down -= usize::from(!hook.is_up);
         self.last += 1;
         let id = HookId(self.last);
-        self.busy.insert(about.clone(), id);
-        self.begun.push_back((now, id, about));
+        self.awaited.push_back(Awaited { id, subject, is_up: hook.is_up, until: now + Self::WAIT_TIMEOUT });
         self.running += 1;
-        Some((id, command))
+        Some((id, hook))
     }
 
-    /// A script has ended, or could not be started.
-    pub fn ended(&mut self, ended: HookId) {
+    fn expire(&mut self, now: Instant) {
+        let drains = self.drain_at.is_some_and(|at| at <= now);
+        self.awaited.retain(|script| !drains && script.until > now);
+        self.down_first_until =
+            self.down_first_until.filter(|until| !drains && *until > now && self.has_down_scripts());
+    }
+
+    /// Records that a script has exited, or could not be started.
+    pub fn ended(&mut self, id: HookId) {
         self.running = self.running.saturating_sub(1);
-        let place = self.begun.iter().position(|(_, id, _)| *id == ended);
-        if let Some((_, id, about)) = place.and_then(|place| self.begun.remove(place)) {
-            self.let_go(id, &about);
-        }
+        self.awaited.retain(|script| script.id != id);
     }
 
-    fn let_go(&mut self, id: HookId, about: &str) {
-        if self.busy.get(about) == Some(&id) {
-            self.busy.remove(about);
-        }
-    }
-
-    /// When to ask [`Self::next`] again although none has ended.
+    /// When to call [`Self::next`] again even if no script has exited.
     pub fn deadline(&self) -> Option<Instant> {
-        let first = self.begun.front().filter(|_| !self.order.is_empty());
-        first.map(|(at, ..)| *at + Self::PATIENCE)
+        let oldest = self.awaited.front().filter(|_| !self.is_empty())?;
+        [Some(oldest.until), self.down_first_until, self.drain_at].into_iter().flatten().min()
     }
 
-    /// Whether nobody waits.
-    #[cfg(any(test, feature = "rooms"))]
+    /// Whether no script is waiting.
     pub fn is_empty(&self) -> bool {
         self.order.is_empty()
     }
@@ -104,13 +151,13 @@ impl HookQueue {
 mod tests {
     use super::*;
 
-    fn hook(about: &str, word: &str) -> Hook {
+    fn hook(pool: u32, word: &str) -> Hook {
         let command = Command { argv: vec![word.to_owned()], account: None };
-        Hook { about: about.to_owned(), command }
+        Hook { subject: HookSubject { pool, real: None }, is_up: word.contains("up"), command }
     }
 
     fn start(queue: &mut HookQueue, now: Instant) -> Vec<(HookId, String)> {
-        let next = || queue.next(now).map(|(id, command)| (id, command.argv[0].clone()));
+        let next = || queue.next(now).map(|(id, hook)| (id, hook.command.argv[0].clone()));
         std::iter::from_fn(next).collect()
     }
 
@@ -121,12 +168,12 @@ mod tests {
     #[test]
     fn scripts_about_one_server_run_one_after_the_other_and_the_last_word_counts() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
-        queue.push(hook("a", "a down"));
-        queue.push(hook("b", "b down"));
+        queue.push(hook(1, "a down"));
+        queue.push(hook(2, "b down"));
         let first = start(&mut queue, now);
         assert_eq!(words(&first), ["a down", "b down"]);
         for word in ["a up", "a down again", "a up again"] {
-            queue.push(hook("a", word));
+            queue.push(hook(1, word));
         }
         assert!(start(&mut queue, now).is_empty());
         queue.ended(first[1].0);
@@ -139,15 +186,15 @@ mod tests {
     #[test]
     fn one_that_never_ends_delays_the_next_for_ten_seconds() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
-        queue.push(hook("a", "down"));
+        queue.push(hook(1, "down"));
         let endless = start(&mut queue, now);
         assert_eq!(queue.deadline(), None);
-        queue.push(hook("a", "up"));
-        let later = now + HookQueue::PATIENCE;
+        queue.push(hook(1, "up"));
+        let later = now + HookQueue::WAIT_TIMEOUT;
         assert_eq!(queue.deadline(), Some(later));
         assert!(start(&mut queue, later - Duration::from_millis(1)).is_empty());
         assert_eq!(words(&start(&mut queue, later)), ["up"]);
-        queue.push(hook("a", "down"));
+        queue.push(hook(1, "down"));
         queue.ended(endless[0].0);
         assert!(start(&mut queue, later).is_empty(), "the second one still runs");
     }
@@ -155,7 +202,7 @@ mod tests {
     #[test]
     fn few_run_at_a_time_however_many_wait() {
         let (mut queue, mut now, mut told) = (HookQueue::default(), Instant::ZERO, 0);
-        (0..10_000).for_each(|server| queue.push(hook(&server.to_string(), "down")));
+        (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
         let mut running = start(&mut queue, now);
         while let Some((id, _)) = running.pop() {
             assert!(running.len() < HookQueue::MOST);
@@ -165,14 +212,63 @@ mod tests {
         }
         assert_eq!(told, 10_000);
         // Not even when none of them ever ends.
-        (0..10_000).for_each(|server| queue.push(hook(&server.to_string(), "down")));
+        (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
         let mut endless = 0;
         for _ in 0..100 {
             let started = start(&mut queue, now).len();
             assert!(started <= HookQueue::MOST);
             endless += started;
-            now = now + HookQueue::PATIENCE;
+            now = now + HookQueue::WAIT_TIMEOUT;
         }
         assert_eq!(endless, HookQueue::MOST_ENDLESS);
+    }
+
+    #[test]
+    fn up_scripts_of_a_reload_wait_for_down_scripts() {
+        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        queue.push(hook(1, "old down"));
+        let old = start(&mut queue, now);
+        queue.await_down_scripts(now);
+        queue.push(hook(2, "new up"));
+        queue.push(hook(3, "other down"));
+        let other = start(&mut queue, now);
+        assert_eq!(words(&other), ["other down"]);
+        queue.ended(other[0].0);
+        assert!(start(&mut queue, now).is_empty());
+        queue.ended(old[0].0);
+        assert_eq!(words(&start(&mut queue, now)), ["new up"]);
+
+        queue.push(hook(4, "later down"));
+        queue.push(hook(5, "later up"));
+        assert_eq!(words(&start(&mut queue, now)), ["later down", "later up"]);
+    }
+
+    #[test]
+    fn hanging_down_scripts_delay_up_scripts_for_a_bounded_time() {
+        for (count, delay) in [(1, HookQueue::WAIT_TIMEOUT), (3, HookQueue::DOWN_FIRST_TIMEOUT)] {
+            let (mut queue, mut now) = (HookQueue::default(), Instant::ZERO);
+            queue.push(hook(0, "down"));
+            queue.await_down_scripts(now);
+            queue.push(hook(9, "up"));
+            let mut more = 1..count;
+            while !words(&start(&mut queue, now)).contains(&"up") {
+                now = queue.deadline().unwrap();
+                more.next().and_then(|pool| queue.push(hook(pool, "down")));
+            }
+            assert_eq!(now, Instant::ZERO + delay);
+        }
+    }
+
+    #[test]
+    fn every_waiting_script_starts_one_second_after_a_stop() {
+        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        (0..200).for_each(|pool| drop(queue.push(hook(pool, "up"))));
+        assert_eq!(start(&mut queue, now).len(), HookQueue::MOST);
+        (0..200).for_each(|pool| drop(queue.push(hook(pool, "down"))));
+        queue.stop(now);
+        assert!(start(&mut queue, now).is_empty());
+        let later = queue.deadline().unwrap();
+        assert_eq!(later, now + Duration::from_secs(1));
+        assert_eq!(words(&start(&mut queue, later)), ["down"; 200]);
     }
 }

@@ -1,23 +1,30 @@
-//! What the kernel's table says of a predecessor who died: who was alive, and whether they were enough.
+//! Recovers the state of real servers from an existing IPVS table.
 
 use super::balancer::Balancer;
 use super::check::Birth;
 use super::check_plan::CheckPlan;
-use super::plan::{Member, RealPlan};
-use super::pool::{Pool, QuorumChange, Real};
+use super::plan::{Member, Plan, RealPlan, Whole};
+use super::pool::{Pool, Real};
 
 impl Balancer {
-    /// Fills `pool` with its real servers as the predecessor left them. Answers what everybody is to be told of the quorum.
-    pub(super) fn inherit(
-        &mut self,
-        pool: &mut Pool,
-        reals: Vec<(RealPlan, Vec<CheckPlan>)>,
-    ) -> Option<QuorumChange> {
+    /// Whether the table shows the state of this virtual server.
+    ///
+    /// At daemon start the table may be a restored, outdated one. It is used only if a configured server receives traffic.
+    pub(super) fn can_inherit(&self, (plan, reals): &Whole) -> bool {
+        if !self.is_daemon_start {
+            return plan.services.iter().any(|service| self.table.has(service));
+        }
+        let mut members = reals.iter().map(|(real, _)| &real.member).chain(&plan.sorry);
+        members.any(|member| self.weight_left(plan, member).is_some_and(|weight| weight > 0))
+    }
+
+    /// Fills `pool` with its real servers in the state that the table shows. Returns whether the sorry server is active.
+    pub(super) fn inherit(&mut self, pool: &mut Pool, reals: Vec<(RealPlan, Vec<CheckPlan>)>) -> bool {
         let left: Vec<Option<u32>> =
-            reals.iter().map(|(real, _)| self.weight_left(pool, &real.member)).collect();
+            reals.iter().map(|(real, _)| self.weight_left(&pool.plan, &real.member)).collect();
         let sorry = pool.plan.sorry.as_ref();
         let has_sorry =
-            sorry.and_then(|sorry| self.weight_left(pool, sorry)).is_some_and(|weight| weight > 0);
+            sorry.and_then(|sorry| self.weight_left(&pool.plan, sorry)).is_some_and(|weight| weight > 0);
         // One that is the sorry server too, and is there alone, is there as that.
         let others = left.iter().filter(|weight| weight.is_some_and(|weight| weight > 0)).count();
         let is_sorry = has_sorry && others <= 1;
@@ -26,13 +33,12 @@ impl Balancer {
             let real = self.inherited_real(plan, checks, left);
             pool.reals.push(real);
         }
-        pool.resume(is_sorry)
+        is_sorry
     }
 
-    /// The greatest weight of a server in the services of `pool`; `None` when it is in none of them.
-    fn weight_left(&self, pool: &Pool, member: &Member) -> Option<u32> {
-        let services = pool.plan.services.iter();
-        services.filter_map(|service| self.table.weight(service, &member.within(service))).max()
+    /// The greatest weight of a server in the services of `plan`; `None` when it is in none of them.
+    fn weight_left(&self, plan: &Plan, member: &Member) -> Option<u32> {
+        plan.services.iter().filter_map(|service| self.table.weight(service, &member.within(service))).max()
     }
 
     /// One that the predecessor had taken out, or given weight 0, must pass its checks.

@@ -15,7 +15,9 @@ mod hooks;
 mod inherit;
 mod ipvs;
 mod mails;
+mod matching;
 mod names;
+mod notifications;
 mod orders;
 mod plan;
 mod pool;
@@ -42,7 +44,7 @@ pub(crate) use findings::Finding;
 #[cfg(test)]
 pub(crate) use history::Cause;
 pub use history::{Serving, Turn};
-pub use hooks::{Hook, HookId, HookQueue};
+pub use hooks::{Hook, HookId, HookQueue, HookSubject};
 pub use ipvs::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry,
 };

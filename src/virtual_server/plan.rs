@@ -20,7 +20,7 @@ use crate::units::Family;
 /// Most addresses of one virtual server: a network of IPv6 has more than any table holds.
 const MOST_ADDRESSES: usize = 65_536;
 
-/// What makes a virtual server the same one over a reload.
+/// What the name of a virtual server consists of. Its IPv4 and IPv6 variants can have the same key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Address(IpAddr, u16, Option<Protocol>),
@@ -35,6 +35,8 @@ pub(super) struct Plan {
     pub(super) key: Key,
     /// As logs, FIFOs and mails have it.
     pub(super) name: String,
+    /// `None` if it has only fwmarks.
+    pub(super) protocol: Option<Protocol>,
     /// Unless a real server has another one.
     pub(super) forwarding: Forwarding,
     /// Every address and mark.
@@ -186,6 +188,7 @@ fn whole(model: &Model, server: &VirtualServer, key: Key) -> Whole {
         forwarding: server.forwarding.unwrap_or(Forwarding::Nat),
         key,
         name,
+        protocol: server.protocol,
         services,
         settings: settings(server),
         quorum: server.quorum.into(),

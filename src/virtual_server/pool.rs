@@ -6,7 +6,7 @@ use super::check::{Birth, Check};
 use super::history::{History, Seen, Serving};
 use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
-use super::{Action, Hook, names};
+use super::{Action, Hook, HookSubject, names};
 use crate::config::model::Command;
 
 /// Place of the sorry server among those that want something of the table.
@@ -15,12 +15,16 @@ const SORRY: usize = usize::MAX;
 /// A virtual server.
 #[derive(Debug)]
 pub(super) struct Pool {
+    /// Identifies it in the script queue, also across reloads. Its name is neither unique nor stable.
+    pub(super) id: u32,
     /// Its place among the virtual servers.
     pub(super) place: usize,
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
     /// Enough real servers are alive.
     pub(super) has_quorum: bool,
+    /// The quorum comes from an existing table, and is not reported until `alpha` checks confirm it.
+    pub(super) is_unconfirmed: bool,
     /// Its checks rest: none of its addresses is here.
     pub(super) rests: bool,
     pub(super) history: History,
@@ -79,6 +83,20 @@ impl Real {
         self.checks.iter().all(|check| check.is_up)
     }
 
+    fn has_alpha_check(&self) -> bool {
+        self.checks.iter().any(|check| check.plan.rhythm.alpha)
+    }
+
+    /// Whether it is reported if it is up when it is added. With `alpha`, scripts assume that it starts down.
+    pub(super) fn reports_arrival(&self) -> bool {
+        self.is_alive && self.is_known && (self.plan.tells_arrival || self.has_alpha_check())
+    }
+
+    /// Whether all its checks have passed, and that has not been reported yet.
+    pub(super) fn is_up_report_due(&self) -> bool {
+        !self.is_known && self.is_alive && self.checks.iter().all(|check| check.is_judged)
+    }
+
     pub(super) fn weighs(&self) -> u32 {
         if self.plan.is_drained() {
             return 0;
@@ -116,6 +134,12 @@ impl Real {
 }
 
 impl Pool {
+    /// A virtual server whose quorum has not been evaluated yet.
+    pub(super) fn new(id: u32, place: usize, plan: Plan, reals: Vec<Real>) -> Self {
+        let history = History::default();
+        Self { id, place, plan, reals, has_quorum: false, is_unconfirmed: false, rests: false, history }
+    }
+
     /// The sorry server takes the place of all others.
     pub(super) fn is_sorry(&self) -> bool {
         !self.has_quorum && self.plan.sorry.is_some()
@@ -230,22 +254,36 @@ impl Pool {
         true
     }
 
-    /// Scripts and FIFOs hear how a real server is.
+    /// Reports the state of a real server to its script and the FIFOs.
     pub(super) fn tell(&mut self, place: usize, out: &mut Vec<Action>) {
-        let real = &mut self.reals[place];
-        real.is_known = true;
-        let (script, word) =
-            if real.is_alive { (&real.plan.notify_up, "UP") } else { (&real.plan.notify_down, "DOWN") };
-        let about = format!("RS {} {}", real.name(), self.plan.name);
-        run(&about, script.as_deref(), out);
-        out.push(Action::Tell(format!("{about} {word}\n")));
+        self.reals[place].is_known = true;
+        let Real { plan, is_alive, .. } = &self.reals[place];
+        let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
+        let subject = HookSubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
+        run(subject, *is_alive, script.as_deref(), out);
+        out.push(fifo_line(&self.fifo_name_of(&self.reals[place]), *is_alive));
     }
 
-    /// With `rs_init_notifies` scripts and FIFOs hear also of one that is new and gets traffic.
+    /// Reports a new real server that is up, if `rs_init_notifies` or `alpha` requires it.
     pub(super) fn tell_arrival(&mut self, place: usize, out: &mut Vec<Action>) {
-        if self.reals[place].is_alive && self.reals[place].plan.tells_arrival {
+        if self.reals[place].reports_arrival() {
             self.tell(place, out);
         }
+    }
+
+    fn fifo_name(&self) -> String {
+        format!("VS {}", self.plan.name)
+    }
+
+    fn fifo_name_of(&self, real: &Real) -> String {
+        format!("RS {} {}", real.name(), self.plan.name)
+    }
+
+    /// The FIFO names of the virtual server and its reported real servers, and whether each is up.
+    pub(super) fn fifo_states(&self) -> impl Iterator<Item = (String, bool)> {
+        let reals = self.reals.iter().filter(|real| real.is_known);
+        let reals = reals.map(|real| (self.fifo_name_of(real), real.is_alive));
+        reals.chain([(self.fifo_name(), self.has_quorum)])
     }
 
     /// Mails how a real server is, with what one of its checks found.
@@ -263,32 +301,70 @@ impl Pool {
         self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
     }
 
-    /// Looks whether enough are alive, and logs what is new. `is_new`: nobody was told of this virtual server.
-    pub(super) fn assess(&mut self, is_new: bool) -> Option<QuorumChange> {
-        let judgement = self.judge_quorum(is_new)?;
-        self.log_quorum(judgement);
-        Some(QuorumChange::Judged(judgement))
+    /// Evaluates the quorum. Logs and returns a change that must be reported.
+    pub(super) fn assess(&mut self) -> Option<QuorumChange> {
+        let judgement = self.judgement(false);
+        let change = if judgement.is_enough != self.has_quorum {
+            self.has_quorum = judgement.is_enough;
+            QuorumChange::Judged(judgement)
+        } else if self.is_unconfirmed && self.has_confirmed_quorum() {
+            self.initial_change()
+        } else {
+            return None;
+        };
+        self.is_unconfirmed = false;
+        self.log_quorum(change);
+        Some(change)
     }
 
-    /// The same for who logs it later.
-    pub(super) fn judge_quorum(&mut self, is_new: bool) -> Option<Judgement> {
+    /// Evaluates the quorum of a new virtual server, and returns what must be logged and reported. `had_quorum` is the
+    /// previous state of its kernel services, which decides within the hysteresis.
+    pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
+        self.has_quorum = had_quorum;
+        self.has_quorum = self.judgement(false).is_enough;
+        // Scripts assume that a virtual server starts down, but keepalived reports an active sorry server.
+        (self.has_quorum || had_quorum || self.plan.sorry.is_some()).then(|| self.initial_change())
+    }
+
+    /// Like [`Self::begin_quorum`] for a daemon that starts over an existing table. Real servers with `alpha` keep their
+    /// traffic, but are neither reported up nor counted towards `quorum_up` until they pass their checks.
+    pub(super) fn begin_over_table(&mut self, has_sorry: bool) -> Option<QuorumChange> {
+        for real in &mut self.reals {
+            real.is_known = real.is_alive && !real.has_alpha_check();
+        }
+        let change = self.begin_quorum(!has_sorry);
+        self.is_unconfirmed = self.has_quorum && !self.has_confirmed_quorum();
+        change.filter(|_| !self.is_unconfirmed)
+    }
+
+    fn has_confirmed_quorum(&self) -> bool {
+        let confirmed = self.reals.iter().filter(|real| real.is_alive && real.is_known);
+        let weight: u64 = confirmed.map(|real| u64::from(real.weight)).sum();
+        weight > 0 && weight >= self.plan.quorum.saturating_sub(self.plan.hysteresis)
+    }
+
+    fn initial_change(&self) -> QuorumChange {
+        let judgement = self.judgement(true);
+        if judgement.is_enough == self.has_quorum {
+            QuorumChange::Judged(judgement)
+        } else {
+            QuorumChange::Again { alive: judgement.alive }
+        }
+    }
+
+    /// Compares the weight that is up with the threshold for the current state, or for a start if `is_new`.
+    fn judgement(&self, is_new: bool) -> Judgement {
         let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
-        let least = quorum.saturating_sub(hysteresis);
-        // More than all of them cannot be asked for.
+        // The upper threshold is capped at the total weight, so that it can be reached.
         let all: u64 = self.reals.iter().map(|real| u64::from(real.weight)).sum();
         let more = hysteresis.min(all.saturating_sub(quorum));
-        let needed = quorum + more;
-        let is_enough = alive > 0 && alive >= if self.has_quorum { least } else { needed };
-        // At the start nobody waits for the word that there is none yet, unless somebody takes their place.
-        let is_news = is_enough != self.has_quorum || (is_new && self.plan.sorry.is_some());
-        if !is_news {
-            return None;
-        }
-        self.has_quorum = is_enough;
-        Some(Judgement { is_enough, is_new, alive, more })
+        let needed =
+            if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + more };
+        Judgement { is_enough: alive > 0 && alive >= needed, is_new, alive, more }
     }
 
-    pub(super) fn log_quorum(&self, judgement: Judgement) {
+    pub(super) fn log_quorum(&self, change: QuorumChange) {
+        let QuorumChange::Judged(judgement) = change else { return };
         let name = &self.plan.name;
         let Judgement { is_enough, is_new, alive, .. } = judgement;
         if is_enough {
@@ -343,7 +419,7 @@ impl Pool {
     pub(super) fn resume(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         if self.plan.sorry.is_some() {
             self.has_quorum = !has_sorry;
-            return self.assess(false);
+            return self.assess();
         }
         let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
         self.has_quorum = alive > 0 && alive >= quorum.saturating_sub(hysteresis);
@@ -369,9 +445,8 @@ impl Pool {
         let (script, word) =
             if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
         let name = &self.plan.name;
-        let about = format!("VS {name}");
-        run(&about, script.as_ref(), out);
-        out.push(Action::Tell(format!("{about} {word}\n")));
+        run(HookSubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
+        out.push(fifo_line(&self.fifo_name(), self.has_quorum));
         if self.plan.mails {
             let subject = format!("Virtualserver {name} - {word}");
             out.push(Action::Mail { subject, body: format!("=> {} <=", self.words(change)) });
@@ -380,7 +455,7 @@ impl Pool {
 
     /// Looks whether enough are alive, and lets the sorry server come or go.
     pub(super) fn keep_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
-        if let Some(change) = self.assess(false) {
+        if let Some(change) = self.assess() {
             if self.plan.sorry.is_some() {
                 self.ask_members(table);
                 settle(table, out);
@@ -416,7 +491,11 @@ pub(super) fn settle(table: &mut Table, out: &mut Vec<Action>) {
     table.settle(&mut |change| out.push(Action::Change(change)));
 }
 
-fn run(about: &str, script: Option<&Command>, out: &mut Vec<Action>) {
-    let hook = |command| Action::Run(Hook { about: about.to_owned(), command });
-    out.extend(script.cloned().map(hook));
+/// The FIFO line that reports the state of the server called `name`.
+pub(super) fn fifo_line(name: &str, is_up: bool) -> Action {
+    Action::Tell(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
+}
+
+fn run(subject: HookSubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
+    out.extend(script.cloned().map(|command| Action::Run(Hook { subject, is_up, command })));
 }

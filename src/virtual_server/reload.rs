@@ -1,22 +1,47 @@
-//! From one configuration to the next: whoever is in both keeps its traffic, its connections and its history.
+//! Applies a new configuration. Servers that are in both keep their traffic, connections and check results.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
+use rustc_hash::FxHashMap;
 use tracing::info;
 
-use super::Action;
 use super::balancer::{Balancer, Phase};
 use super::check::{Birth, Check};
-use super::check_plan::CheckPlan;
-use super::history::{Cause, History};
-use super::plan::{Key, RealPlan, Whole, plan, plans};
+use super::check_plan::{CheckPlan, Subject};
+use super::history::Cause;
+use super::matching::predecessors;
+use super::notifications::Notifications;
+use super::plan::{Plan, RealPlan, Whole, plan, plans};
 use super::pool::{Pool, Real, settle};
+use super::{Action, ServiceId};
 use crate::config::model::Model;
 use crate::units::Instant;
 
+/// State taken from other virtual servers that had the same kernel service, for example before a group was renamed.
+#[derive(Default)]
+struct Inherited {
+    had_quorum: bool,
+    /// By index of the new real server: how additional checks start, and copies of the previous checks.
+    reals: HashMap<usize, (Birth, Vec<Check>)>,
+}
+
+/// A virtual server of the new configuration whose state has not been evaluated or reported yet.
+struct Rebuilt {
+    pool: Pool,
+    origin: Origin,
+    /// For each real server, whether it is new in this virtual server.
+    added: Vec<bool>,
+}
+
+#[derive(Clone, Copy)]
+enum Origin {
+    New { had_quorum: bool },
+    Kept { is_renamed: bool },
+}
+
 impl Balancer {
-    /// Balances by `model` from now on. The table changes in one go, so that nothing leaves it that comes back; then
-    /// everybody hears of it.
+    /// Switches to `model`. The table changes in one step, so that an entry that stays is never removed in between.
+    /// Notifications follow.
     pub(super) fn reload(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
         let mut plans = plans(model);
         self.orders.enter(&mut plans);
@@ -25,40 +50,44 @@ impl Balancer {
             *waiting = plans;
             return;
         }
-        let mut told = Vec::new();
-        let mut before: HashMap<Key, Vec<Pool>> = HashMap::new();
-        for pool in self.pools.drain(..).rev() {
-            pool.withdraw(&mut self.table);
-            before.entry(pool.plan.key.clone()).or_default().push(pool);
-        }
         self.reloads = self.reloads.wrapping_add(1);
-        let count = plans.len();
-        let mut pools = Vec::with_capacity(count);
-        for (place, whole) in plans.into_iter().enumerate() {
-            let known = before.get_mut(&whole.0.key).and_then(Vec::pop);
-            let mut pool = match known {
-                Some(known) => self.kept_pool(place, known, whole, out, &mut told),
-                None => self.new_pool(place, whole, &mut told),
-            };
-            pool.ask_all(&mut self.table);
-            pool.look_back(now, 0..pool.reals.len(), Cause::Reload, count, &mut told);
-            pools.push(pool);
+        let old = std::mem::take(&mut self.pools);
+        for pool in old.iter().rev() {
+            pool.withdraw(&mut self.table);
         }
-        let mut gone: Vec<Pool> = before.into_values().flatten().collect();
-        gone.sort_unstable_by_key(|pool| pool.place);
-        for mut pool in gone {
+        let old_plans: Vec<&Plan> = old.iter().map(|pool| &pool.plan).collect();
+        let new_plans: Vec<&Plan> = plans.iter().map(|(plan, _)| plan).collect();
+        let matches = predecessors(&old_plans, &new_plans);
+        let inherited = inherit_from_others(&old, &plans, &matches);
+
+        let mut notifications = Notifications::default();
+        let mut old: Vec<Option<Pool>> = old.into_iter().map(Some).collect();
+        let mut rebuilt = Vec::with_capacity(plans.len());
+        for (place, (whole, inherited)) in plans.into_iter().zip(inherited).enumerate() {
+            let previous = matches[place].and_then(|index| old[index].take());
+            rebuilt.push(self.rebuild(place, whole, previous, inherited, &mut notifications, out));
+        }
+        for mut pool in old.into_iter().flatten() {
             info!("Removing Virtual Server {}", pool.plan.name);
-            let checks = pool.reals.iter().flat_map(|real| &real.checks);
-            cancel(checks, out);
-            pool.end("Removing", true, &mut told);
+            cancel(pool.reals.iter().flat_map(|real| &real.checks), out);
+            notifications.record_removed(&pool.reals);
+            pool.end("Removing", true, notifications.of_state(false));
+        }
+        let count = rebuilt.len();
+        let mut turns = Vec::new();
+        for rebuilt in rebuilt {
+            let mut pool = rebuilt.evaluate(&mut notifications);
+            pool.ask_all(&mut self.table);
+            pool.look_back(now, 0..pool.reals.len(), Cause::Reload, count, &mut turns);
+            self.pools.push(pool);
         }
         settle(&mut self.table, out);
-        out.append(&mut told);
-        self.pools = pools;
+        notifications.emit(out);
+        out.append(&mut turns);
         self.index(now, out);
     }
 
-    /// The same for the virtual servers at these places; nothing else is different.
+    /// Like [`Self::reload`] when only the virtual servers at `places` differ, and each keeps its identity.
     pub(super) fn reload_some(
         &mut self,
         now: Instant,
@@ -66,100 +95,89 @@ impl Balancer {
         places: &[usize],
         out: &mut Vec<Action>,
     ) {
-        let mut told = Vec::new();
         self.reloads = self.reloads.wrapping_add(1);
-        for place in places {
-            let mut whole = plan(model, *place);
-            self.orders.enter(std::slice::from_mut(&mut whole));
-            if let Phase::New(waiting, _) = &mut self.phase {
-                waiting[*place] = whole;
-                continue;
+        let mut plans: Vec<Whole> = places.iter().map(|place| plan(model, *place)).collect();
+        self.orders.enter(&mut plans);
+        let changed = places.iter().copied().zip(plans);
+        if let Phase::New(waiting, _) = &mut self.phase {
+            changed.for_each(|(place, whole)| waiting[place] = whole);
+            return;
+        }
+        let mut notifications = Notifications::default();
+        let count = self.pools.len();
+        let mut pools: Vec<Option<Pool>> = self.pools.drain(..).map(Some).collect();
+        let mut rebuilt = Vec::with_capacity(places.len());
+        for (place, whole) in changed {
+            let previous = pools[place].take();
+            if let Some(previous) = &previous {
+                previous.withdraw(&mut self.table);
+                self.forget_checks(previous);
             }
-            let known = self.pools.swap_remove(*place);
-            known.withdraw(&mut self.table);
-            self.forget_checks(&known);
-            let mut pool = self.kept_pool(*place, known, whole, out, &mut told);
+            rebuilt.push(self.rebuild(place, whole, previous, Inherited::default(), &mut notifications, out));
+        }
+        let mut turns = Vec::new();
+        for (place, rebuilt) in places.iter().zip(rebuilt) {
+            let pool = pools[*place].insert(rebuilt.evaluate(&mut notifications));
             pool.ask_all(&mut self.table);
-            pool.look_back(now, 0..pool.reals.len(), Cause::Reload, self.pools.len(), &mut told);
-            self.pools.push(pool);
-            let last = self.pools.len() - 1;
-            self.pools.swap(*place, last);
+            pool.look_back(now, 0..pool.reals.len(), Cause::Reload, count, &mut turns);
         }
+        self.pools.extend(pools.into_iter().flatten());
         settle(&mut self.table, out);
-        out.append(&mut told);
-        if matches!(self.phase, Phase::Running) {
-            places.iter().for_each(|place| self.index_pool(now, *place, out));
-            self.follow_sessions(now, out);
-        }
+        notifications.emit(out);
+        out.append(&mut turns);
+        places.iter().for_each(|place| self.index_pool(now, *place, out));
+        self.follow_sessions(now, out);
     }
 
-    fn new_pool(&mut self, place: usize, (plan, reals): Whole, told: &mut Vec<Action>) -> Pool {
-        let reals = reals.into_iter().map(|(plan, checks)| self.new_real(plan, checks)).collect();
-        let mut pool =
-            Pool { place, plan, reals, has_quorum: false, rests: false, history: History::default() };
-        (0..pool.reals.len()).for_each(|place| pool.tell_arrival(place, told));
-        let change = pool.assess(true);
-        change.into_iter().for_each(|change| pool.tell_quorum(change, told));
-        pool
-    }
-
-    fn new_real(&mut self, plan: RealPlan, checks: Vec<CheckPlan>) -> Real {
-        let checks = checks.into_iter().map(|check| self.new_check(check, Birth::Added)).collect();
-        Real::new(plan, checks)
-    }
-
-    fn kept_pool(
+    /// Builds a virtual server from its plan and its previous state, and reports the real servers that it has lost.
+    fn rebuild(
         &mut self,
         place: usize,
-        mut known: Pool,
-        (plan, reals): Whole,
+        (plan, real_plans): Whole,
+        mut previous: Option<Pool>,
+        mut inherited: Inherited,
+        notifications: &mut Notifications,
         out: &mut Vec<Action>,
-        told: &mut Vec<Action>,
-    ) -> Pool {
-        let mut places: HashMap<_, usize> = HashMap::with_capacity(known.reals.len());
-        for (place, real) in known.reals.iter().enumerate() {
-            places.insert((real.plan.member.address, real.plan.member.port), place);
-        }
-        let mut before: Vec<Option<Real>> = known.reals.drain(..).map(Some).collect();
-        let mut kept = HashSet::new();
-        let mut now = Vec::with_capacity(reals.len());
-        for (place, (plan, checks)) in reals.into_iter().enumerate() {
-            let key = (plan.member.address, plan.member.port);
-            let real = match places.get(&key).and_then(|place| before[*place].take()) {
-                Some(real) => {
-                    kept.insert(place);
-                    self.kept_real(real, plan, checks, out)
-                }
-                None => self.new_real(plan, checks),
-            };
-            now.push(real);
-        }
-        // Those that are gone are told of by the old names.
-        known.reals = before.into_iter().flatten().collect();
-        cancel(known.reals.iter().flat_map(|real| &real.checks), out);
-        for gone in 0..known.reals.len() {
-            info!("service {} no longer exist", known.reals[gone].plan.member.name());
-            known.end_real(gone, "Removing", true, told);
-        }
-        let (has_quorum, rests, history) =
-            (known.has_quorum, known.rests, std::mem::take(&mut known.history));
-        let mut pool = Pool { place, plan, reals: now, has_quorum, rests, history };
-        for place in 0..pool.reals.len() {
-            if !kept.contains(&place) {
-                pool.tell_arrival(place, told);
-                continue;
+    ) -> Rebuilt {
+        let mut old_reals: Vec<Option<Real>> = Vec::new();
+        let mut old_places = HashMap::new();
+        let mut is_renamed = false;
+        if let Some(previous) = &mut previous {
+            is_renamed = previous.plan.name != plan.name || previous.plan.protocol != plan.protocol;
+            if is_renamed {
+                notifications.record_old_names(previous);
             }
-            pool.note_weight(place);
-            if pool.note_life(place) {
-                pool.tell(place, told);
+            for (index, real) in previous.reals.drain(..).enumerate() {
+                old_places.insert((real.plan.member.address, real.plan.member.port), index);
+                old_reals.push(Some(real));
             }
         }
-        let change = pool.assess(false);
-        change.into_iter().for_each(|change| pool.tell_quorum(change, told));
-        pool
+        let mut reals = Vec::with_capacity(real_plans.len());
+        let mut added = Vec::with_capacity(real_plans.len());
+        for (index, (plan, checks)) in real_plans.into_iter().enumerate() {
+            let old_place = old_places.get(&(plan.member.address, plan.member.port));
+            let kept = old_place.and_then(|place| old_reals[*place].take());
+            added.push(kept.is_none());
+            reals.push(match kept {
+                Some(real) => self.kept_real(real, plan, checks, out),
+                None => self.added_real(plan, checks, inherited.reals.remove(&index), out),
+            });
+        }
+        let Some(mut pool) = previous else {
+            let pool = Pool::new(self.new_id(), place, plan, reals);
+            return Rebuilt { pool, origin: Origin::New { had_quorum: inherited.had_quorum }, added };
+        };
+        // Removed real servers are reported under the previous name.
+        pool.reals = old_reals.into_iter().flatten().collect();
+        cancel(pool.reals.iter().flat_map(|real| &real.checks), out);
+        notifications.record_removed(&pool.reals);
+        for removed in 0..pool.reals.len() {
+            info!("service {} no longer exist", pool.reals[removed].plan.member.name());
+            pool.end_real(removed, "Removing", true, notifications.of_state(false));
+        }
+        Rebuilt { pool: Pool { place, plan, reals, ..pool }, origin: Origin::Kept { is_renamed }, added }
     }
 
-    /// Checks that look at the same thing go on; others begin as the real server stands.
     fn kept_real(
         &mut self,
         mut real: Real,
@@ -168,23 +186,118 @@ impl Balancer {
         out: &mut Vec<Action>,
     ) -> Real {
         let birth = real.birth_of_more();
-        let mut before = std::mem::take(&mut real.checks);
-        for plan in checks {
-            let same = before.iter().position(|check| check.plan.subject.is_same(&plan.subject));
-            let check = match same {
+        real.checks = self.carry_checks(real.checks, checks, birth, out);
+        real.plan = plan;
+        real
+    }
+
+    fn added_real(
+        &mut self,
+        plan: RealPlan,
+        checks: Vec<CheckPlan>,
+        inherited: Option<(Birth, Vec<Check>)>,
+        out: &mut Vec<Action>,
+    ) -> Real {
+        let (birth, mut copies) = inherited.unwrap_or((Birth::Added, Vec::new()));
+        for copy in &mut copies {
+            // The original may still exist, and a probe in progress belongs to it.
+            copy.id.0 = self.new_id();
+            copy.rest();
+        }
+        Real::new(plan, self.carry_checks(copies, checks, birth, out))
+    }
+
+    /// Creates the checks for `plans`. Those with the same subject as one in `previous` continue from its state.
+    fn carry_checks(
+        &mut self,
+        mut previous: Vec<Check>,
+        plans: Vec<CheckPlan>,
+        birth: Birth,
+        out: &mut Vec<Action>,
+    ) -> Vec<Check> {
+        let mut checks = Vec::with_capacity(plans.len());
+        for plan in plans {
+            let same = previous.iter().position(|check| check.plan.subject.is_same(&plan.subject));
+            checks.push(match same {
                 Some(same) => {
-                    let mut check = before.remove(same);
+                    let mut check = previous.remove(same);
                     check.adopt(plan);
                     check
                 }
                 None => self.new_check(plan, birth),
-            };
-            real.checks.push(check);
+            });
         }
-        cancel(before.iter(), out);
-        real.plan = plan;
-        real
+        cancel(previous.iter(), out);
+        checks
     }
+}
+
+impl Rebuilt {
+    /// Evaluates the real servers and the quorum. All removals of the reload must already be in `notifications`.
+    fn evaluate(self, notifications: &mut Notifications) -> Pool {
+        let Self { mut pool, origin, added } = self;
+        for (place, is_added) in added.into_iter().enumerate() {
+            let mut has_changed = false;
+            if is_added {
+                if notifications.replaces_removed(&pool.reals[place]) && !pool.reals[place].reports_arrival()
+                {
+                    pool.reals[place].is_known = false;
+                }
+                pool.tell_arrival(place, notifications.of_state(true));
+            } else {
+                pool.note_weight(place);
+                has_changed = pool.note_life(place);
+            }
+            if has_changed || pool.reals[place].is_up_report_due() {
+                pool.tell(place, notifications.of_state(pool.reals[place].is_alive));
+            }
+        }
+        let change = match origin {
+            Origin::New { had_quorum } => {
+                pool.begin_quorum(had_quorum).inspect(|change| pool.log_quorum(*change))
+            }
+            Origin::Kept { .. } => pool.assess(),
+        };
+        if let Some(change) = change {
+            pool.tell_quorum(change, notifications.of_state(pool.has_quorum));
+        }
+        if matches!(origin, Origin::Kept { is_renamed: true }) {
+            notifications.record_new_names(&pool);
+        }
+        pool
+    }
+}
+
+/// For each of `plans`, the state of its kernel services in virtual servers other than its predecessor in `matches`.
+fn inherit_from_others(old: &[Pool], plans: &[Whole], matches: &[Option<usize>]) -> Vec<Inherited> {
+    let mut owners: FxHashMap<ServiceId, usize> = FxHashMap::default();
+    for (index, pool) in old.iter().enumerate() {
+        owners.extend(pool.plan.services.iter().map(|service| (*service, index)));
+    }
+    let inherit = |((plan, reals), predecessor): (&Whole, &Option<usize>)| {
+        let mut inherited = Inherited::default();
+        let mut visited = Vec::from_iter(*predecessor);
+        for service in &plan.services {
+            let Some(owner) = owners.get(service).filter(|owner| !visited.contains(owner)) else { continue };
+            visited.push(*owner);
+            let owner = &old[*owner];
+            inherited.had_quorum |= owner.has_quorum;
+            let destinations: HashMap<_, &Real> =
+                owner.reals.iter().map(|real| (real.plan.member.within(service), real)).collect();
+            for (index, (real, _)) in reals.iter().enumerate() {
+                if let Some(real) = destinations.get(&real.member.within(service)) {
+                    inherited.reals.entry(index).or_insert_with(|| (real.birth_of_more(), copy_probed(real)));
+                }
+            }
+        }
+        inherited
+    };
+    plans.iter().zip(matches).map(inherit).collect()
+}
+
+/// Copies the checks that send probes. The others get their state from the tracked file or the BFD session.
+fn copy_probed(real: &Real) -> Vec<Check> {
+    real.checks.iter().filter(|check| matches!(check.plan.subject, Subject::Looks { .. })).cloned().collect()
 }
 
 fn cancel<'c>(checks: impl Iterator<Item = &'c Check>, out: &mut Vec<Action>) {

@@ -54,10 +54,10 @@ fn each_change_costs_its_own_order() {
                 "add 10.0.0.1:tcp:81",
                 "add 10.0.0.1:tcp:81 > 10.1.0.1:80 1",
                 "add 10.0.0.1:tcp:81 > 10.1.0.2:80 1",
-                "VS [10.0.0.1]:tcp:81 UP",
                 "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
                 "RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
                 "VS [10.0.0.1]:tcp:80 DOWN",
+                "VS [10.0.0.1]:tcp:81 UP",
             ],
         ),
         (
@@ -65,10 +65,10 @@ fn each_change_costs_its_own_order() {
             before.replace("virtual_server 10.0.0.1 80", "virtual_server group G")
                 + "virtual_server_group G {\n 10.0.0.1 80\n}\n",
             &[
-                "VS [G]:0 UP",
                 "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
                 "RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
                 "VS [10.0.0.1]:tcp:80 DOWN",
+                "VS [G]:0 UP",
             ],
         ),
     ];
@@ -180,4 +180,66 @@ fn new_limits_of_a_known_real_server_count() {
     let mut limits: Vec<_> = limits.collect();
     limits.sort_unstable();
     assert_eq!(limits, [(0, 0), (20, 5)]);
+}
+
+/// [`pool`] for the group `name`, without its definition.
+fn group_pool(name: &str, protocol: &str, options: &str) -> String {
+    pool(&format!("smtp_alert no\n{options}"), "weight 3", "weight 2")
+        .replace("virtual_server 10.0.0.1 80", &format!("virtual_server group {name}"))
+        .replace("protocol TCP", &format!("protocol {protocol}"))
+}
+
+fn group(name: &str) -> String {
+    format!("virtual_server_group {name} {{\n10.0.0.1 80\n}}\n")
+}
+
+#[test]
+fn a_renamed_group_keeps_its_check_results_and_its_side_of_the_hysteresis() {
+    let options = "alpha\nquorum 3\nhysteresis 1\nsorry_server 10.9.0.1 80";
+    let text = |name| group(name) + &group_pool(name, "TCP", options);
+    let mut stage = running(&text("OLD"));
+    stage.fails("10.1.0.1:80");
+    stage.run(10);
+    stage.told();
+    stage.reload(&text("NEW"));
+    stage.expect(&[
+        "RS [10.1.0.2]:tcp:80 [OLD]:0 DOWN",
+        "VS [OLD]:0 DOWN",
+        "RS [10.1.0.2]:tcp:80 [NEW]:0 UP",
+        "VS [NEW]:0 UP",
+    ]);
+    stage.passes("10.1.0.1:80");
+    stage.run(1);
+    assert_eq!(stage.kernel.lines().len(), 2);
+}
+
+#[test]
+fn virtual_servers_of_one_group_are_matched_by_protocol() {
+    let [tcp, udp] = ["TCP", "UDP"].map(|protocol| {
+        group_pool("G", protocol, &format!("quorum_up /bin/up{protocol}\nquorum_down /bin/down{protocol}"))
+    });
+    let scripts = |stage: &mut Stage| -> Vec<String> {
+        stage.told().into_iter().filter(|line| line.starts_with("run ")).collect()
+    };
+    let mut stage = running(&(group("G") + &tcp + &udp));
+    stage.reload(&(group("G") + &udp + &tcp));
+    assert_eq!(scripts(&mut stage), [""; 0]);
+    stage.reload(&(group("G") + &tcp));
+    assert_eq!(scripts(&mut stage), ["run /bin/downUDP"]);
+}
+
+#[test]
+fn virtual_servers_of_one_fwmark_are_matched_by_family() {
+    let [ipv4, ipv6] = [("inet", "10.1.0.1"), ("inet6", "fd01::1")].map(|(family, real)| {
+        format!(
+            "virtual_server fwmark 7 {{\nip_family {family}\nlb_kind NAT\nwarmup 0\nquorum_up /bin/up-{family}\n\
+             quorum_down /bin/down-{family}\nreal_server {real} 80 {{\nTCP_CHECK {{ }}\n}}\n}}\n"
+        )
+    });
+    let mut stage = running(&(ipv4.clone() + &ipv6));
+    assert_eq!(std::iter::from_fn(|| stage.scripts.next(stage.now)).count(), 2);
+    stage.reload(&(ipv6.clone() + &ipv4));
+    stage.expect(&[]);
+    stage.reload(&ipv4);
+    assert!(stage.told().contains(&"run /bin/down-inet6".to_owned()));
 }

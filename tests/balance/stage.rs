@@ -11,7 +11,7 @@ use vrrpd::config::{Level, Request, read};
 use vrrpd::simulate::Random;
 use vrrpd::units::Instant;
 use vrrpd::virtual_server::{
-    Action, Balancer, Change, CheckId, Event, Hook, Outcome, Probe, ProbeKind, TableEntry, Turn,
+    Action, Balancer, Change, CheckId, Event, HookQueue, Outcome, Probe, ProbeKind, TableEntry, Turn,
 };
 
 use crate::kernel::Kernel;
@@ -30,8 +30,8 @@ pub(crate) struct Stage {
     looks: BTreeMap<(Instant, CheckId), Arc<Probe>>,
     /// What happened since it was last asked for, without the log.
     told: Vec<String>,
-    /// Scripts that were ordered since somebody took them.
-    pub(crate) hooks: Vec<Hook>,
+    /// The notify scripts; none runs unless the test takes it from here.
+    pub(crate) scripts: HookQueue,
     /// What people who watch were told since somebody took it.
     pub(crate) turns: Vec<Turn>,
     log: Arc<Mutex<Vec<String>>>,
@@ -77,10 +77,17 @@ pub(crate) fn label(probe: &Probe) -> String {
 impl Stage {
     /// A daemon that starts over an empty table.
     pub(crate) fn new(text: &str) -> Self {
-        Self::over(text, &[])
+        Self::daemon_over(text, &[])
     }
 
-    /// One that finds a table; nothing happens before it is told that its time has come.
+    /// A daemon that starts over an existing table.
+    pub(crate) fn daemon_over(text: &str, table: &[TableEntry]) -> Self {
+        let mut stage = Self::over(text, table);
+        stage.balancer.mark_daemon_start();
+        stage
+    }
+
+    /// A respawned checker process over an existing table. Nothing happens before the first [`Event::Due`].
     pub(crate) fn over(text: &str, table: &[TableEntry]) -> Self {
         Self {
             balancer: Balancer::new(&model(text), table, START),
@@ -90,7 +97,7 @@ impl Stage {
             takes: Duration::ZERO,
             looks: BTreeMap::new(),
             told: Vec::new(),
-            hooks: Vec::new(),
+            scripts: HookQueue::default(),
             turns: Vec::new(),
             log: Arc::default(),
             refuses: None,
@@ -189,8 +196,12 @@ impl Stage {
             }
             Action::Run(hook) => {
                 let line = format!("run {}", hook.command.argv.join(" "));
-                self.hooks.push(hook);
+                self.scripts.push(hook);
                 line
+            }
+            Action::AwaitDownScripts => {
+                self.scripts.await_down_scripts(self.now);
+                return None;
             }
             Action::Turned(turn) => {
                 self.turns.push(turn);

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use vrrpd::units::Instant;
-use vrrpd::virtual_server::{Event, HookId, HookQueue};
+use vrrpd::virtual_server::{Event, Hook, HookId, HookQueue};
 
 use crate::stage::Stage;
 
@@ -18,7 +18,6 @@ const SCRIPT: Duration = Duration::from_millis(200);
 /// Scripts that take their time, and what each said last.
 #[derive(Default)]
 struct Scripts {
-    queue: HookQueue,
     running: BTreeMap<(Instant, u64), HookId>,
     started: u64,
     most: usize,
@@ -28,11 +27,10 @@ struct Scripts {
 impl Scripts {
     /// As the worker does it.
     fn turn(&mut self, stage: &mut Stage) {
-        stage.hooks.drain(..).for_each(|hook| self.queue.push(hook));
         while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= stage.now) {
-            self.queue.ended(first.remove());
+            stage.scripts.ended(first.remove());
         }
-        while let Some((id, command)) = self.queue.next(stage.now) {
+        while let Some((id, Hook { command, .. })) = stage.scripts.next(stage.now) {
             self.started += 1;
             self.running.insert((stage.now + SCRIPT, self.started), id);
             self.last_word.insert(command.argv[1].clone(), command.argv[0].clone());
@@ -82,7 +80,7 @@ fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
     all.iter().step_by(2).for_each(|real| stage.passes(real));
     run(&mut stage, &mut scripts, 120);
     assert!(scripts.most <= HookQueue::MOST, "{} scripts at a time", scripts.most);
-    assert!(scripts.queue.is_empty());
+    assert!(stage.scripts.is_empty());
     assert!(mails < 70, "{mails} mails");
     for (place, real) in all.iter().enumerate() {
         let word = if place % 2 == 0 { "/bin/up" } else { "/bin/down" };

@@ -112,7 +112,7 @@ fn a_reload_restores_entries_that_were_removed_or_changed() {
         stage.handle(Event::Reconcile(entries));
         assert_eq!(stage.kernel, before, "case {case}");
         assert_eq!(stage.log().len(), 1, "case {case}");
-        assert!(stage.hooks.is_empty(), "case {case}");
+        assert!(stage.scripts.is_empty(), "case {case}");
     }
 }
 

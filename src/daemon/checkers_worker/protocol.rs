@@ -15,7 +15,7 @@ use crate::virtual_server::{Part, Place, ServerOrder, Turn};
 pub(in crate::daemon) struct Start {
     /// Balance by this.
     pub(in crate::daemon) config: Packed<WorkerConfig>,
-    /// It has no predecessor, whose table would be its own: `lvs_flush` counts.
+    /// It has no predecessor, whose table would be its own: `lvs_flush` applies, and every quorum is reported.
     pub(in crate::daemon) is_first: bool,
     /// The process of a daemon whose supervisor was killed: it may still be emptying the table.
     pub(in crate::daemon) orphan: Option<i32>,
@@ -57,6 +57,8 @@ pub(in crate::daemon) enum Order {
     Dump(Dump),
     /// Give everything up and end.
     Stop,
+    /// A reload has removed the last virtual server: report that as for any removal, then stop.
+    RemoveAll,
     /// End; the kernel goes on balancing (`-I`).
     Leave,
 }

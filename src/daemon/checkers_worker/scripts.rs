@@ -1,24 +1,40 @@
-//! The scripts of real servers and quorums: started when it is their turn, never waited for.
+//! Runs the notify scripts of real servers and quorums in the order that the queue decides.
 
 use std::collections::HashMap;
 use std::future::pending;
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tokio::task::{Id, JoinSet};
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::kernel;
 use crate::script::{Group, ScriptPermissions, Starter};
-use crate::virtual_server::{Hook, HookId, HookQueue};
+use crate::units::Instant;
+use crate::virtual_server::{Hook, HookId, HookQueue, HookSubject};
 
-/// Those that run and those that wait.
+/// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
+const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
+/// How often the time limits of scripts are checked at shutdown.
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The running and the waiting scripts.
 #[derive(Default)]
 pub(super) struct Scripts {
     permissions: ScriptPermissions,
     starter: Starter,
     queue: HookQueue,
-    running: JoinSet<()>,
-    groups: HashMap<Id, (HookId, Group)>,
+    tasks: JoinSet<()>,
+    running: HashMap<Id, Running>,
+    is_stopping: bool,
+}
+
+struct Running {
+    id: HookId,
+    subject: HookSubject,
+    command_line: String,
+    group: Group,
+    started: Instant,
 }
 
 impl Scripts {
@@ -27,66 +43,93 @@ impl Scripts {
         self.permissions = permissions;
     }
 
-    /// Runs this when it is its turn.
+    /// Queues a script, and starts it if the queue allows that.
     pub(super) fn run(&mut self, hook: Hook) {
-        self.queue.push(hook);
+        if let Some(replaced) = self.queue.push(hook) {
+            info!("Script {} reports an outdated state - not run", replaced.command.argv.join(" "));
+        }
         self.start();
     }
 
+    /// See [`HookQueue::await_down_scripts`].
+    pub(super) fn await_down_scripts(&mut self) {
+        self.queue.await_down_scripts(kernel::now());
+    }
+
     fn start(&mut self) {
-        while let Some((id, command)) = self.queue.next(kernel::now()) {
-            let script = command.argv.join(" ");
+        while let Some((id, Hook { subject, command, .. })) = self.queue.next(kernel::now()) {
+            let command_line = command.argv.join(" ");
             let permission = match self.permissions.get(&command) {
                 Ok(permission) => permission.clone(),
                 Err(refusal) => {
-                    warn!("Script {script} {refusal} - not run");
+                    warn!("Script {command_line} {refusal} - not run");
                     self.queue.ended(id);
                     continue;
                 }
             };
+            if self.is_stopping {
+                self.terminate_outdated(subject);
+            }
             let (group, starter) = (Group::default(), self.starter.clone());
-            let own = group.clone();
+            let (task_group, script) = (group.clone(), command_line.clone());
             let args = command.argv.iter().skip(1).cloned().collect();
-            let task = self.running.spawn(async move {
-                match starter.start(group, permission, args, None).await {
-                    // How it ends changes nothing.
+            let task = self.tasks.spawn(async move {
+                match starter.start(task_group, permission, args, None).await {
+                    // The exit status is not used.
                     Ok(mut leader) => drop(leader.ended().await),
                     Err(error) => warn!("Script {script} cannot be started: {error}"),
                 }
             });
-            self.groups.insert(task.id(), (id, own));
+            self.running
+                .insert(task.id(), Running { id, subject, command_line, group, started: kernel::now() });
         }
     }
 
-    /// Waits until another one can start, and starts it; for ever while none runs. Cancel-safe.
+    /// A slow `quorum_up` must not finish after the final `quorum_down` and undo it.
+    fn terminate_outdated(&self, subject: HookSubject) {
+        for script in self.running.values().filter(|script| script.subject == subject) {
+            warn!("Script {} reports an outdated state at shutdown; terminating it", script.command_line);
+            script.group.end(Signal::SIGTERM);
+        }
+    }
+
+    /// Waits until another script can start, and starts it; forever while none runs. Cancel-safe.
     pub(super) async fn next(&mut self) {
-        let patience = self.queue.deadline();
-        let patience = async {
-            match patience {
+        let deadline = self.queue.deadline();
+        let deadline = async {
+            match deadline {
                 Some(end) => tokio::time::sleep(end.since(kernel::now())).await,
                 None => pending().await,
             }
         };
         let ended = tokio::select! {
-            Some(ended) = self.running.join_next_with_id() => ended,
-            () = patience => return self.start(),
-            else => return pending().await,
+            Some(ended) = self.tasks.join_next_with_id() => ended,
+            () = deadline => return self.start(),
         };
-        if let Some((id, _)) = self.groups.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id)) {
-            self.queue.ended(id);
+        if let Some(script) = self.running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id)) {
+            self.queue.ended(script.id);
         }
         self.start();
     }
 
-    /// Until all have ended.
-    pub(super) async fn finish(&mut self) {
-        while !self.running.is_empty() {
-            self.next().await;
+    /// Runs all remaining scripts at shutdown, and calls `heartbeat` regularly meanwhile.
+    ///
+    /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
+    pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
+        let (stopped, limit) = (kernel::now(), child_wait_time.max(MIN_TIME_AT_STOP));
+        self.is_stopping = true;
+        self.queue.stop(stopped);
+        while !self.running.is_empty() || !self.queue.is_empty() {
+            heartbeat();
+            let _ = tokio::time::timeout(STOP_POLL_INTERVAL, self.next()).await;
+            let now = kernel::now();
+            let is_overdue = |_: &Id, script: &mut Running| now.since(script.started.max(stopped)) >= limit;
+            for (_, script) in self.running.extract_if(is_overdue) {
+                warn!("Script {} still runs after child_wait_time; killing it", script.command_line);
+                script.group.end(Signal::SIGKILL);
+                self.queue.ended(script.id);
+            }
+            self.start();
         }
-    }
-
-    /// The time to stop is over.
-    pub(super) fn kill_all(&self) {
-        self.groups.values().for_each(|(_, group)| group.end(Signal::SIGKILL));
     }
 }

@@ -18,7 +18,7 @@ use super::turns::Turns;
 use crate::bfd;
 use crate::checker::Means;
 use crate::cli::ProgramName;
-use crate::config::model::GlobalDefs;
+use crate::config::model::{GlobalDefs, Model};
 use crate::daemon::bfd_worker::Listener;
 use crate::daemon::process::channel::{self, Receiver, Sender};
 use crate::daemon::process::doing::Doing;
@@ -41,7 +41,7 @@ const RETRY: Duration = Duration::from_secs(10);
 const ORPHAN: Duration = Duration::from_secs(5);
 /// What is told at a time of virtual and real servers.
 const PIECES: usize = 128;
-/// Time for the scripts of a stop, for readers of its lines and for the supervisor.
+/// Time at shutdown for FIFO readers, the supervisor and dumps.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
 /// Balances until the end of its supervisor or of the daemon.
@@ -98,8 +98,16 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     };
     let surroundings = Surroundings::new(start.traces, start.is_master, start.is_first);
     let dumps = Dumps::new(start.config);
-    let mut worker =
-        Worker::start(config, start.orders, dumps, ipvs, surroundings, (reports, sessions), sign).await?;
+    let mut worker = Worker::start(
+        (config, start.is_first),
+        start.orders,
+        dumps,
+        ipvs,
+        surroundings,
+        (reports, sessions),
+        sign,
+    )
+    .await?;
     worker.run(&mut orders).await?;
     worker.finish().await;
     Ok(())
@@ -163,7 +171,7 @@ enum Wake {
 
 impl Worker {
     async fn start(
-        config: WorkerConfig,
+        (config, is_first): (WorkerConfig, bool),
         orders: Vec<ServerOrder>,
         dumps: Dumps,
         (mut ipvs, table): (Ipvs, Vec<TableEntry>),
@@ -207,6 +215,9 @@ impl Worker {
         drop(model);
         worker.scripts.set_permissions(permissions);
         worker.fifos.reopen(&fifos);
+        if is_first {
+            worker.balancer.mark_daemon_start();
+        }
         worker.handle(Event::Orders(orders));
         facts.into_iter().for_each(|fact| worker.see(fact));
         numbers.into_iter().for_each(|fact| worker.handle(of_file(fact)));
@@ -271,10 +282,11 @@ impl Worker {
                 // A signal, or the supervisor is gone.
                 Wake::Order(None) if self.leaves_table => self.stopped = true,
                 // Nobody sends a second first message.
-                Wake::Order(Some(Order::Stop | Order::Run(_)) | None) => {
-                    self.handle(Event::Stop);
-                    self.surroundings.put_back(&mut self.ipvs);
-                    self.stopped = true;
+                Wake::Order(Some(Order::Stop | Order::Run(_)) | None) => self.stop(),
+                Wake::Order(Some(Order::RemoveAll)) => {
+                    let global = self.dumps.config().unpack().model.global;
+                    self.handle(Event::Reload(Box::new(Model { global, ..Model::default() })));
+                    self.stop();
                 }
                 Wake::Nothing => {}
             }
@@ -398,6 +410,7 @@ impl Worker {
                 Action::Check(id, probe) => self.looks.begin(id, &probe, &self.means),
                 Action::Cancel(id) => self.looks.cancel(id),
                 Action::Run(hook) => self.scripts.run(hook),
+                Action::AwaitDownScripts => self.scripts.await_down_scripts(),
                 Action::Turned(turn) => self.turns.add(turn),
                 Action::Tell(line) => self.fifos.write(&line),
                 Action::Mail { subject, body } => self.report(&Report::Mail(Alert { subject, body })),
@@ -446,14 +459,19 @@ impl Worker {
         tell(&mut self.reports, report);
     }
 
+    fn stop(&mut self) {
+        self.handle(Event::Stop);
+        self.surroundings.put_back(&mut self.ipvs);
+        self.stopped = true;
+    }
+
     async fn finish(&mut self) {
         self.sign.alive(kernel::now() + 2 * LAST_WORDS);
         self.looks.end();
-        let ended = tokio::time::timeout(LAST_WORDS, self.scripts.finish());
-        let (ended, ()) = tokio::join!(ended, self.fifos.finish(LAST_WORDS));
-        if ended.is_err() {
-            self.scripts.kill_all();
-        }
+        let child_wait_time = self.dumps.config().unpack().model.global.child_wait_time;
+        let scripts =
+            self.scripts.finish(child_wait_time, || self.sign.alive(kernel::now() + 2 * LAST_WORDS));
+        tokio::join!(scripts, self.fifos.finish(LAST_WORDS));
         drop(tokio::time::timeout(LAST_WORDS, self.reports.flush()).await);
         self.dumps.finish(LAST_WORDS);
     }

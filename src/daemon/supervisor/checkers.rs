@@ -7,6 +7,7 @@ use std::future::pending;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
+use std::pin::pin;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -18,11 +19,13 @@ use crate::config::model::{Balancing, FirewallMarks, GlobalDefs, InstanceKey, Mo
 use crate::control::{ServerDuty, ServerWish};
 use crate::daemon::checkers_worker::protocol::{Order, Report, Start, Traces};
 use crate::daemon::process::child::{Child, ChildEvent};
+use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::respawn::Restarts;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
+use crate::daemon::systemd;
 use crate::daemon::vrrp_worker::protocol::{WorkerConfig, listeners};
 use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
 use crate::engine::{Balanced, Unserved};
@@ -36,7 +39,7 @@ use crate::vrrp::State;
 const LATER: &str = "noted; it counts as soon as virtual servers are served again";
 /// Why nothing is known of virtual servers.
 const GONE: &str = "the process that balances does not run";
-/// How long it may take to give everything up.
+/// How long the checker process may go without a heartbeat at shutdown.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The process of the moment, if there is one, and what it is to do.
@@ -234,7 +237,7 @@ impl Checkers {
         let forgets = self.set(config);
         match (&mut self.child, &self.config) {
             (Some(child), Some(config)) => child.order(&Order::Reload(config.clone())),
-            (Some(child), None) => child.order(&Order::Stop),
+            (Some(child), None) => child.order(&Order::RemoveAll),
             (None, _) => return self.start(),
         }
         if forgets {
@@ -269,7 +272,7 @@ impl Checkers {
                 let orders = self.orders.all().to_vec();
                 child.order(&Order::Run(Start { config, is_first, orphan, is_master, traces, orders }));
                 match (&self.config, &before) {
-                    (None, _) => child.order(&Order::Stop),
+                    (None, _) => child.order(&Order::RemoveAll),
                     (Some(config), Some(before)) if !config.is(before) => {
                         child.order(&Order::Reload(config.clone()));
                     }
@@ -449,7 +452,20 @@ impl Checkers {
                 }
             }
         };
-        let ended = tokio::time::timeout(PATIENCE, end).await;
+        let ended = {
+            let mut end = pin!(end);
+            // The process sends heartbeats while it waits for notify scripts, and enforces `child_wait_time` itself.
+            loop {
+                let since = kernel::now();
+                systemd::extend(PATIENCE);
+                let ended = tokio::time::timeout(PATIENCE, &mut end).await;
+                if ended.is_ok()
+                    || self.sign.last_sign().is_none_or(|sign| sign < since + heartbeat::INTERVAL)
+                {
+                    break ended;
+                }
+            }
+        };
         if ended.is_err() {
             error!("the healthcheck process does not stop; killing it");
             child.kill();

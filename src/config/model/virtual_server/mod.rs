@@ -152,7 +152,7 @@ impl VirtualServer {
 
     /// Whether both serve the same clients.
     pub fn is_same_service(&self, other: &Self) -> bool {
-        self.service == other.service && self.protocol == other.protocol
+        self.service == other.service && self.protocol == other.protocol && self.family == other.family
     }
 
     /// Everything that it may run.
