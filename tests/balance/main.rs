@@ -7,12 +7,16 @@ mod kernel;
 mod stage;
 
 mod checks;
+mod edits;
 mod farm;
 mod orders;
+mod outcome;
 mod quorum;
 mod referee;
 mod rejections;
 mod reload;
+mod reload_differential;
+mod restart;
 mod simulation;
 mod start;
 mod status;

@@ -1,0 +1,125 @@
+//! A balancer with simulated notify scripts, and the outcome that the differential reload tests compare.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use vrrpd::simulate::Random;
+use vrrpd::units::Instant;
+use vrrpd::virtual_server::HookId;
+
+use crate::edits::{Config, HOSTS, health_address};
+use crate::kernel::Kernel;
+use crate::stage::Stage;
+
+/// The program of simulated scripts; it is never run.
+pub(crate) const SCRIPT: &str = "/bin/notify";
+/// Long enough for every check to have run and every script to have finished.
+pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(15);
+
+/// For each host, starting with number 1, whether it is up.
+pub(crate) type Health = [bool; HOSTS];
+
+/// What must not depend on the reloads that led to a configuration.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Outcome {
+    pub(crate) table: Kernel,
+    /// The servers that are up according to the scripts.
+    pub(crate) up: BTreeSet<String>,
+}
+
+/// The net effect of notify scripts.
+#[derive(Default)]
+pub(crate) struct Effects {
+    /// The state that the last finished script of each server has set.
+    reported: BTreeMap<String, bool>,
+    /// For each configured real server, the state that scripts assume until one has run.
+    assumed: BTreeMap<String, bool>,
+}
+
+impl Effects {
+    /// Must be called for every configuration that is loaded.
+    pub(crate) fn configure(&mut self, config: &Config) {
+        let states = config.servers.iter().flat_map(|server| server.initial_states());
+        let keep_first = |(name, is_up)| {
+            let is_up = self.assumed.get(&name).copied().unwrap_or(is_up);
+            (name, is_up)
+        };
+        self.assumed = states.map(keep_first).collect();
+    }
+
+    pub(crate) fn record(&mut self, state: &str, name: &str) {
+        self.reported.insert(name.to_owned(), state == "up");
+    }
+
+    pub(crate) fn up(&self) -> BTreeSet<String> {
+        let mut states = self.assumed.clone();
+        states.extend(self.reported.clone());
+        states.into_iter().filter_map(|(name, is_up)| is_up.then_some(name)).collect()
+    }
+}
+
+/// A balancer whose scripts go through the real queue and take effect after a random time.
+pub(crate) struct Simulated {
+    pub(crate) stage: Stage,
+    pub(crate) effects: Effects,
+    /// The virtual servers that are up according to the FIFO.
+    pub(crate) fifo_up: BTreeSet<String>,
+    running: Vec<(Instant, HookId, Vec<String>)>,
+    random: Random,
+}
+
+impl Simulated {
+    pub(crate) fn new(stage: Stage, config: &Config, health: Health, seed: u64) -> Self {
+        let (effects, fifo_up) = Default::default();
+        let mut simulated = Self { stage, effects, fifo_up, running: Vec::new(), random: Random::new(seed) };
+        simulated.effects.configure(config);
+        simulated.set_health(health);
+        simulated
+    }
+
+    /// A fresh start over an empty table, once it has settled.
+    pub(crate) fn fresh(config: &Config, health: Health) -> Self {
+        let mut simulated = Self::new(Stage::new(&config.text(SCRIPT)), config, health, 0);
+        simulated.run_for(SETTLE_TIME);
+        simulated
+    }
+
+    pub(crate) fn set_health(&mut self, health: Health) {
+        for (address, is_up) in (1..).map(health_address).zip(health) {
+            if is_up { self.stage.passes(&address) } else { self.stage.fails(&address) }
+        }
+    }
+
+    pub(crate) fn run_for(&mut self, time: Duration) {
+        let end = self.stage.now + time;
+        while self.stage.now < end {
+            self.run_scripts();
+            let exits = self.running.iter().map(|(exit, ..)| *exit);
+            self.stage.step(exits.chain(self.stage.scripts.deadline()).fold(end, Instant::min));
+        }
+        for line in self.stage.told() {
+            // The IPv4 and the IPv6 service of a fwmark have the same name.
+            let name = line.strip_prefix("VS ").filter(|name| !name.starts_with("FWM"));
+            match name.and_then(|name| name.rsplit_once(' ')) {
+                Some((name, "UP")) => drop(self.fifo_up.insert(name.to_owned())),
+                Some((name, _)) => drop(self.fifo_up.remove(name)),
+                None => {}
+            }
+        }
+    }
+
+    fn run_scripts(&mut self) {
+        let now = self.stage.now;
+        for (_, id, argv) in self.running.extract_if(.., |(exit, ..)| *exit <= now) {
+            self.effects.record(&argv[1], &argv[2]);
+            self.stage.scripts.ended(id);
+        }
+        while let Some((id, hook)) = self.stage.scripts.next(now) {
+            self.running.push((now + self.random.up_to(Duration::from_secs(2)), id, hook.command.argv));
+        }
+    }
+
+    pub(crate) fn outcome(&self) -> Outcome {
+        Outcome { table: self.stage.kernel.clone(), up: self.effects.up() }
+    }
+}

@@ -1,0 +1,139 @@
+//! After any sequence of reloads, the IPVS table and the net effect of notify scripts equal those of a fresh start.
+//!
+//! `SEEDS=N` sets the number of sequences; a failure names its seed. `tests/reloads` runs some against the real daemon.
+
+use std::time::Duration;
+
+use vrrpd::simulate::Random;
+use vrrpd::virtual_server::Event;
+
+use crate::edits::{Config, HOSTS};
+use crate::outcome::{Health, SCRIPT, SETTLE_TIME, Simulated};
+use crate::stage::{Stage, model};
+
+const SEEDS: u64 = 100;
+const ROUNDS: usize = 15;
+
+#[test]
+fn any_sequence_of_reloads_ends_like_a_fresh_start() {
+    let seeds = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
+    for seed in 0..seeds {
+        let mut run = Run::new(seed);
+        (0..ROUNDS).for_each(|_| run.round());
+        run.shut_down();
+    }
+}
+
+struct Run {
+    seed: u64,
+    random: Random,
+    config: Config,
+    health: Health,
+    subject: Simulated,
+    /// The configurations of this round, for failure messages.
+    history: String,
+}
+
+impl Run {
+    fn new(seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let config = Config::random(&mut random);
+        let health = std::array::from_fn(|_| random.chance(600));
+        let subject = Simulated::fresh(&config, health);
+        Self { seed, random, config, health, subject, history: String::new() }
+    }
+
+    fn round(&mut self) {
+        self.history = format!("seed {}, health {:?}\n{}", self.seed, self.health, self.config.text(SCRIPT));
+        self.subject.stage.log();
+        self.subject.stage.takes = self.random.up_to(Duration::from_millis(500));
+        let old = self.config.clone();
+        if self.random.chance(100) {
+            self.restart_over_table();
+        } else {
+            self.reload();
+            self.assert_dead_servers_stay_out(&old);
+        }
+        // More changes arrive while checks and scripts are still running.
+        while self.random.chance(600) {
+            let pause = self.random.up_to(Duration::from_secs(2));
+            self.subject.run_for(pause);
+            if self.random.chance(400) {
+                self.reload();
+            } else {
+                self.health[self.random.below(HOSTS)] ^= true;
+                self.subject.set_health(self.health);
+            }
+        }
+        self.subject.run_for(SETTLE_TIME);
+        self.assert_same_as(&Simulated::fresh(&self.config, self.health));
+    }
+
+    /// Chooses between a full and a partial reload as the checker process does.
+    fn reload(&mut self) {
+        let old = model(&self.config.text(SCRIPT));
+        self.config = self.config.edited(&mut self.random);
+        let text = self.config.text(SCRIPT);
+        self.history += &format!("\nreload, health {:?}\n{text}", self.health);
+        let new = Box::new(model(&text));
+        assert_eq!(new.virtual_servers.len(), self.config.servers.len(), "{text}");
+        let pairs = || old.virtual_servers.iter().zip(&new.virtual_servers);
+        let is_partial = old.virtual_server_groups == new.virtual_server_groups
+            && old.virtual_servers.len() == new.virtual_servers.len()
+            && pairs().all(|(old, new)| old.is_same_service(new));
+        let changed =
+            pairs().enumerate().filter(|(_, (old, new))| old != new).map(|(place, _)| place).collect();
+        self.subject.effects.configure(&self.config);
+        self.subject.stage.handle(if is_partial {
+            Event::ReloadSome(new, changed)
+        } else {
+            Event::Reload(new)
+        });
+    }
+
+    /// A reboot after which the table has been restored: the effects of earlier scripts are gone.
+    fn restart_over_table(&mut self) {
+        self.history += "\nrestart";
+        let stage = Stage::daemon_over(&self.config.text(SCRIPT), &self.subject.stage.kernel.entries());
+        self.subject = Simulated::new(stage, &self.config, self.health, self.random.draw());
+        self.subject.run_for(Duration::from_millis(1));
+    }
+
+    /// Called right after a reload of a settled state, before any check has run again.
+    fn assert_dead_servers_stay_out(&self, old: &Config) {
+        let dead = |config: &Config| {
+            let mut entries = Vec::new();
+            for server in &config.servers {
+                for real in
+                    server.reals.iter().filter(|real| real.check.is_some() && !self.health[real.host - 1])
+                {
+                    let destination = format!("{}:80", server.real_address(real.host));
+                    entries
+                        .extend(config.services(server).into_iter().map(|name| (name, destination.clone())));
+                }
+            }
+            entries
+        };
+        let was_dead = dead(old);
+        for (service, real) in dead(&self.config).iter().filter(|entry| was_dead.contains(entry)) {
+            let weight = self.subject.stage.kernel.weight(service, real).unwrap_or(0);
+            assert_eq!(weight, 0, "{real} is back in {service}: {}", self.history);
+        }
+    }
+
+    fn shut_down(&mut self) {
+        let mut fresh = Simulated::fresh(&self.config, self.health);
+        for simulated in [&mut fresh, &mut self.subject] {
+            simulated.stage.handle(Event::Stop);
+            simulated.stage.scripts.stop(simulated.stage.now);
+            simulated.run_for(SETTLE_TIME);
+        }
+        self.assert_same_as(&fresh);
+    }
+
+    fn assert_same_as(&mut self, fresh: &Simulated) {
+        let context = format!("{}\n{}", self.history, self.subject.stage.log().join("\n"));
+        assert_eq!(self.subject.outcome(), fresh.outcome(), "{context}");
+        assert_eq!(self.subject.fifo_up, fresh.fifo_up, "{context}");
+    }
+}

@@ -1,0 +1,55 @@
+//! A daemon that starts over an existing IPVS table: after `ipvsadm -R` at boot, or after a stop with `-I`.
+
+use crate::stage::Stage;
+use crate::start::pool;
+
+const UP: &str = "VS [10.0.0.1]:tcp:80 UP";
+const DOWN: &str = "VS [10.0.0.1]:tcp:80 DOWN";
+
+/// A new daemon over the table that an earlier one left while the servers in `dead` were down.
+fn restarted(options: &str, dead: &[&str]) -> Stage {
+    let text = pool(&format!("smtp_alert no\n{options}"), "", "");
+    let mut earlier = Stage::new(&text);
+    dead.iter().for_each(|server| earlier.fails(server));
+    earlier.run(5);
+    let mut stage = Stage::daemon_over(&text, &earlier.kernel.entries());
+    stage.run(0);
+    stage
+}
+
+#[test]
+fn quorum_is_reported_at_daemon_start_without_changing_the_table() {
+    restarted("quorum_up /bin/up", &[]).expect(&["run /bin/up", UP]);
+    restarted("", &["10.1.0.1:80"]).expect(&[UP]);
+    restarted("quorum 2", &["10.1.0.1:80"]).expect(&[DOWN]);
+    restarted("quorum 2\nsorry_server 10.9.0.1 80", &["10.1.0.1:80"]).expect(&[DOWN]);
+}
+
+#[test]
+fn a_restored_service_without_servers_starts_like_a_new_one() {
+    restarted("", &["10.1.0.1:80", "10.1.0.2:80"]).expect(&[
+        "add 10.0.0.1:tcp:80 > 10.1.0.1:80 1",
+        "add 10.0.0.1:tcp:80 > 10.1.0.2:80 1",
+        UP,
+    ]);
+}
+
+#[test]
+fn with_alpha_a_restored_quorum_is_reported_only_after_a_check_has_passed() {
+    let mut stage = restarted("alpha", &[]);
+    stage.expect(&[]);
+    stage.run(1);
+    stage.expect(&[
+        "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 UP",
+        UP,
+        "RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 UP",
+    ]);
+
+    let mut stage = restarted("alpha", &[]);
+    stage.fails("10.1.0.1:80");
+    stage.fails("10.1.0.2:80");
+    stage.run(30);
+    let told = stage.told();
+    assert!(!told.iter().any(|line| line.ends_with("UP")), "{told:?}");
+    assert_eq!(told.last().unwrap(), DOWN);
+}
