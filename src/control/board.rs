@@ -1,6 +1,6 @@
 //! Everything that is known of the node: what its configuration describes, how instances are, how they came to be so.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,11 +8,12 @@ use chrono::DateTime;
 use serde::{Deserialize, Serialize};
 
 use super::description::{DescribedInstance, Description};
+use super::identity::Identity;
 use super::pool_view::{Explained, VirtualServer};
 use super::pools::{self, Pools};
 use super::snmp::{Links, Objects, Oid};
 use super::standing::Standing;
-use super::told::{Daemon, Overall};
+use super::told::{Daemon, Overall, Slice};
 use super::view::{
     Address, Change, Conflict, Fault, FenceRemark, Instance, Master, NoLease, Node, Refusal, Reload, SCHEMA,
     Service, Timestamp, Weight, Why,
@@ -27,6 +28,8 @@ use crate::vrrp::{self, Duty, Reason, State, master_down};
 
 /// Changes that are kept of each instance.
 pub(super) const CHANGES: usize = 32;
+/// Limit on state changes that wait for a reload to complete: a few for each of thousands of new instances.
+const MAX_DEFERRED: usize = 16 * 1024;
 
 /// An instance by its name, as the worker tells of it.
 pub(super) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
@@ -36,6 +39,9 @@ pub(super) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
 pub struct Changed {
     /// Name of the instance.
     pub name: Arc<str>,
+    /// `None` in the history inherited from a version without identities; the name identifies the instance then.
+    #[serde(default)]
+    pub identity: Option<Identity>,
     /// When.
     pub at: units::Instant,
     /// Its state since.
@@ -48,6 +54,10 @@ pub struct Changed {
 #[derive(Debug, Default)]
 pub struct Board {
     description: Description,
+    /// Index into `description.instances`. The maps below are keyed by the names in `description`.
+    by_identity: HashMap<Identity, usize>,
+    /// State changes of instances that the worker already runs, but that `description` lacks until the reload completes.
+    deferred: Vec<Changed>,
     daemon: Daemon,
     overall: Overall,
     statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
@@ -64,18 +74,70 @@ pub struct Board {
 }
 
 impl Board {
-    /// Another configuration runs; what is no longer in it is forgotten.
-    pub fn describe(&mut self, description: Description) {
-        self.description = description;
+    /// Switches to another configuration and returns the instances that it removes. An instance that stays keeps its status,
+    /// history and counters under its new name.
+    pub(super) fn describe(&mut self, description: Description) -> Vec<DescribedInstance> {
+        let previous = std::mem::replace(&mut self.description, description).instances;
+        let instances = &self.description.instances;
+        self.by_identity = instances.iter().enumerate().map(|(place, one)| (one.identity, place)).collect();
+        let mut new_names: HashMap<String, Arc<str>> = HashMap::new();
+        let mut removed = Vec::new();
+        for one in previous {
+            match self.by_identity.get(&one.identity) {
+                Some(place) => drop(new_names.insert(one.name, instances[*place].name.as_str().into())),
+                None => removed.push(one),
+            }
+        }
+        let rename = |name: &str| new_names.get(name).cloned();
+        let statuses = self.statuses.drain().filter_map(|(name, status)| Some((rename(&name)?, status)));
+        self.statuses = statuses.collect();
+        let changes = self.changes.drain().filter_map(|(name, changes)| Some((rename(&name)?, changes)));
+        self.changes = changes.collect();
+        for (name, changes) in &mut self.changes {
+            for change in changes.iter_mut().filter(|change| *change.name != **name) {
+                change.name = name.to_string();
+            }
+        }
+        self.transitions = std::mem::take(&mut self.transitions)
+            .into_iter()
+            .filter_map(|((name, to, reason), count)| Some(((rename(&name)?, to, reason), count)))
+            .collect();
         // The new SNMP rows have no ifIndex yet. Emptying the cache makes `settle` assign them.
         self.links = Links::default();
-        let names: HashSet<&str> = self.description.instances.iter().map(|one| one.name.as_str()).collect();
-        self.statuses.retain(|name, _| names.contains(&**name));
-        self.changes.retain(|name, _| names.contains(&**name));
-        self.transitions.retain(|(name, ..), _| names.contains(&**name));
         if !self.balances() {
             self.pools = Pools::default();
         }
+        removed
+    }
+
+    /// Returns the state changes that were waiting for the current description, oldest first.
+    pub(super) fn take_deferred(&mut self) -> Vec<Changed> {
+        let mut deferred = std::mem::take(&mut self.deferred);
+        deferred.retain(|changed| self.subject_of(changed).is_some());
+        deferred
+    }
+
+    /// Returns the instance whose state changed, with its position in the configuration.
+    pub(super) fn subject_of(&self, changed: &Changed) -> Option<(usize, &DescribedInstance)> {
+        let instances = &self.description.instances;
+        let place = match changed.identity {
+            Some(identity) => *self.by_identity.get(&identity)?,
+            None => instances.iter().position(|one| *one.name == *changed.name)?,
+        };
+        Some((place, instances.get(place)?))
+    }
+
+    /// Gives the instances of `slice` the names that they have in the current description, and drops those that it lacks.
+    /// During a reload the worker is one configuration ahead.
+    pub fn use_described_names(&self, slice: &mut Slice) {
+        let mut identities = std::mem::take(&mut slice.identities).into_iter();
+        slice.instances.retain_mut(|(name, ..)| {
+            let Some(place) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
+                return false;
+            };
+            *name = self.description.instances[*place].name.as_str().into();
+            true
+        });
     }
 
     /// There are virtual servers to be asked for.
@@ -125,11 +187,19 @@ impl Board {
         }
     }
 
-    /// Takes a change down; answers it as it is shown, `None` when it is none.
+    /// Records a state change and returns it for display. Returns `None` if the state is the same as before, or if the change
+    /// is deferred until a reload completes.
     pub fn change(&mut self, changed: &Changed) -> Option<Change> {
+        let Some((_, subject)) = self.subject_of(changed) else {
+            if self.deferred.len() < MAX_DEFERRED {
+                self.deferred.push(changed.clone());
+            }
+            return None;
+        };
+        let name: Arc<str> = subject.name.as_str().into();
         let to = word(changed.state).to_owned();
         let at = self.time(changed.at);
-        let before = self.changes.entry(changed.name.clone()).or_default();
+        let before = self.changes.entry(name.clone()).or_default();
         let from = before.back().map(|last| last.to.clone());
         if from.as_ref() == Some(&to) {
             // The successor of a worker says where it goes on.
@@ -138,14 +208,14 @@ impl Board {
         self.count(changed, 1);
         let change = Change {
             at,
-            name: changed.name.to_string(),
+            name: name.to_string(),
             real_server: None,
             from,
             to,
             reason: changed.reason.word().to_owned(),
             detail: changed.reason.to_string(),
         };
-        let before = self.changes.entry(changed.name.clone()).or_default();
+        let before = self.changes.entry(name).or_default();
         before.push_back(change.clone());
         if before.len() > CHANGES {
             before.pop_front();
@@ -160,7 +230,8 @@ impl Board {
 
     /// So many changes of this kind have been, of which only their number is known.
     pub fn count(&mut self, changed: &Changed, times: u64) {
-        let key = (changed.name.clone(), word(changed.state), changed.reason.word());
+        let Some((_, subject)) = self.subject_of(changed) else { return };
+        let key = (subject.name.as_str().into(), word(changed.state), changed.reason.word());
         *self.transitions.entry(key).or_default() += times;
     }
 

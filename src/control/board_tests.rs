@@ -26,7 +26,7 @@ const TWO: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npr
                    vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
 
 fn changed(name: &str, seconds: u64, state: State, reason: Reason) -> Changed {
-    Changed { name: name.into(), at: at(seconds), state, reason }
+    Changed { name: name.into(), identity: None, at: at(seconds), state, reason }
 }
 
 #[test]
@@ -42,6 +42,31 @@ fn the_last_changes_are_kept_and_a_successor_repeats_none() {
     assert_eq!(board.changes["web"].len(), CHANGES);
     board.describe(Description::default());
     assert!(board.changes.is_empty(), "nobody asks for an instance that is gone");
+}
+
+#[test]
+fn changes_reported_during_a_reload_reach_the_right_instance() {
+    let text = TWO.replace("instance web", "instance old").replace("instance db", "instance web");
+    let next = board(&text.replace("instance old", "instance db").replace("id 52", "id 53")).description;
+    let reported = |place: usize, state| {
+        let one = &next.instances[place];
+        Changed { identity: Some(one.identity), ..changed(&one.name, 9, state, Reason::Start) }
+    };
+    // VRID 51 is renamed from web to db, VRID 52 (db) is removed, and the new VRID 53 takes the name web.
+    let mut board = board(TWO);
+    board.change(&changed("web", 1, State::Backup, Reason::Start));
+    board.change(&changed("db", 1, State::Fault, Reason::Fault));
+    assert_eq!(board.change(&reported(0, State::Master)).unwrap().name, "web");
+    assert_eq!(board.change(&reported(1, State::Backup)), None);
+    assert_eq!([board.state("web"), board.state("db")], [State::Master, State::Fault]);
+
+    let removed = board.describe(next.clone());
+    assert_eq!(removed.iter().map(|one| one.vrid).collect::<Vec<_>>(), [52]);
+    assert_eq!(board.take_deferred(), [reported(1, State::Backup)]);
+    assert_eq!([board.state("web"), board.state("db")], [State::Init, State::Master]);
+    assert!(board.last_changes(9).iter().all(|change| change.name == "db"));
+    let transitions: Vec<_> = board.transitions().collect();
+    assert_eq!(transitions, [("db", "backup", "start", 1), ("db", "master", "start", 1)]);
 }
 
 #[test]

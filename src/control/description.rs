@@ -6,8 +6,9 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::dbus;
+use super::identity::Identity;
 use super::snmp::{self, Objects};
-use crate::config::model::{MetricNames, Model, OwnInterface, Preemption, VrrpInstance};
+use crate::config::model::{InitialState, MetricNames, Model, OwnInterface, Preemption, VrrpInstance};
 use crate::units::Family;
 
 /// Everything that is shown of a configuration.
@@ -24,6 +25,8 @@ pub struct Description {
     pub(super) objects: Option<Objects>,
     /// Managers are told of changes too.
     pub(super) notifies: bool,
+    /// KEEPALIVED-MIB's traps for instances and sync groups are enabled.
+    pub(super) instance_traps: bool,
     /// Programs hear of this node without asking.
     pub(super) always_answers: bool,
     /// Where it is on D-Bus.
@@ -44,6 +47,7 @@ pub(super) struct OnBus {
 /// An instance as the file has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct DescribedInstance {
+    pub(super) identity: Identity,
     pub(super) name: String,
     pub(super) interface: Option<String>,
     pub(super) vrid: u8,
@@ -51,6 +55,9 @@ pub(super) struct DescribedInstance {
     pub(super) group: Option<String>,
     pub(super) priority: u8,
     pub(super) preempt: bool,
+    pub(super) initial_state: InitialState,
+    /// `notify_deleted`: removal by a reload is reported as DELETED instead of FAULT.
+    pub(super) reports_deleted: bool,
     pub(super) down_timer_adverts: u8,
     /// With prefix length, and where each belongs.
     pub(super) addresses: Vec<(String, Option<String>)>,
@@ -73,9 +80,10 @@ impl Description {
                 groups.entry(name.as_str()).or_insert(&group.name);
             }
         }
-        let instances = model.instances.iter().map(|instance| DescribedInstance {
+        let identified = model.instances.iter().zip(Identity::of_all(&model.instances));
+        let instances = identified.map(|(instance, identity)| DescribedInstance {
             group: groups.get(instance.name.as_str()).map(|name| (*name).clone()),
-            ..DescribedInstance::of(instance)
+            ..DescribedInstance::of(instance, identity)
         });
         let node = model.global.router_id.as_deref().unwrap_or(node);
         let bus = &model.global.message_bus;
@@ -91,6 +99,7 @@ impl Description {
             balances: !model.virtual_servers.is_empty(),
             objects: snmp::objects(model, node),
             notifies: model.global.snmp.traps,
+            instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
             always_answers: model.global.always_answers(),
             message_bus: bus.enabled.then(on_bus),
         }
@@ -98,13 +107,14 @@ impl Description {
 }
 
 impl DescribedInstance {
-    fn of(instance: &VrrpInstance) -> Self {
+    fn of(instance: &VrrpInstance, identity: Identity) -> Self {
         let address = |address| {
             let device = instance.device_of(address).map(ToString::to_string);
             (address.prefix.to_string(), device)
         };
         let own = |own: &OwnInterface| (own.name.to_string(), own.parent.to_string());
         Self {
+            identity,
             name: instance.name.clone(),
             interface: instance.interface.as_ref().map(ToString::to_string),
             vrid: instance.vrid.get(),
@@ -112,6 +122,8 @@ impl DescribedInstance {
             group: None,
             priority: instance.priority.get(),
             preempt: instance.preemption != Preemption::Never,
+            initial_state: instance.initial_state,
+            reports_deleted: instance.notify.reports_deleted,
             down_timer_adverts: instance.down_timer_adverts,
             addresses: instance.all_addresses().map(address).collect(),
             plain_addresses: instance.addresses.len(),

@@ -1,12 +1,15 @@
 //! The last changes of each instance, in little room, for a process that begins to answer later.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Changed;
 use super::board::CHANGES;
+use super::identity::Identity;
+use crate::config::model::VrrpInstance;
 
 /// Bytes of all changes together, some ten thousand; beyond that the oldest are forgotten.
 const MOST: usize = 256 * 1024;
@@ -36,7 +39,7 @@ impl History {
         changes.iter().for_each(|change| pack(change, &mut self.packed));
         let is_full = self.packed.len() > self.full;
         if is_full {
-            self.forget(|_| true);
+            self.compact();
             self.full = (2 * self.packed.len()).clamp(LEAST, MOST);
         }
         is_full
@@ -52,24 +55,43 @@ impl History {
         unpack(&self.forgotten).map(|(counted, _)| counted)
     }
 
-    /// Keeps the last changes of each instance that is still there, and of all of them half of what there is room for.
-    pub fn forget(&mut self, is_there: impl Fn(&str) -> bool) {
-        let entries: Vec<(Changed, &[u8])> =
-            unpack(&self.packed).filter(|(change, _): &(Changed, _)| is_there(&change.name)).collect();
+    /// Switches to another configuration: drops the changes of removed instances, and gives the others their new names.
+    pub fn follow(&mut self, instances: &[Arc<VrrpInstance>]) {
+        let names = instances.iter().map(|instance| instance.name.as_str());
+        let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
+        let identities: HashMap<&str, Identity> =
+            names.iter().map(|(identity, name)| (*name, *identity)).collect();
+        let update = |change: Changed| {
+            let identity = change.identity.or_else(|| identities.get(&*change.name).copied())?;
+            Some(Changed { name: (*names.get(&identity)?).into(), identity: Some(identity), ..change })
+        };
+        let (mut packed, mut forgotten) = (Vec::new(), Vec::new());
+        for change in self.changes().filter_map(update) {
+            pack(&change, &mut packed);
+        }
+        for counted in self.forgotten().filter_map(|(change, count)| Some((update(change)?, count))) {
+            pack(&counted, &mut forgotten);
+        }
+        self.packed = packed;
+        self.forgotten = forgotten;
+        self.compact();
+    }
+
+    /// Keeps the latest changes of each instance, up to half of [`MOST`] in total, and only counts the others.
+    fn compact(&mut self) {
+        let entries: Vec<(Changed, &[u8])> = unpack(&self.packed).collect();
         let mut states = HashMap::new();
         // The successor of a worker says where it goes on.
         let is_new = |(change, _): &&(Changed, _)| {
-            states.insert(change.name.clone(), change.state) != Some(change.state)
+            states.insert((change.identity, change.name.clone()), change.state) != Some(change.state)
         };
         let changes: Vec<_> = entries.iter().filter(is_new).collect();
         let mut counts: HashMap<_, (Changed, u64)> = HashMap::new();
         let mut count = |change: &Changed, more| {
-            let key = (change.name.clone(), change.state, change.reason.word());
+            let key = (change.identity, change.name.clone(), change.state, change.reason.word());
             counts.entry(key).or_insert_with(|| (change.clone(), 0)).1 += more;
         };
-        self.forgotten()
-            .filter(|(change, _)| is_there(&change.name))
-            .for_each(|(change, more)| count(&change, more));
+        self.forgotten().for_each(|(change, more)| count(&change, more));
         let (mut of_each, mut room, mut kept) = (HashMap::new(), MOST / 2, Vec::new());
         for (change, bytes) in changes.into_iter().rev() {
             let seen = of_each.entry(&change.name).or_insert(0);
@@ -109,12 +131,23 @@ fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = (T, &[u8
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::units::Instant;
+    use crate::units::{AdvertInterval, Instant, Seconds, Vrid};
     use crate::vrrp::{Reason, State};
 
     fn change(name: &str, at: u64) -> Changed {
         let state = if at.is_multiple_of(2) { State::Backup } else { State::Master };
-        Changed { name: name.into(), at: Instant::from_nanos(at), state, reason: Reason::Recovered }
+        Changed {
+            name: name.into(),
+            identity: None,
+            at: Instant::from_nanos(at),
+            state,
+            reason: Reason::Recovered,
+        }
+    }
+
+    fn instance(name: &str, vrid: u8) -> Arc<VrrpInstance> {
+        let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
+        Arc::new(VrrpInstance::with_defaults(name, Vrid::new(vrid).unwrap(), interval))
     }
 
     fn times(history: &History, name: &str) -> Vec<u64> {
@@ -138,6 +171,15 @@ mod tests {
     }
 
     #[test]
+    fn changes_follow_their_instance_when_names_are_swapped_or_reused() {
+        let mut history = History::default();
+        history.add(&[change("a", 1), change("b", 2), change("c", 3)]);
+        history.follow(&[instance("a", 1), instance("b", 2), instance("c", 3)]);
+        history.follow(&[instance("b", 1), instance("a", 2), instance("c", 4)]);
+        assert_eq!(["a", "b", "c"].map(|name| times(&history, name)), [vec![2], vec![1], vec![]]);
+    }
+
+    #[test]
     fn however_many_there_are_they_have_their_room() {
         let mut history = History::default();
         for at in 0..50 {
@@ -147,7 +189,7 @@ mod tests {
             assert!(history.packed.capacity() <= 4 * MOST, "{}", history.packed.capacity());
         }
         assert_eq!(times(&history, "instance 9999").last(), Some(&49));
-        history.forget(|name| name == "instance 9999");
+        history.follow(&[instance("instance 9999", 1)]);
         assert_eq!(
             history.forgotten().map(|(_, count)| count).sum::<u64>() + history.changes().count() as u64,
             50

@@ -1,6 +1,6 @@
 //! Answers who connects, however slow or odd they are.
 
-use std::cell::{Ref, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
+use super::dbus::InstanceEvent;
 use super::http::{self, Answer};
 use super::pages::{self, Asked, Awaited, Open};
 use super::snmp::{Told, group_changed};
@@ -44,7 +45,10 @@ pub struct Service {
     seeking: Seeking,
     looked: watch::Sender<Option<Instant>>,
     looked_at_pools: watch::Sender<Option<Instant>>,
+    /// When the configuration last changed. Status polled before that may lack instances or have them in another order.
+    reloaded_at: Cell<Option<Instant>>,
     changes: broadcast::Sender<Change>,
+    bus_events: broadcast::Sender<InstanceEvent>,
     /// For SNMP.
     told: RefCell<Option<mpsc::Sender<Told>>>,
     runs: watch::Sender<Option<u32>>,
@@ -59,7 +63,9 @@ impl Default for Service {
             seeking: Seeking::default(),
             looked: watch::Sender::new(None),
             looked_at_pools: watch::Sender::new(None),
+            reloaded_at: Cell::default(),
             changes: broadcast::Sender::new(CHANGES),
+            bus_events: broadcast::Sender::new(CHANGES),
             told: RefCell::default(),
             runs: watch::Sender::new(Some(0)),
             visitors: Rc::default(),
@@ -73,9 +79,17 @@ impl Service {
         change(&mut self.known.borrow_mut())
     }
 
-    /// Another configuration runs.
+    /// Switches to another configuration, and reports the instances that it removes or adds.
     pub fn describe(&self, description: Description) {
-        self.update(|known| known.describe(description));
+        for removed in self.update(|known| known.describe(description)) {
+            // There is no receiver without D-Bus.
+            let _ = self.bus_events.send(InstanceEvent::removed(&removed));
+            self.tell(|_| Told::Removed(Box::new(removed.clone())));
+        }
+        for changed in self.update(board::Board::take_deferred) {
+            self.changed(&changed);
+        }
+        self.reloaded_at.set(Some(Instant::now()));
         self.runs.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
     }
 
@@ -89,9 +103,9 @@ impl Service {
         self.runs.subscribe()
     }
 
-    /// The changes from now on.
-    pub(super) fn changes(&self) -> broadcast::Receiver<Change> {
-        self.changes.subscribe()
+    /// Subscribes to the events that become D-Bus signals.
+    pub(super) fn bus_events(&self) -> broadcast::Receiver<InstanceEvent> {
+        self.bus_events.subscribe()
     }
 
     /// What is known.
@@ -109,6 +123,9 @@ impl Service {
         if let Some(change) = self.update(|known| known.change(changed)) {
             // Nobody may be watching.
             let _ = self.changes.send(change);
+            if let Some(identity) = changed.identity {
+                let _ = self.bus_events.send(InstanceEvent::Entered(identity, changed.state));
+            }
             self.tell(|known| Told::Changed(changed.clone(), group_changed(known, changed)));
         }
     }
@@ -187,7 +204,11 @@ impl Service {
 
     /// Whether there was a look at the instances that began within this span.
     pub(super) fn has_known_for(&self, span: Duration) -> bool {
-        self.looked.borrow().is_some_and(|began| began.elapsed() < span)
+        self.looked.borrow().is_some_and(|began| began.elapsed() < span && self.is_after_reload(began))
+    }
+
+    fn is_after_reload(&self, time: Instant) -> bool {
+        self.reloaded_at.get().is_none_or(|reloaded_at| time >= reloaded_at)
     }
 
     /// Has the instances looked at, without waiting for it, unless that is fresh.
@@ -205,7 +226,7 @@ impl Service {
     ) -> bool {
         let mut looked = looked.subscribe();
         let until = Instant::now() + patience;
-        while !looked.borrow_and_update().is_some_and(|began| began >= since) {
+        while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_after_reload(began)) {
             self.wanted.notify_one();
             if !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
                 return false;

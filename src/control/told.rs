@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::board::Status;
+use super::identity::Identity;
 use crate::units::Instant;
 
 /// From the supervisor.
@@ -31,6 +32,8 @@ pub struct Slice {
     pub first: usize,
     /// How they are.
     pub instances: Vec<Status>,
+    /// The identity of each of `instances`.
+    pub identities: Vec<Identity>,
     /// With the last ones.
     pub overall: Option<Overall>,
 }

@@ -6,9 +6,11 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tempfile::TempDir;
 
+use crate::asked::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -119,6 +121,24 @@ impl Bus {
         let words = ["string:org.keepalived.Vrrp1.Instance", "string:State"];
         self.call(NOBODY, INSTANCE, "org.freedesktop.DBus.Properties.Get", &words)
     }
+
+    /// The strings in the properties of the instance with this VRID: its name and its state.
+    fn name_and_state(&self, vrid: u8) -> String {
+        let path = INSTANCE.replace("51", &vrid.to_string());
+        let interface = ["string:org.keepalived.Vrrp1.Instance"];
+        let reply = self.call(0, &path, "org.freedesktop.DBus.Properties.GetAll", &interface);
+        let values = reply.split("struct {").skip(1);
+        let strings = values.filter_map(|value| value.split('}').next()?.split_whitespace().last());
+        strings.collect::<Vec<_>>().join(" ")
+    }
+
+    /// The values of all `VrrpStatusChange` signals of the instance with this VRID.
+    fn statuses(&self, vrid: u8) -> Vec<String> {
+        let said = self.said();
+        let lines: Vec<&str> = said.lines().collect();
+        let signals = lines.windows(2).filter(|pair| pair[0].contains(&format!("/{vrid}/IPv4;")));
+        signals.map(|pair| pair[1].trim().replace("uint32 ", "")).collect()
+    }
 }
 
 fn words(text: &[&str]) -> Vec<String> {
@@ -198,4 +218,48 @@ fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
         second.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "it leaves the bus", || second.said("Released DBus") == 2);
     });
+}
+
+#[test]
+fn state_follows_the_instance_when_a_reload_changes_names() {
+    let configuration = |instances: &[(&str, u8, &str)]| {
+        let blocks = instances.iter().map(|(name, vrid, more)| {
+            format!(
+                "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\nadvert_int 0.1\n{more}\n\
+                 virtual_ipaddress {{\n10.0.0.{vrid}/24\n}}\n}}\n"
+            )
+        });
+        format!("global_defs {{\nvrrp_version 3\nenable_dbus\n}}\n{}", blocks.collect::<Vec<_>>().concat())
+    };
+    let faulty = "track_interface {\nlo weight 0 reverse\n}";
+    let (lab, mut bus) = (Lab::new(1), Bus::new());
+    bus.begin(&lab);
+    let before = [("a", 51, ""), ("b", 52, faulty), ("c", 53, ""), ("d", 54, "notify_deleted")];
+    let node = bus.start(&lab, 1, &configuration(&before));
+    let last_status_is = |vrid, status: &str| bus.statuses(vrid).last().is_some_and(|last| last == status);
+    lab.wait(LIMIT, "all have settled", || {
+        [(51, "2"), (52, "3"), (53, "2"), (54, "2")]
+            .iter()
+            .all(|(vrid, status)| last_status_is(*vrid, status))
+    });
+    let signalled = [51, 52].map(|vrid| bus.statuses(vrid));
+
+    node.rewrite(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("c", 55, "")]));
+    node.signal(Signal::SIGHUP);
+    lab.wait(LIMIT, "the new instance is MASTER", || bus.statuses(55) == words(&["1", "2"]));
+    assert!(last_status_is(53, "3") && last_status_is(54, "97"), "{}", bus.said());
+    assert_eq!([51, 52].map(|vrid| bus.statuses(vrid)), signalled);
+    let assert_states = || {
+        assert_eq!([51, 52, 55].map(|vrid| bus.name_and_state(vrid)), ["b Master", "a Fault", "c Master"]);
+        let [b, a] = ["b", "a"].map(|name| ask(&node, &["why", name]).1);
+        assert!(b.contains("BACKUP -> MASTER") && !a.contains("BACKUP -> MASTER"), "{b}\n{a}");
+    };
+    assert_states();
+
+    // A new control process learns the states from the supervisor's history.
+    let log = node.log();
+    let pid = log.lines().find_map(|line| line.split_once("Starting Control child process, pid=")).unwrap().1;
+    kill(Pid::from_raw(pid.parse().unwrap()), Signal::SIGKILL).unwrap();
+    lab.wait(LIMIT, "it is back on the bus", || bus.told().1.ends_with(&words(&["Reloaded", "Started"])));
+    assert_states();
 }

@@ -14,6 +14,7 @@ mod wire;
 
 pub use connect::{connect, relay};
 pub(super) use objects::root;
+pub(super) use service::InstanceEvent;
 pub use service::{BusAsks, serve_bus};
 
 use serde::{Deserialize, Serialize};

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use crate::config::model::Place;
+use crate::control::Identity;
 use crate::control::description::DescribedInstance;
 use crate::units::Family;
 
@@ -20,8 +21,7 @@ pub(super) enum Object {
 pub(super) struct Objects {
     root: String,
     by_path: BTreeMap<String, Object>,
-    /// Paths of the instances by their names.
-    by_name: HashMap<String, String>,
+    instance_paths: HashMap<Identity, String>,
 }
 
 /// Where the objects of a daemon are; the names tell it from others on this bus.
@@ -48,7 +48,7 @@ impl Objects {
             let path = objects.path_of(no_interface, instance);
             // `eth0.1` and `eth0-1` look the same: the first one counts, as in keepalived.
             if !objects.by_path.contains_key(&path) {
-                objects.by_name.insert(instance.name.clone(), path.clone());
+                objects.instance_paths.insert(instance.identity, path.clone());
                 objects.by_path.insert(path, Object::Instance(instance.name.clone()));
             }
         }
@@ -73,14 +73,9 @@ impl Objects {
         self.by_path.get(path)
     }
 
-    /// The instances by their names, with their paths.
-    pub(super) fn instances(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.by_name.iter().map(|(name, path)| (name.as_str(), path.as_str()))
-    }
-
-    /// The path of the instance of this name.
-    pub(super) fn instance(&self, name: &str) -> Option<&str> {
-        self.by_name.get(name).map(String::as_str)
+    /// Returns the object path of an instance.
+    pub(super) fn instance(&self, identity: Identity) -> Option<&str> {
+        self.instance_paths.get(&identity).map(String::as_str)
     }
 
     /// The next elements of all paths below this one.
@@ -116,8 +111,9 @@ mod tests {
         let description = Description::of(&model, "node");
         let place = Place { instance: Some("lr-a".to_owned()), ..Place::default() };
         let objects = Objects::of(&root(&place), "no-thing", description.instances.iter());
-        let mut paths: Vec<_> = objects.instances().collect();
-        paths.sort_unstable();
+        let instances = description.instances.iter();
+        let paths: Vec<_> =
+            instances.map(|one| (&*one.name, objects.instance(one.identity).unwrap())).collect();
         assert_eq!(
             paths,
             [

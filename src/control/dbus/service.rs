@@ -18,11 +18,10 @@ use super::answers::{Answer, DAEMON, INSTANCE, answer, state};
 use super::connect::{USED, next};
 use super::message::{Kind, Message};
 use super::objects::Objects;
-use crate::control::Service;
-use crate::control::board::state as state_of;
-use crate::control::description::OnBus;
-use crate::control::view::Change;
+use crate::control::description::{DescribedInstance, OnBus};
+use crate::control::{Identity, Service};
 use crate::units::Backoff;
+use crate::vrrp::State;
 
 /// A connection that was lost after this long is no reason to wait long for the next one.
 const LASTING: Duration = Duration::from_secs(60);
@@ -30,6 +29,24 @@ const LASTING: Duration = Duration::from_secs(60);
 const PATIENCE: Duration = Duration::from_secs(10);
 /// keepalived's number for an instance of a daemon that ends.
 const STOPPED: u32 = 98;
+/// keepalived's status for an instance with `notify_deleted` that a reload removed.
+const DELETED: u32 = 97;
+
+/// An event that is announced by a `VrrpStatusChange` signal.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::control) enum InstanceEvent {
+    /// The instance entered this state.
+    Entered(Identity, State),
+    /// A reload removed the instance; its last signal has this status.
+    Removed(Identity, u32),
+}
+
+impl InstanceEvent {
+    pub(in crate::control) fn removed(instance: &DescribedInstance) -> Self {
+        let status = if instance.reports_deleted { DELETED } else { state(State::Fault).0 };
+        Self::Removed(instance.identity, status)
+    }
+}
 
 /// What the service wants of the supervisor.
 #[derive(Debug)]
@@ -119,29 +136,31 @@ impl<'s> Connection<'s> {
             // A reload was faster than the bus.
             return Ok(Left::Unwanted);
         }
-        self.describe();
         self.service.look().await;
-        let mut changes = self.service.changes();
+        self.describe();
+        let mut events = self.service.bus_events();
         self.tell_of_daemon("VrrpStarted").await?;
         self.tell_all(None).await?;
         let Some(reader) = self.reader.take() else { return Ok(Left::Unwanted) };
         let mut heard = pin!(hear(reader));
         loop {
             tokio::select! {
-                (message, reader) = &mut heard => {
-                    heard.set(hear(reader));
-                    if let Some(message) = message? {
-                        self.take(message).await?;
-                    }
-                }
-                change = changes.recv() => match change {
-                    Ok(change) => self.tell_of(&change).await?,
+                // Events of removed instances need the old objects, and calls need the new ones.
+                biased;
+                event = events.recv() => match event {
+                    Ok(event) => self.signal_event(event).await?,
                     Err(RecvError::Lagged(_)) => self.tell_all(None).await?,
                     Err(RecvError::Closed) => return Ok(Left::Ended),
                 },
                 _ = runs.changed() => {
                     if let Some(left) = self.follow(runs.borrow_and_update().is_some()).await? {
                         return Ok(left);
+                    }
+                }
+                (message, reader) = &mut heard => {
+                    heard.set(hear(reader));
+                    if let Some(message) = message? {
+                        self.take(message).await?;
                     }
                 }
             }
@@ -221,20 +240,31 @@ impl<'s> Connection<'s> {
         self.say([signal]).await
     }
 
-    /// Of a real server nothing is told.
-    async fn tell_of(&mut self, change: &Change) -> io::Result<()> {
-        let to = state_of(&change.to).filter(|_| change.real_server.is_none());
-        if let Some((path, to)) = self.objects.instance(&change.name).zip(to) {
-            self.say([status(path, state(to).0)]).await?;
-        }
-        Ok(())
+    async fn signal_event(&mut self, event: InstanceEvent) -> io::Result<()> {
+        let (identity, number) = match event {
+            InstanceEvent::Removed(identity, number) => (identity, number),
+            InstanceEvent::Entered(identity, entered) => {
+                if self.objects.instance(identity).is_none() {
+                    // A reload has just added the instance.
+                    self.describe();
+                }
+                (identity, state(entered).0)
+            }
+        };
+        let signal = self.objects.instance(identity).map(|path| status(path, number));
+        self.say(signal).await
     }
 
-    /// The state of each instance, or this number for all.
+    /// Signals the current state of every instance, or the status `number` for all of them.
     async fn tell_all(&mut self, number: Option<u32>) -> io::Result<()> {
-        let now = |name: &str| number.unwrap_or_else(|| state(self.service.known().state(name)).0);
-        let signals: Vec<Message> =
-            self.objects.instances().map(|(name, path)| status(path, now(name))).collect();
+        let signals: Vec<Message> = {
+            let known = self.service.known();
+            let signal = |one: &DescribedInstance| {
+                let number = number.unwrap_or_else(|| state(known.state(&one.name)).0);
+                Some(status(self.objects.instance(one.identity)?, number))
+            };
+            known.description().instances.iter().filter_map(signal).collect()
+        };
         self.say(signals).await
     }
 

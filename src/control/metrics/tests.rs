@@ -69,7 +69,13 @@ fn board() -> Board {
         vec![check("good", Some(true), None), check("bad", Some(false), Some(0)), check("new", None, None)];
     board.note_overall(Overall { checks, delays, ..Overall::default() });
     for (seconds, state) in [(1, State::Backup), (2, State::Master), (3, State::Backup), (4, State::Master)] {
-        board.change(&Changed { name: "web".into(), at: at(seconds), state, reason: Reason::Recovered });
+        board.change(&Changed {
+            name: "web".into(),
+            identity: None,
+            at: at(seconds),
+            state,
+            reason: Reason::Recovered,
+        });
     }
     board
 }

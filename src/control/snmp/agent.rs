@@ -72,6 +72,7 @@ impl Agent {
         let mut ping = interval(PING);
         ping.reset();
         let mut pinged = None;
+        let mut runs = self.service.runs();
         while self.service.update(|board| board.subtrees()) == session.subtrees {
             tokio::select! {
                 received = session.receive() => {
@@ -92,6 +93,8 @@ impl Agent {
                         session.send(notification.written(message)).await?;
                     }
                 }
+                // A reload may enable or disable a MIB.
+                _ = runs.changed() => {}
                 _ = ping.tick() => {
                     if pinged.is_some() {
                         return Err(io::ErrorKind::TimedOut.into());
@@ -110,7 +113,7 @@ impl Agent {
         let needs_look = match told {
             Told::Changed(changed, _) => self.service.update(|board| lacks_address(board, changed)),
             Told::Turned(_) => true,
-            Told::Rejected(_) => false,
+            Told::Rejected(_) | Told::Removed(_) => false,
         };
         if needs_look && self.looked.is_none_or(|looked| looked.elapsed() > LOOK) {
             self.service.knows(Instant::now()).await;

@@ -6,6 +6,7 @@ use super::facts::{address, master_reason, state};
 use super::message::Message;
 use super::tables::{KEEPALIVED, VRRP_V2, VRRP_V3};
 use super::value::{Oid, Value};
+use crate::config::model::InitialState;
 use crate::control::Changed;
 use crate::control::board::{Board, word};
 use crate::control::description::DescribedInstance;
@@ -18,6 +19,9 @@ const WHAT: [u32; 11] = [1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0];
 /// What is older comes too late for anybody who is called at night.
 const LATE: Duration = Duration::from_secs(60);
 
+/// `VrrpState` of an instance with `notify_deleted` that a reload removed.
+const DELETED: i32 = 6;
+
 /// Protocol of a virtual server that has none.
 const NO_PROTOCOL: i32 = 4;
 
@@ -26,6 +30,8 @@ const NO_PROTOCOL: i32 = 4;
 pub(in crate::control) enum Told {
     /// An instance changed its state, and with it its sync group if the others had done so before.
     Changed(Changed, Option<String>),
+    /// A reload removed this instance.
+    Removed(Box<DescribedInstance>),
     /// A real server or a quorum has turned.
     Turned(Turn),
     /// A packet was dropped.
@@ -63,6 +69,10 @@ pub(super) fn notifications(board: &Board, told: &Told) -> Vec<Notification> {
             of_instance(board, changed, group.as_deref())
         }
         Told::Turned(turn) if board.age(turn.at) < LATE => of_turn(board, turn).into_iter().collect(),
+        Told::Removed(one) => {
+            let state = if one.reports_deleted { DELETED } else { state(State::Fault) };
+            instance_trap(board, one, state).into_iter().collect()
+        }
         Told::Rejected(rejection) => of_rejection(board, rejection).into_iter().collect(),
         Told::Changed(..) | Told::Turned(_) => Vec::new(),
     }
@@ -135,15 +145,15 @@ fn of_rejection(board: &Board, rejection: &Rejection) -> Option<Notification> {
 
 /// Whether the address of a new master has to be told and nobody has told of it yet.
 pub(super) fn lacks_address(board: &Board, changed: &Changed) -> bool {
-    let place = board.description().instances.iter().position(|one| *one.name == *changed.name);
-    let source = place.and_then(|place| board.status_at(place)).and_then(|status| status.source);
+    let status = board.subject_of(changed).and_then(|(place, _)| board.status_at(place));
+    let source = status.and_then(|status| status.source);
     changed.state == State::Master && source.is_none() && board.subtrees().len() > 1
 }
 
 /// The sync group that has changed with the last of its members, which is this one.
 pub(in crate::control) fn group_changed(board: &Board, changed: &Changed) -> Option<String> {
     let instances = &board.description().instances;
-    let group = instances.iter().find(|one| *one.name == *changed.name)?.group.as_ref()?;
+    let group = board.subject_of(changed)?.1.group.as_ref()?;
     // They change in their order, so it is seen soonest from behind that some have not.
     let mut members = instances.iter().rev().filter(|one| one.group.as_ref() == Some(group));
     let has_changed = |name: &str| board.last_change(name).is_some_and(|last| last.to == word(changed.state));
@@ -151,26 +161,47 @@ pub(in crate::control) fn group_changed(board: &Board, changed: &Changed) -> Opt
 }
 
 fn of_instance(board: &Board, changed: &Changed, group: Option<&str>) -> Vec<Notification> {
-    let place = board.description().instances.iter().position(|one| *one.name == *changed.name);
-    let Some(index) = place.and_then(|place| u32::try_from(place + 1).ok()) else { return Vec::new() };
-    let initial = board.objects().and_then(|all| all.get(&of(&[2, 3, 1, 5, index]), &|_| None).ok());
-    let now = Value::Integer(state(changed.state));
-    let router = (of(&[1, 2, 0]), Value::from(board.name()));
-    let instance = Notification {
+    let Some((place, one)) = board.subject_of(changed) else { return Vec::new() };
+    let state = state(changed.state);
+    let group = group.and_then(|group| group_trap(board, group, state));
+    instance_trap(board, one, state)
+        .into_iter()
+        .chain(new_masters(board, changed, place))
+        .chain(group)
+        .collect()
+}
+
+/// `vrrpInstanceStateChange`, if it is enabled.
+fn instance_trap(board: &Board, one: &DescribedInstance, state: i32) -> Option<Notification> {
+    let initial_state = match one.initial_state {
+        InitialState::Backup => 1,
+        InitialState::Master => 2,
+    };
+    board.description().instance_traps.then(|| Notification {
         what: of(&[2, 10, 0, 2]),
         objects: vec![
-            (of(&[2, 3, 1, 2]), Value::from(&*changed.name)),
-            (of(&[2, 3, 1, 4]), now.clone()),
-            (of(&[2, 3, 1, 5]), initial.unwrap_or(Value::Integer(1))),
-            router.clone(),
+            (of(&[2, 3, 1, 2]), Value::from(one.name.as_str())),
+            (of(&[2, 3, 1, 4]), Value::Integer(state)),
+            (of(&[2, 3, 1, 5]), Value::Integer(initial_state)),
+            router_id(board),
         ],
-    };
-    let group = group.map(|group| Notification {
+    })
+}
+
+/// `vrrpSyncGroupStateChange`, if it is enabled.
+fn group_trap(board: &Board, name: &str, state: i32) -> Option<Notification> {
+    board.description().instance_traps.then(|| Notification {
         what: of(&[2, 10, 0, 1]),
-        objects: vec![(of(&[2, 1, 1, 2]), Value::from(group)), (of(&[2, 1, 1, 3]), now), router],
-    });
-    let masters = new_masters(board, changed, usize::try_from(index - 1).unwrap_or_default());
-    std::iter::once(instance).chain(masters).chain(group).collect()
+        objects: vec![
+            (of(&[2, 1, 1, 2]), Value::from(name)),
+            (of(&[2, 1, 1, 3]), Value::Integer(state)),
+            router_id(board),
+        ],
+    })
+}
+
+fn router_id(board: &Board) -> (Oid, Value) {
+    (of(&[1, 2, 0]), Value::from(board.name()))
 }
 
 /// `realServerStateChange` or `virtualServerQuorumStateChange`.

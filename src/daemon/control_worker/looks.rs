@@ -53,11 +53,12 @@ impl InstanceLooks {
     }
 
     /// Takes an answer down; answers what to ask next.
-    pub(super) fn note(&mut self, slice: Slice, service: &Service) -> Option<Question> {
+    pub(super) fn note(&mut self, mut slice: Slice, service: &Service) -> Option<Question> {
+        service.update(|board| board.use_described_names(&mut slice));
         for one in self.sought.extract_if(.., |one| start(one.place) == slice.first) {
             one.answer(&slice);
         }
-        let Slice { first, instances, overall } = slice;
+        let Slice { first, instances, overall, .. } = slice;
         let is_last = overall.is_some();
         service.update(|board| {
             board.note(instances);
@@ -99,7 +100,12 @@ mod tests {
     fn all_are_asked_for_at_once_and_those_that_a_reload_brings_after_them() {
         let (mut looks, service) = (InstanceLooks::default(), Service::default());
         let note = |looks: &mut InstanceLooks, first, is_last: bool| {
-            let slice = Slice { first, instances: Vec::new(), overall: is_last.then(Overall::default) };
+            let slice = Slice {
+                first,
+                instances: Vec::new(),
+                identities: Vec::new(),
+                overall: is_last.then(Overall::default),
+            };
             places(looks.note(slice, &service))
         };
         assert_eq!(places(looks.begin(128)), [0, 64, 128]);

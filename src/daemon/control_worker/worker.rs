@@ -96,11 +96,10 @@ async fn work() -> io::Result<()> {
 fn begin(service: &Service, start: Start) {
     let Start { description, history, daemon, .. } = start;
     set_clock(service);
+    service.describe(description);
     service.update(|board| {
         history.forgotten().for_each(|(change, times)| board.count(&change, times));
         history.changes().for_each(|change| drop(board.change(&change)));
-        // After that: what is no longer in the configuration is forgotten.
-        board.describe(description);
         board.note_daemon(daemon);
     });
     drop(history);

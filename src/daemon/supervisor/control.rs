@@ -6,7 +6,7 @@
 
 mod succession;
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -82,8 +82,7 @@ impl Control {
 
     /// This configuration runs from now on; `node` is the name of one without `router_id`.
     pub(in crate::daemon) fn follow(&mut self, model: &Model, node: &str) {
-        let names: HashSet<&str> = model.instances.iter().map(|instance| instance.name.as_str()).collect();
-        self.history.forget(|name| names.contains(name));
+        self.history.follow(&model.instances);
         let has_moved = if model.global.control {
             self.doors.open(&model.global.metrics.addresses)
         } else {

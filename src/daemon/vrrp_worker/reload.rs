@@ -10,6 +10,7 @@ use tracing::error;
 use super::protocol::{PackedConfig, Report, WorkerConfig, listeners};
 use super::worker::Worker;
 use crate::config::model::OwnInterface;
+use crate::control::Identity;
 use crate::daemon::process::os;
 use crate::engine::Event;
 use crate::kernel;
@@ -27,6 +28,7 @@ const READING_PATIENCE: Duration = Duration::from_secs(10);
 pub(super) struct Unpacked {
     config: WorkerConfig,
     fingerprints: Vec<u64>,
+    identities: Vec<Identity>,
     /// What it tracks, with the numbers of the moment.
     files: (FileWatch, Vec<FileFact>),
 }
@@ -41,7 +43,8 @@ impl Worker {
                 packed.instances.unpack_after(&before.into_iter().zip(known).collect());
             config.model.instances = instances;
             let files = FileWatch::start(&config.model.track_files);
-            Unpacked { config, fingerprints, files }
+            let identities = Identity::of_all(&config.model.instances);
+            Unpacked { config, fingerprints, identities, files }
         };
         self.unpacking = Some((kernel::now() + READING_PATIENCE, spawn_blocking(unpack)));
     }
@@ -63,8 +66,12 @@ impl Worker {
     }
 
     pub(super) fn reload(&mut self, unpacked: Unpacked) -> io::Result<()> {
-        let Unpacked { config: WorkerConfig { model, permissions, fifos, .. }, fingerprints, files } =
-            unpacked;
+        let Unpacked {
+            config: WorkerConfig { model, permissions, fifos, .. },
+            fingerprints,
+            identities,
+            files,
+        } = unpacked;
         self.fingerprints = fingerprints;
         self.executor.reload(permissions);
         self.executor.stores.tokens.follow(&model.takeovers);
@@ -81,6 +88,7 @@ impl Worker {
         self.prepare(&model.own_interfaces());
         self.executor.sockets.want(None);
         self.handle(Event::Reload(Box::new(model)));
+        self.set_identities(identities);
         self.arrange_states();
         self.write_states();
         self.is_reloading = true;

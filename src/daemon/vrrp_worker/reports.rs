@@ -5,7 +5,7 @@ use tracing::{debug, warn};
 use super::protocol::Report;
 use super::worker::Worker;
 use crate::bfd::News;
-use crate::control::{Changed, CheckStatus, Overall, Slice};
+use crate::control::{Changed, CheckStatus, Identity, Overall, Slice};
 use crate::engine::{Action, Event, InstanceId};
 use crate::script::end_orphans;
 use crate::track::{Check, Verdict};
@@ -31,7 +31,8 @@ impl Worker {
                     NoticeKind::Entered(state) => {
                         let (name, at) = (name.clone(), kernel::now());
                         self.spare_memory.state_changed(at);
-                        self.changes.push(Changed { name, at, state: *state, reason: *reason });
+                        let changed = Changed { name, identity: None, at, state: *state, reason: *reason };
+                        self.changes.push((*id, changed));
                         self.executor.states.entered(*id, *state, true);
                         self.remembered.insert(*id);
                     }
@@ -176,9 +177,17 @@ impl Worker {
         changed.into_iter().for_each(|changed| self.report(Report::Settings(changed)));
     }
 
+    /// Assigns `identities`, which are in file order, to the instances of the engine.
+    pub(super) fn set_identities(&mut self, identities: Vec<Identity>) {
+        self.identities = self.engine.ids().zip(identities).collect();
+    }
+
     pub(super) fn report_notices(&mut self) {
         if !self.changes.is_empty() {
-            let changes = std::mem::take(&mut self.changes);
+            // Identified only now: a reload starts new instances before their identities are set.
+            let identify =
+                |(id, changed)| Some(Changed { identity: Some(*self.identities.get(&id)?), ..changed });
+            let changes = std::mem::take(&mut self.changes).into_iter().filter_map(identify).collect();
             self.report(Report::Changes(changes));
         }
         if !self.rejections.is_empty() {
@@ -203,7 +212,9 @@ impl Worker {
             numbers: self.engine.numbers().collect(),
             quorums: self.engine.quorums().collect(),
         });
-        self.report(Report::Instances(Slice { first, instances, overall }));
+        let ids = self.engine.ids().skip(first).take(instances.len());
+        let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();
+        self.report(Report::Instances(Slice { first, instances, identities, overall }));
     }
 
     pub(super) fn report(&mut self, report: Report) {

@@ -5,7 +5,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::task::JoinHandle;
 
 use super::auto_priority::AutoPriority;
@@ -20,7 +20,7 @@ use super::state_file::StateWriter;
 use super::wake::Wake;
 use super::watches::Watches;
 use crate::cli::ProgramName;
-use crate::control::{AdvertDelays, Changed};
+use crate::control::{AdvertDelays, Changed, Identity};
 use crate::daemon::bfd_worker::Listener;
 use crate::daemon::process::channel::{Receiver, Sender};
 use crate::daemon::process::doing::Doing;
@@ -100,7 +100,9 @@ pub(super) struct Worker {
     /// How late adverts were.
     pub(super) delays: AdvertDelays,
     /// States that changed and have not been told.
-    pub(super) changes: Vec<Changed>,
+    pub(super) changes: Vec<(InstanceId, Changed)>,
+    /// Identifies each instance to the control process, whose names are those of the old configuration during a reload.
+    pub(super) identities: FxHashMap<InstanceId, Identity>,
     /// The same of packets that were dropped.
     pub(super) rejections: Vec<Rejection>,
     /// After that, so that the last lines are written.
@@ -171,6 +173,7 @@ impl Worker {
             due: None,
             delays: AdvertDelays::default(),
             changes: Vec::new(),
+            identities: FxHashMap::default(),
             rejections: Vec::new(),
             _log_aside: log_aside,
             fingerprints,
@@ -184,6 +187,7 @@ impl Worker {
             outcomes: VecDeque::new(),
         };
         worker.assume_left_running();
+        worker.set_identities(Identity::of_all(&worker.engine.model().instances));
         worker.arrange_states();
         worker.assume_sessions();
         // Before anything is put in place.
