@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::dbus;
 use super::identity::Identity;
 use super::snmp::{self, Objects};
-use crate::config::model::{InitialState, MetricNames, Model, OwnInterface, Preemption, VrrpInstance};
+use crate::config::model::{
+    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, VrrpInstance,
+};
 use crate::units::Family;
 
 /// Everything that is shown of a configuration.
@@ -21,6 +23,8 @@ pub struct Description {
     pub(super) instances: Vec<DescribedInstance>,
     /// There are virtual servers.
     pub(super) balances: bool,
+    /// Real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
+    pub(super) removes_real_servers_at_stop: bool,
     /// What SNMP shows, if it is on.
     pub(super) objects: Option<Objects>,
     /// Managers are told of changes too.
@@ -97,6 +101,7 @@ impl Description {
             metric_names: model.global.metrics.names.clone(),
             instances: instances.collect(),
             balances: !model.virtual_servers.is_empty(),
+            removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
             objects: snmp::objects(model, node),
             notifies: model.global.snmp.traps,
             instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,

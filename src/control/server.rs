@@ -23,7 +23,7 @@ use super::view::{Change, Node};
 use super::visitors::{Visit, Visitor, Visitors};
 use super::{Changed, Description, board, metrics, page};
 use crate::config::model::MetricNames;
-use crate::virtual_server::Turn;
+use crate::virtual_server::{Part, Turn};
 use crate::vrrp::Rejection;
 
 /// Changes that wait for somebody who reads slowly.
@@ -93,9 +93,25 @@ impl Service {
         self.runs.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
     }
 
-    /// The daemon ends; who tells programs of it may say so.
+    /// Sends the traps for virtual servers that the shutdown has removed; `last_status` covers all of them.
+    pub fn servers_removed(&self, last_status: Part) {
+        self.update(|known| known.pools.note(last_status));
+        self.tell(|_| Told::ServersStopped);
+    }
+
+    /// Announces the shutdown on D-Bus and by SNMP.
     pub fn end(&self) {
+        self.tell(|_| Told::InstancesStopped);
+        // Closing the queue ends the AgentX session after the last trap.
+        self.told.take();
         self.runs.send_replace(None);
+        // Wake tasks that wait for a status poll, which will never be answered.
+        self.looked.send_modify(|_| {});
+        self.looked_at_pools.send_modify(|_| {});
+    }
+
+    fn has_ended(&self) -> bool {
+        self.runs.borrow().is_none()
     }
 
     /// The number of the configuration that runs, `None` once the daemon ends.
@@ -197,6 +213,7 @@ impl Service {
     async fn look_at_pools(&self, since: Instant) {
         if self.update(|known| known.balances())
             && !self.has_looked(&self.looked_at_pools, since, PATIENCE_WITH_POOLS).await
+            && !self.has_ended()
         {
             self.update(|known| known.pools.lose("the process that balances does not answer"));
         }
@@ -228,7 +245,7 @@ impl Service {
         let until = Instant::now() + patience;
         while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_after_reload(began)) {
             self.wanted.notify_one();
-            if !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
+            if self.has_ended() || !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
                 return false;
             }
         }

@@ -354,3 +354,59 @@ fn rfc_rows_show_the_configured_priority_under_their_ifindex_after_a_reload() {
     lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == 1);
     assert_rows(120);
 }
+
+/// `KIND NAME STATE` for each trap of an instance or sync group so far.
+fn state_traps(managed: &Managed<'_>) -> Vec<String> {
+    let summary = |line: &str| {
+        let mut fields = line.split_once(&format!("OID: {KEEPALIVED}.2.10.0."))?.1.split('\t');
+        let kind = if fields.next()? == "1" { "group" } else { "instance" };
+        let mut values = fields.filter_map(|field| field.rsplit(' ').next());
+        Some(format!("{kind} {} {}", values.next()?.trim_matches('"'), values.next()?))
+    };
+    managed.traps().lines().filter_map(summary).collect()
+}
+
+#[test]
+fn reloads_and_shutdown_send_the_traps_of_keepalived() {
+    let lab = Lab::new(1);
+    let place = lab.place(1);
+    let managed = Managed::listening(&lab, &place);
+    let configuration = |instances: &[(&str, u8, &str)]| {
+        let blocks = instances.iter().map(|(name, vrid, more)| {
+            format!(
+                "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\nadvert_int 0.1\n{more}\n\
+                 virtual_ipaddress {{\n10.0.0.{vrid}/24\n}}\n}}\n"
+            )
+        });
+        format!(
+            "global_defs {{\nvrrp_version 3\nenable_snmp_vrrp\nenable_traps\nsnmp_socket {}\n}}\n\
+             vrrp_sync_group pair {{\ngroup {{\nx\ny\n}}\n}}\n{}",
+            managed.socket(),
+            blocks.collect::<Vec<_>>().concat()
+        )
+    };
+    let faulty = "track_interface {\nlo weight 0 reverse\n}";
+    let (x, y) = (("x", 61, ""), ("y", 62, ""));
+    let before = [("a", 51, ""), ("b", 52, faulty), ("c", 53, ""), ("d", 54, "notify_deleted"), x, y];
+    let node = place.start(Program::Subject, &configuration(&before));
+    lab.wait(LIMIT, "all have settled", || {
+        let traps = state_traps(&managed);
+        let last = ["instance a 2", "instance b 3", "instance c 2", "instance d 2", "group pair 2"];
+        last.iter().all(|expected| traps.iter().any(|trap| trap == expected))
+    });
+    let mut seen = state_traps(&managed).len();
+    let mut expect = |expected: &[&str]| {
+        lab.wait(LIMIT, "the traps arrive", || state_traps(&managed).len() >= seen + expected.len());
+        assert_eq!(state_traps(&managed)[seen..], *expected);
+        seen += expected.len();
+    };
+
+    node.rewrite(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("e", 55, ""), x, y]));
+    node.signal(Signal::SIGHUP);
+    expect(&["instance c 3", "instance d 6", "instance e 1", "instance e 2"]);
+    let states: Vec<_> = managed.walk(&format!("{KEEPALIVED}.2.3.1.4")).into_values().collect();
+    assert_eq!(states, [2, 3, 2, 2, 2].map(|state| format!("INTEGER: {state}")));
+
+    assert!(node.stop(LIMIT).success());
+    expect(&["instance b 5", "instance a 5", "instance e 5", "instance x 5", "instance y 5", "group pair 5"]);
+}

@@ -64,7 +64,7 @@ impl Agent {
         Ok(session)
     }
 
-    /// Answers until the configuration has other tables.
+    /// Serves the session until a reload changes the set of MIBs, or until the daemon stops and every trap has been sent.
     ///
     /// # Errors
     /// Why there is no conversation any more.
@@ -86,12 +86,8 @@ impl Agent {
                     }
                 }
                 told = self.changes.recv() => {
-                    let told = told.ok_or(io::ErrorKind::BrokenPipe)?;
-                    self.look_for(&told).await;
-                    for notification in self.service.update(|board| notifications(board, &told)) {
-                        let message = Message::new(Kind::Notify, session.next());
-                        session.send(notification.written(message)).await?;
-                    }
+                    let Some(told) = told else { break };
+                    self.send_traps(session, &told).await?;
                 }
                 // A reload may enable or disable a MIB.
                 _ = runs.changed() => {}
@@ -105,7 +101,26 @@ impl Agent {
                 }
             }
         }
-        session.send(Message::new(Kind::Close, session.label).bytes([SHUTDOWN, 0, 0, 0])).await
+        let label = session.next();
+        let close = Message::new(Kind::Close, label).bytes([SHUTDOWN, 0, 0, 0]);
+        // Wait for the response: snmpd discards unread traps when it finds the socket closed.
+        session.asked(close, label).await.map(drop)
+    }
+
+    async fn send_traps(&mut self, session: &mut Session, told: &Told) -> io::Result<()> {
+        self.look_for(told).await;
+        let is_bulk = matches!(told, Told::InstancesStopped | Told::ServersStopped);
+        for notification in self.service.update(|board| notifications(board, told)) {
+            let label = session.next();
+            let message = notification.written(Message::new(Kind::Notify, label));
+            if is_bulk {
+                // Hundreds of unread responses would block the master agent.
+                session.asked(message, label).await?;
+            } else {
+                session.send(message).await?;
+            }
+        }
+        Ok(())
     }
 
     /// What is told beside the change itself must be known. Thousands may change at once, so there is not a look for each.
@@ -113,7 +128,7 @@ impl Agent {
         let needs_look = match told {
             Told::Changed(changed, _) => self.service.update(|board| lacks_address(board, changed)),
             Told::Turned(_) => true,
-            Told::Rejected(_) | Told::Removed(_) => false,
+            Told::Rejected(_) | Told::Removed(_) | Told::InstancesStopped | Told::ServersStopped => false,
         };
         if needs_look && self.looked.is_none_or(|looked| looked.elapsed() > LOOK) {
             self.service.knows(Instant::now()).await;

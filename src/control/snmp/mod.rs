@@ -14,6 +14,7 @@ mod message;
 mod notifications;
 mod objects;
 mod pool_facts;
+mod server_traps;
 mod tables;
 mod value;
 

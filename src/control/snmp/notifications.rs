@@ -1,9 +1,11 @@
 //! Which notifications follow from a change: the traps of keepalived, with the same objects in the same order.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use super::facts::{address, master_reason, state};
 use super::message::Message;
+use super::server_traps::{self, of_turn};
 use super::tables::{KEEPALIVED, VRRP_V2, VRRP_V3};
 use super::value::{Oid, Value};
 use crate::config::model::InitialState;
@@ -11,7 +13,7 @@ use crate::control::Changed;
 use crate::control::board::{Board, word};
 use crate::control::description::DescribedInstance;
 use crate::units::Family;
-use crate::virtual_server::{Serving, Turn};
+use crate::virtual_server::Turn;
 use crate::vrrp::{Mistake, Rejection, State};
 
 /// `snmpTrapOID.0`, which says what a notification is about.
@@ -19,11 +21,10 @@ const WHAT: [u32; 11] = [1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0];
 /// What is older comes too late for anybody who is called at night.
 const LATE: Duration = Duration::from_secs(60);
 
+/// `VrrpState` when the daemon stops.
+const SHUTDOWN: i32 = 5;
 /// `VrrpState` of an instance with `notify_deleted` that a reload removed.
 const DELETED: i32 = 6;
-
-/// Protocol of a virtual server that has none.
-const NO_PROTOCOL: i32 = 4;
 
 /// What may have to be told.
 #[derive(Clone, Debug)]
@@ -36,6 +37,10 @@ pub(in crate::control) enum Told {
     Turned(Turn),
     /// A packet was dropped.
     Rejected(Rejection),
+    /// The daemon has stopped its instances.
+    InstancesStopped,
+    /// The daemon has removed its virtual servers. The board has their last status.
+    ServersStopped,
 }
 
 /// What goes to all managers.
@@ -55,7 +60,7 @@ impl Notification {
 }
 
 /// An object of keepalived. Its traps name columns without a row.
-fn of(rest: &[u32]) -> Oid {
+pub(super) fn of(rest: &[u32]) -> Oid {
     [&KEEPALIVED[..], rest].concat()
 }
 
@@ -74,6 +79,8 @@ pub(super) fn notifications(board: &Board, told: &Told) -> Vec<Notification> {
             instance_trap(board, one, state).into_iter().collect()
         }
         Told::Rejected(rejection) => of_rejection(board, rejection).into_iter().collect(),
+        Told::InstancesStopped => instances_at_shutdown(board),
+        Told::ServersStopped => server_traps::at_shutdown(board),
         Told::Changed(..) | Told::Turned(_) => Vec::new(),
     }
 }
@@ -171,6 +178,15 @@ fn of_instance(board: &Board, changed: &Changed, group: Option<&str>) -> Vec<Not
         .collect()
 }
 
+/// One trap for every instance, whatever its state, and then one for every sync group.
+fn instances_at_shutdown(board: &Board) -> Vec<Notification> {
+    let instances = &board.description().instances;
+    let mut seen = HashSet::new();
+    let groups = instances.iter().filter_map(|one| one.group.as_deref()).filter(|group| seen.insert(*group));
+    let group_traps = groups.filter_map(|group| group_trap(board, group, SHUTDOWN));
+    instances.iter().filter_map(|one| instance_trap(board, one, SHUTDOWN)).chain(group_traps).collect()
+}
+
 /// `vrrpInstanceStateChange`, if it is enabled.
 fn instance_trap(board: &Board, one: &DescribedInstance, state: i32) -> Option<Notification> {
     let initial_state = match one.initial_state {
@@ -200,45 +216,6 @@ fn group_trap(board: &Board, name: &str, state: i32) -> Option<Notification> {
     })
 }
 
-fn router_id(board: &Board) -> (Oid, Value) {
+pub(super) fn router_id(board: &Board) -> (Oid, Value) {
     (of(&[1, 2, 0]), Value::from(board.name()))
-}
-
-/// `realServerStateChange` or `virtualServerQuorumStateChange`.
-fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
-    let index = u32::try_from(board.pools.place_of(&turn.server)? + 1).ok()?;
-    let objects = board.objects()?;
-    let value = |name: &[u32]| objects.get(&of(name), &|fact| board.fact(fact)).ok();
-    let server = |column: u32| Some((of(&[3, 3, 1, column]), value(&[3, 3, 1, column, index])?));
-    // What it is called depends on what it is.
-    let which: &[u32] = match value(&[3, 3, 1, 2, index])? {
-        Value::Integer(1) => &[2, 4],
-        Value::Integer(2) => &[2, 5, 6, 7],
-        _ => &[2, 3],
-    };
-    let protocol = server(8).unwrap_or_else(|| (of(&[3, 3, 1, 8]), Value::Integer(NO_PROTOCOL)));
-    let which = which.iter().filter_map(|column| server(*column)).chain([protocol]);
-    let router = (of(&[1, 2, 0]), Value::from(board.name()));
-    let is_up = Value::truth(turn.to != Serving::Down);
-    let Some(real) = &turn.real else {
-        let quorum =
-            [(of(&[3, 3, 1, 23]), is_up)].into_iter().chain([22, 21, 20].into_iter().filter_map(server));
-        return Some(Notification {
-            what: of(&[3, 5, 0, 2]),
-            objects: which.chain(quorum).chain([router]).collect(),
-        });
-    };
-    // A sorry server stands before the others.
-    let before = u32::from(value(&[3, 4, 1, 2, index, 1]) == Some(Value::Integer(2)));
-    let place = board.pools.place_of_real(&turn.server, real)?;
-    let row = u32::try_from(place + 1).ok()? + before;
-    let address = [3, 4, 5].into_iter();
-    let address =
-        address.filter_map(|column| Some((of(&[3, 4, 1, column]), value(&[3, 4, 1, column, index, row])?)));
-    let counts = [21, 20].into_iter().filter_map(server);
-    let status = [(of(&[3, 4, 1, 6]), is_up)];
-    Some(Notification {
-        what: of(&[3, 5, 0, 1]),
-        objects: address.chain(status).chain(which).chain(counts).chain([router]).collect(),
-    })
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use tokio::net::UnixStream;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep};
+use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 use crate::control::{Agent, Service};
@@ -15,6 +16,8 @@ use crate::control::{Agent, Service};
 /// Between attempts; each failure doubles it.
 const SHORTEST: Duration = Duration::from_secs(1);
 const LONGEST: Duration = Duration::from_secs(60);
+/// Time for the master agent to accept the shutdown traps.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What came of the wish for a connection. One that leads over TCP is read and written in the same way.
 pub(super) type Made = Result<StdStream, String>;
@@ -23,16 +26,26 @@ pub(super) type Made = Result<StdStream, String>;
 pub(super) struct MasterAgent {
     wanted: Rc<Notify>,
     made: mpsc::Sender<Made>,
+    task: JoinHandle<()>,
 }
 
 impl MasterAgent {
-    /// The other end, which runs for as long as this one is there.
-    pub(super) fn begin(service: Rc<Service>) -> (Self, impl Future<Output = ()>) {
+    /// Starts the subagent task. Needs a `LocalSet`.
+    pub(super) fn begin(service: Rc<Service>) -> Self {
         let (made, connections) = mpsc::channel(1);
         let wanted = Rc::new(Notify::new());
         // At once: changes wait from now on.
         let agent = Agent::new(service);
-        (Self { wanted: wanted.clone(), made }, keep(agent, wanted, connections))
+        let task = spawn_local(keep(agent, wanted.clone(), connections));
+        Self { wanted, made, task }
+    }
+
+    /// Waits until the shutdown traps have been sent. Returns at once if there is no connection.
+    pub(super) async fn finish(self) {
+        drop(self.made);
+        if timeout(SHUTDOWN_TIMEOUT, self.task).await.is_err() {
+            warn!("the AgentX master agent did not accept all shutdown traps in time");
+        }
     }
 
     /// Waits until a connection is wanted. Cancel-safe.
@@ -66,7 +79,10 @@ async fn keep(mut agent: Agent, wanted: Rc<Notify>, mut connections: mpsc::Recei
         if began.elapsed() > LONGEST {
             pause = SHORTEST;
         }
-        sleep(pause).await;
+        // No connection has been requested, so the wait ends early only when `finish` closes the channel.
+        if timeout(pause, connections.recv()).await.is_ok() {
+            return;
+        }
         pause = (2 * pause).min(LONGEST);
     }
 }

@@ -50,6 +50,8 @@ pub(in crate::daemon) enum News {
     Turns(Vec<Turn>),
     /// What came of [`Question::Connect`]: a socket that can be taken out of the standard output, or why there is none.
     Connection(Peer, Result<(), String>),
+    /// The shutdown has removed the virtual servers, which had this status.
+    ServersRemoved(Part),
     /// The daemon ends: the last thing to tell.
     End,
 }

@@ -85,12 +85,8 @@ async fn work() -> io::Result<()> {
     }
     // Before anybody is answered.
     begin(&service, start);
-    let agent = service.update(|board| board.has_objects()).then(|| {
-        let (agent, conversation) = MasterAgent::begin(service.clone());
-        spawn_local(conversation);
-        agent
-    });
-    follow(&service, agent.as_ref(), &mut news, &mut questions).await
+    let agent = service.update(|board| board.has_objects()).then(|| MasterAgent::begin(service.clone()));
+    follow(&service, agent, &mut news, &mut questions).await
 }
 
 fn begin(service: &Service, start: Start) {
@@ -108,7 +104,7 @@ fn begin(service: &Service, start: Start) {
 
 async fn follow(
     service: &Rc<Service>,
-    agent: Option<&MasterAgent>,
+    agent: Option<MasterAgent>,
     news: &mut Receiver<News>,
     questions: &mut Sender<Question>,
 ) -> io::Result<()> {
@@ -132,7 +128,7 @@ async fn follow(
                 looks.seek(sought).iter().for_each(|question| ask(questions, question));
                 continue;
             }
-            () = wants_connection(agent) => {
+            () = wants_connection(agent.as_ref()) => {
                 ask(questions, &Question::Connect(Peer::MasterAgent));
                 continue;
             }
@@ -163,7 +159,7 @@ async fn follow(
             Some(News::Turns(turns)) => turns.iter().for_each(|turn| service.turned(turn)),
             Some(News::Connection(peer, made)) => {
                 let socket = made.and_then(|()| socket_from_supervisor().map_err(|error| error.to_string()));
-                match (peer, agent) {
+                match (peer, &agent) {
                     (Peer::MessageBus, _) => bus.connected(socket),
                     (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),
                     (Peer::MasterAgent, None) => {
@@ -171,9 +167,14 @@ async fn follow(
                     }
                 }
             }
+            Some(News::ServersRemoved(last_status)) => service.servers_removed(last_status),
             Some(News::End) => {
                 service.end();
-                bus.finish().await;
+                tokio::join!(bus.finish(), async {
+                    if let Some(agent) = agent {
+                        agent.finish().await;
+                    }
+                });
                 return Ok(());
             }
             Some(News::Instances(slice)) => {

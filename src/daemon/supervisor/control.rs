@@ -31,8 +31,8 @@ use crate::report::LogSettings;
 use crate::virtual_server::{Part, Place, Turn};
 use crate::vrrp::Rejection;
 
-/// For the process that answers to tell of the end.
-const FAREWELL: Duration = Duration::from_secs(1);
+/// Time for the control process to send its shutdown signals and traps.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The doors, who opens them at the moment, and what the next one has to know.
 pub(in crate::daemon) struct Control {
@@ -193,7 +193,12 @@ impl Control {
         self.tell(&News::Turns(turns));
     }
 
-    /// The daemon ends: who tells programs of it may say so.
+    /// Forwards the last status of the virtual servers that the shutdown has removed.
+    pub(in crate::daemon) fn servers_removed(&mut self, last_status: Part) {
+        self.tell(&News::ServersRemoved(last_status));
+    }
+
+    /// Lets the control process announce the shutdown on D-Bus and by SNMP.
     pub(in crate::daemon) async fn finish(&mut self) {
         let Some(mut child) = self.child.take().filter(|_| self.always) else { return };
         child.order(&News::End);
@@ -201,7 +206,7 @@ impl Control {
             while !matches!(child.next().await, ChildEvent::Ended(_)) {}
             self.connections.finish().await;
         };
-        if timeout(FAREWELL, said).await.is_err() {
+        if timeout(SHUTDOWN_TIMEOUT, said).await.is_err() {
             child.kill();
         }
     }

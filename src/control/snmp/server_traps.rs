@@ -1,0 +1,106 @@
+//! KEEPALIVED-MIB's traps for virtual servers and real servers.
+
+use super::notifications::{Notification, of, router_id};
+use super::value::{Oid, Value};
+use crate::control::board::Board;
+use crate::virtual_server::{Serving, Turn};
+
+/// `virtualServerProtocol` of a virtual server without a protocol.
+const NO_PROTOCOL: i32 = 4;
+/// `virtualServerQuorumStatus` when the daemon stops.
+const QUORUM_SHUTDOWN: i32 = 3;
+
+// Columns of `virtualServerTable`.
+const REAL_SERVERS_TOTAL: u32 = 20;
+const REAL_SERVERS_UP: u32 = 21;
+const QUORUM: u32 = 22;
+const QUORUM_STATUS: u32 = 23;
+
+/// The trap for a real server or quorum that went up or down.
+pub(super) fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
+    let server = ServerRow::at(board, board.pools.place_of(&turn.server)?)?;
+    let status = Value::truth(turn.to != Serving::Down);
+    let up = server.column(REAL_SERVERS_UP)?.1;
+    match &turn.real {
+        Some(real) => server.real_server_trap(board.pools.place_of_real(&turn.server, real)?, status, up),
+        None => server.quorum_trap(status, up),
+    }
+}
+
+/// The traps for a shutdown that removes the virtual servers: each real server in use goes down, then the quorum ends.
+pub(super) fn at_shutdown(board: &Board) -> Vec<Notification> {
+    let mut traps = Vec::new();
+    for (place, (status, reals)) in (0..).map_while(|place| board.pools.at(place)).enumerate() {
+        let Some(server) = ServerRow::at(board, place) else { continue };
+        let alive = reals.iter().enumerate().filter(|(_, real)| real.serving != Serving::Down);
+        let mut up = alive.clone().count();
+        let uses_sorry_server = status.sorry.is_some() && !status.has_quorum;
+        if board.description().removes_real_servers_at_stop && !uses_sorry_server {
+            for (real, _) in alive {
+                up -= 1;
+                traps.extend(server.real_server_trap(real, Value::truth(false), Value::gauge(up)));
+            }
+        }
+        traps.extend(server.quorum_trap(Value::Integer(QUORUM_SHUTDOWN), Value::gauge(up)));
+    }
+    traps
+}
+
+/// One row of `virtualServerTable`.
+struct ServerRow<'b> {
+    board: &'b Board,
+    index: u32,
+}
+
+impl<'b> ServerRow<'b> {
+    fn at(board: &'b Board, place: usize) -> Option<Self> {
+        Some(Self { board, index: u32::try_from(place + 1).ok()? })
+    }
+
+    /// `virtualServerQuorumStateChange`; `up` is the number of real servers that are up.
+    fn quorum_trap(&self, status: Value, up: Value) -> Option<Notification> {
+        let mut objects = self.identification()?;
+        objects.push((of(&[3, 3, 1, QUORUM_STATUS]), status));
+        objects.extend(self.column(QUORUM));
+        objects.extend(self.counts_and_router_id(up));
+        Some(Notification { what: of(&[3, 5, 0, 2]), objects })
+    }
+
+    /// `realServerStateChange` for the real server at position `place`.
+    fn real_server_trap(&self, place: usize, status: Value, up: Value) -> Option<Notification> {
+        // A sorry server has the first row.
+        let has_sorry_server = self.value(&[3, 4, 1, 2, self.index, 1]) == Some(Value::Integer(2));
+        let row = u32::try_from(place + 1).ok()? + u32::from(has_sorry_server);
+        let column =
+            |column| Some((of(&[3, 4, 1, column]), self.value(&[3, 4, 1, column, self.index, row])?));
+        let mut objects: Vec<_> = [3, 4, 5].into_iter().filter_map(column).collect();
+        objects.push((of(&[3, 4, 1, 6]), status));
+        objects.extend(self.identification()?);
+        objects.extend(self.counts_and_router_id(up));
+        Some(Notification { what: of(&[3, 5, 0, 1]), objects })
+    }
+
+    /// The type of the virtual server, its fwmark, address or group, and its protocol.
+    fn identification(&self) -> Option<Vec<(Oid, Value)>> {
+        let columns: &[u32] = match self.column(2)?.1 {
+            Value::Integer(1) => &[2, 4],
+            Value::Integer(2) => &[2, 5, 6, 7],
+            _ => &[2, 3],
+        };
+        let protocol = self.column(8).unwrap_or_else(|| (of(&[3, 3, 1, 8]), Value::Integer(NO_PROTOCOL)));
+        Some(columns.iter().filter_map(|column| self.column(*column)).chain([protocol]).collect())
+    }
+
+    fn counts_and_router_id(&self, up: Value) -> impl Iterator<Item = (Oid, Value)> {
+        let up = (of(&[3, 3, 1, REAL_SERVERS_UP]), up);
+        [Some(up), self.column(REAL_SERVERS_TOTAL), Some(router_id(self.board))].into_iter().flatten()
+    }
+
+    fn column(&self, column: u32) -> Option<(Oid, Value)> {
+        Some((of(&[3, 3, 1, column]), self.value(&[3, 3, 1, column, self.index])?))
+    }
+
+    fn value(&self, name: &[u32]) -> Option<Value> {
+        self.board.objects()?.get(&of(name), &|fact| self.board.fact(fact)).ok()
+    }
+}
