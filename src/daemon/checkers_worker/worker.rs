@@ -65,17 +65,20 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     }
     let mut known = None;
     let (ipvs, config) = loop {
+        let has_servers = !now.model.virtual_servers.is_empty();
         match open(&now.model.global, start.is_first) {
             Ok(ipvs) => break (ipvs, now),
-            Err(reason) if known.as_ref() == Some(&reason) => {}
+            // An idle process does not need IPVS.
+            Err(_) if !has_servers && now.model.global.balancing.sync_daemon.is_none() => known = None,
+            Err(reason) if known == Some((reason.clone(), has_servers)) => {}
             Err(reason) => {
-                if now.model.virtual_servers.is_empty() {
-                    error!("connections are not synchronised: {reason}");
-                } else {
+                if has_servers {
                     error!("virtual servers cannot be served: {reason}");
                     reports.send(&Report::CannotBalance(reason.clone()))?;
+                } else {
+                    error!("connections are not synchronised: {reason}");
                 }
-                known = Some(reason);
+                known = Some((reason, has_servers));
             }
         }
         // The module may come, and the supervisor may know of a configuration without virtual servers.

@@ -1,4 +1,5 @@
-//! The process that balances, as the supervisor keeps it: there only while the configuration has virtual servers.
+//! Supervision of the checker process. As in keepalived, it runs from the first configuration that needs it until the
+//! daemon stops.
 
 mod succession;
 mod trace_file;
@@ -51,8 +52,10 @@ pub(in crate::daemon) struct Checkers {
     /// By which it shows that it does not hang.
     sign: StateFile,
     restarts: Restarts,
-    /// What it balances by; `None` without virtual servers.
+    /// The checker process's part of the configuration; `None` while no configuration has needed the process.
     config: Option<Packed<WorkerConfig>>,
+    /// The configuration has neither virtual servers nor `lvs_sync_daemon`, so the process has no status to report.
+    is_idle: bool,
     /// What the last one balanced by and has not given up: its successor begins with that, so that nothing stays in the
     /// table that a reload has removed meanwhile.
     served: Option<Packed<WorkerConfig>>,
@@ -125,6 +128,7 @@ impl Checkers {
             sign: StateFile::create(None, &Records::default())?,
             restarts: Restarts::default(),
             config: None,
+            is_idle: true,
             served: None,
             leaves_table: config.model.global.process.keep_table,
             marks: FirewallMarks::default(),
@@ -162,7 +166,9 @@ impl Checkers {
         self.marks.keep(&before);
         self.traces.synchronised |= sync_daemon.is_some();
         self.traces.marks = before.table.or(self.traces.marks.take());
-        self.config = part_of(config, &self.marks);
+        self.is_idle = config.model.virtual_servers.is_empty() && sync_daemon.is_none();
+        let runs = self.config.is_some() || is_needed(&config.model);
+        self.config = runs.then(|| part_of(config, &self.marks));
         if self.config.is_some() {
             self.write_traces();
         }
@@ -237,7 +243,8 @@ impl Checkers {
         let forgets = self.set(config);
         match (&mut self.child, &self.config) {
             (Some(child), Some(config)) => child.order(&Order::Reload(config.clone())),
-            (Some(child), None) => child.order(&Order::RemoveAll),
+            // It only undoes what a killed daemon left, and exits by itself.
+            (Some(_), None) => {}
             (None, _) => return self.start(),
         }
         if forgets {
@@ -394,6 +401,7 @@ impl Checkers {
     /// Has it tell how virtual servers are from this place on, or answers at once that there is nobody who knows.
     pub(in crate::daemon) fn look(&mut self, from: Place) -> Option<Part> {
         let fault = match (&mut self.child, &self.config) {
+            _ if self.is_idle => None,
             (Some(child), _) if self.fault.is_none() => {
                 child.order(&Order::Look(from));
                 return None;
@@ -478,14 +486,15 @@ impl Checkers {
     }
 }
 
-/// What matters to it; nothing without virtual servers, unless an instance decides who tells other balancers of
-/// connections.
-fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Option<Packed<WorkerConfig>> {
+/// Whether this configuration needs a checker process.
+fn is_needed(model: &Model) -> bool {
+    let follows = model.global.balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
+    model.global.process.runs_checker || !model.virtual_servers.is_empty() || follows
+}
+
+/// Extracts the part of the configuration that the checker process uses.
+fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig> {
     let Model { global, virtual_server_groups, virtual_servers, track_files, .. } = &config.model;
-    let follows = global.balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
-    if virtual_servers.is_empty() && !follows {
-        return None;
-    }
     let mut own = global.clone();
     own.balancing.marks = marks.clone();
     let vips = config.model.instances.iter().flat_map(|instance| instance.all_addresses());
@@ -499,7 +508,7 @@ fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Option<Packed<Worker
     };
     let fifos = listeners(global, &config.fifos, |fifo| !fifo.instances_only);
     let (pools, permissions) = (config.pools.clone(), config.permissions.clone());
-    Some(Packed::of(&WorkerConfig { model, pools, permissions, fifos }))
+    Packed::of(&WorkerConfig { model, pools, permissions, fifos })
 }
 
 #[cfg(test)]
@@ -519,7 +528,7 @@ mod tests {
             let model = read(&Request::offline(&file)).for_start().unwrap();
             let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
             let (marks, (pools, permissions)) = Default::default();
-            part_of(&WorkerConfig { model, pools, permissions, fifos }, &marks)
+            is_needed(&model).then(|| part_of(&WorkerConfig { model, pools, permissions, fifos }, &marks))
         };
         assert!(part("").is_none(), "nobody need look at anything");
         let server = "virtual_server 192.0.2.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n\

@@ -35,6 +35,10 @@ impl Checkers {
         let old = &before.model.global.balancing;
         self.marks = FirewallMarks { given: marks.into_iter().collect(), ..old.marks.clone() };
         let old_marks = self.marks.clone();
+        if before.open.checkers.is_some() {
+            // The pid file was handed over, so it must name a running process again.
+            self.config = Some(part_of(config, &self.marks));
+        }
         self.set(config);
         let now = self.model();
         let is_same = now.virtual_servers == before.model.virtual_servers
@@ -45,7 +49,7 @@ impl Checkers {
             let mut model = Model { global, ..before.model.clone() };
             let pools = take_pools(&mut model);
             let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
-            self.served = part_of(&WorkerConfig { model, pools, permissions, fifos }, &old_marks);
+            self.served = Some(part_of(&WorkerConfig { model, pools, permissions, fifos }, &old_marks));
         }
     }
 }
