@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
+use crate::asked::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::pair::{Pair, SubjectIs, wait_until_serving};
-use crate::protocol::{HIGH, LOW, Protocol};
+use crate::protocol::{HIGH, HMAC_SECRET, LOW, Protocol};
 use crate::tap::Tap;
 use crate::wire::Wire;
 
@@ -207,9 +208,8 @@ fn no_secret_is_logged_by_nodes_that_disagree_on_it() {
     for protocol in [Protocol::V2Pass, Protocol::V2Ah, Protocol::V2Hmac] {
         let lab = Lab::new(2);
         let theirs = protocol.configuration(1, HIGH, &[]);
-        let ours = theirs
-            .replace("secret", "geheim")
-            .replace(crate::protocol::HMAC_SECRET, "geheimgeheimgeheimgeheimgeheimgeheim");
+        let ours =
+            theirs.replace("secret", "geheim").replace(HMAC_SECRET, "geheimgeheimgeheimgeheimgeheimgeheim");
         assert_ne!(ours, theirs);
         let _first = start(&lab, 1, Program::Peer, &theirs);
         let node = start(&lab, 2, Program::Subject, &ours);
@@ -218,4 +218,41 @@ fn no_secret_is_logged_by_nodes_that_disagree_on_it() {
         lab.wait(limit, "they do not believe each other", claims);
         assert!(!node.log().contains("geheim"), "{}", node.log());
     }
+}
+
+#[test]
+fn an_instance_whose_key_is_unusable_never_advertises_without_authentication() {
+    const LIMIT: Duration = Duration::from_secs(20);
+    let lab = Lab::new(1);
+    let folder = tempfile::tempdir().unwrap();
+    let key = folder.path().join("key");
+    let signing = Protocol::V3Hmac.configuration(1, HIGH, &[]);
+    let signing = signing.replace(HMAC_SECRET, &format!("file:{}", key.display()));
+    let with_other = |vip: &str| {
+        format!(
+            "{signing}vrrp_instance OTHER {{\ninterface eth0\nvirtual_router_id 52\nversion 3\nadvert_int 0.1\n\
+             virtual_ipaddress {{\n{vip}\n}}\n}}\n"
+        )
+    };
+    let tap = Tap::new(&lab);
+    let node = lab.place(1).start_copy(&with_other("10.0.0.101/24"), &[]);
+    lab.wait(LIMIT, "the other instance holds its VIP", || node.has("10.0.0.101/24"));
+    assert!(ask(&node, &["why", "VI_1"]).1.contains("authentication is unusable"));
+
+    node.rewrite(&with_other("10.0.0.102/24"));
+    node.signal(Signal::SIGHUP);
+    lab.wait(LIMIT, "the missing key does not block a reload", || node.has("10.0.0.102/24"));
+    assert!(signed_by(&tap, 1).iter().all(|frame| frame[35] == 52), "an advert of VI_1 was sent");
+
+    std::fs::write(&key, format!("hex:{} \r\n", "5a".repeat(32))).unwrap();
+    node.signal(Signal::SIGHUP);
+    lab.wait(LIMIT, "VI_1 holds its VIP with the key", || node.has("10.0.0.100/24"));
+
+    std::fs::write(&key, "truncated").unwrap();
+    for command in ["reload", "upgrade"] {
+        let (status, output) = ask(&node, &[command]);
+        assert_eq!(status, Some(1), "{output}");
+        assert!(output.contains("the authentication of vrrp_instance `VI_1` is unusable"), "{output}");
+    }
+    assert_eq!(node.place().times_removed("10.0.0.100/24"), 0);
 }

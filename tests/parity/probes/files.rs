@@ -2,6 +2,8 @@
 
 use super::{Probe, file};
 
+const AFTER_2_4_3: &str = "keepalived sets supplementary groups only after 2.4.3";
+
 /// Every probe that needs more than one line in a valid file; `@V@` stands for a valid instance.
 #[rustfmt::skip]
 pub(crate) fn probes() -> Vec<Probe> {
@@ -11,7 +13,12 @@ pub(crate) fn probes() -> Vec<Probe> {
         file("comments only", "# a\n! b\n"),
         file("main file missing", "").main("k.conf").differs("a main file that cannot be read is an error here, and passes there"),
         file("main file is a directory", "").with("k.conf/", "").main("k.conf").differs("a main file that cannot be read is an error here, and passes there"),
-        file("main file is executable", "").with("k.sh", "@V@").main("k.sh").differs("a main file that cannot be read is an error here, and passes there"),
+        file("main file is executable", "").with("k.sh", "@V@").main("k.sh"),
+        file("main file is executable and has an error", "").with("k.sh", "@V@bogus\n").main("k.sh").differs("keepalived does not read an executable main file"),
+        file("set_supplementary_groups", "global_defs {\nset_supplementary_groups\n}\n@V@").differs(AFTER_2_4_3),
+        file("script_user with a colon before the group", "global_defs {\nscript_user root :daemon\n}\n@V@").differs(AFTER_2_4_3),
+        file("script_user with a colon alone", "global_defs {\nscript_user root :\n}\n@V@").differs(AFTER_2_4_3),
+        file("script_user with a colon before an unknown group", "global_defs {\nscript_user root :no-such-group\n}\n@V@"),
         file("main glob without match", "").main("*.none").differs("a main file that cannot be read is an error here, and passes there"),
         file("main file missing, strict", "").main("k.conf").strict(),
         file("main file is a directory, strict", "").with("k.conf/", "").main("k.conf").strict(),
