@@ -41,7 +41,7 @@ const LATER: &str = "noted; it counts as soon as virtual servers are served agai
 /// Why nothing is known of virtual servers.
 const GONE: &str = "the process that balances does not run";
 /// How long the checker process may go without a heartbeat at shutdown.
-const PATIENCE: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The process of the moment, if there is one, and what it is to do.
 pub(in crate::daemon) struct Checkers {
@@ -378,8 +378,8 @@ impl Checkers {
                         .child
                         .take()
                         .map_or(Duration::ZERO, |child| kernel::now().since(child.started()));
-                    if status.success() && !self.leaves_table {
-                        // It has given everything up.
+                    // `-I` keeps the table only at shutdown, not when a reload removes the last virtual server.
+                    if status.success() && (!self.leaves_table || self.config.is_none()) {
                         self.has_served = false;
                         self.served = None;
                         self.forget_traces();
@@ -465,8 +465,8 @@ impl Checkers {
             // The process sends heartbeats while it waits for notify scripts, and enforces `child_wait_time` itself.
             loop {
                 let since = kernel::now();
-                systemd::extend(PATIENCE);
-                let ended = tokio::time::timeout(PATIENCE, &mut end).await;
+                systemd::extend(STOP_TIMEOUT);
+                let ended = tokio::time::timeout(STOP_TIMEOUT, &mut end).await;
                 if ended.is_ok()
                     || self.sign.last_sign().is_none_or(|sign| sign < since + heartbeat::INTERVAL)
                 {
