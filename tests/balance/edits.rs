@@ -244,7 +244,7 @@ impl Server {
     fn body(&self, script: &str) -> String {
         let Self { id, scheduler, quorum, .. } = self;
         let mut text = format!(
-            "lb_algo {scheduler}\nlb_kind NAT\ndelay_loop 1\nretry 0\nquorum {quorum}\n{}\n\
+            "lb_algo {scheduler}\nlb_kind NAT\ndelay_loop 1\nquorum {quorum}\n{}\n\
              quorum_up \"{script} up virtual{id}\"\nquorum_down \"{script} down virtual{id}\"\n",
             self.flags.join("\n")
         );

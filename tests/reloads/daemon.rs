@@ -9,6 +9,7 @@ const BINARY: &str = env!("CARGO_BIN_EXE_vrrpd");
 // The guest's /run is empty and private.
 const CONFIG: &str = "/run/test.conf";
 const LOG: &str = "/run/test.log";
+const CHECKER_PID_FILE: &str = "/run/test.checkers";
 const CALLS: &str = "/run/test.calls";
 /// Usage: `SCRIPT up|down NAME [SECONDS]`.
 pub(crate) const SCRIPT: &str = "/run/notify";
@@ -32,7 +33,7 @@ impl Daemon {
         write_config(config);
         let log = fs::File::create(LOG).unwrap();
         let mut command = Command::new(BINARY);
-        command.args(["-n", "-l", "-D", "-f", CONFIG, "-c", "/run/test.checkers"]).args(options);
+        command.args(["-n", "-l", "-D", "-f", CONFIG, "-c", CHECKER_PID_FILE]).args(options);
         let daemon = Self { process: command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap() };
         wait_for("the start", || log_text().contains("Startup complete"));
         daemon
@@ -40,9 +41,8 @@ impl Daemon {
 
     pub(crate) fn reload(&self, config: &str) {
         write_config(config);
-        let pid = self.process.id();
         let output = Command::new(BINARY).arg("reload").output().unwrap();
-        assert!(output.status.success(), "reload of {pid}: {output:?}\n{}", log_text());
+        assert!(output.status.success(), "reload of {}: {output:?}\n{}", self.process.id(), log_text());
     }
 
     pub(crate) fn stop(mut self) {
@@ -51,8 +51,12 @@ impl Daemon {
     }
 }
 
+pub(crate) fn has_checker_process() -> bool {
+    fs::read_to_string(CHECKER_PID_FILE).is_ok_and(|pid| !pid.trim().is_empty())
+}
+
 pub(crate) fn kill_checker_process() {
-    signal("KILL", fs::read_to_string("/run/test.checkers").unwrap().trim());
+    signal("KILL", fs::read_to_string(CHECKER_PID_FILE).unwrap().trim());
 }
 
 fn signal(name: &str, pid: &str) {

@@ -25,7 +25,9 @@ use std::process::Command;
 use vrrpd::kernel::Ipvs;
 use vrrpd::simulate::Random;
 
-use daemon::{Daemon, SCRIPT, calls, eventually, kill_checker_process, log_text, wait_for};
+use daemon::{
+    Daemon, SCRIPT, calls, eventually, has_checker_process, kill_checker_process, log_text, wait_for,
+};
 use edits::{Config, HOSTS, health_address};
 use kernel::Kernel;
 use outcome::{Effects, Health, Outcome, Simulated};
@@ -78,6 +80,11 @@ fn reload_randomly(seed: u64) {
         let expected = Some(Simulated::fresh(&config, health).outcome());
         let mut actual = None;
         let has_converged = eventually(|| {
+            // A full accept queue would fail the checks.
+            for listener in listeners.iter().flatten() {
+                listener.set_nonblocking(true).unwrap();
+                while listener.accept().is_ok() {}
+            }
             actual = outcome_if_idle(&mut effects);
             actual == expected
         });
@@ -135,13 +142,17 @@ fn a_restarted_daemon_reports_quorum_and_a_respawned_checker_process_does_not() 
 #[test]
 fn a_reload_finishes_quorum_down_first_and_runs_it_for_the_last_virtual_server() {
     in_guest(|| {
-        let daemon = Daemon::start(&server(80, "", "a", "a"), &[]);
+        let daemon = Daemon::start(&server(80, "", "a", "a"), &["-I"]);
         wait_for_call("end up a");
         daemon.reload(&server(81, "", "b", "b"));
         wait_for_call("end up b");
         assert_eq!(calls()[2..], ["start down a", "end down a", "start up b", "end up b"]);
         daemon.reload("");
         wait_for_call("end down b");
+        wait_for("the checker process to exit", || !has_checker_process());
+        daemon.reload(&server(82, "", "c", "c"));
+        wait_for_call("end up c");
+        assert_eq!(calls()[6..], ["start down b", "end down b", "start up c", "end up c"]);
         daemon.stop();
     });
 }
