@@ -23,6 +23,11 @@ const WITHOUT_TABLE: &[&str] = &["vrrp_track_file"];
 /// Keywords that keepalived does not know, for lines that begin with `@vrrpd`, each with its block and what it means.
 const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
+        "virtual_server/real_server/SSL_GET",
+        "sni_name",
+        "The server name to send in the TLS handshake, also without enable_sni. The Host header is not affected. Default: the virtualhost, if enable_sni is set. keepalived accepts this after 2.4.3.",
+    ),
+    (
         "global_defs",
         "set_supplementary_groups",
         "Gives every script the supplementary groups of its user, as a colon before the group does for one script (USER :GROUP, or USER : for the primary group). Without it, only scripts of other users than the daemon's get them. keepalived accepts this after 2.4.3.",

@@ -127,6 +127,7 @@ impl Data<'_> {
         self.page.field("Keepalive method", format_args!("{kind}, http protocol {version}"));
         self.page.fields("Virtualhost", &http.virtualhost);
         self.page.note(format_args!("Enable SNI {}", set(http.sni)));
+        self.page.fields("SNI name", &http.sni_name);
         self.page.note(format_args!("Fast recovery {}", set(http.fast_recovery)));
         if http.tls {
             self.page.note(format_args!("tls_compliant {}", set(http.tls_compliant)));

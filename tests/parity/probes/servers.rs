@@ -49,7 +49,9 @@ pub(crate) fn probes() -> Vec<Probe> {
     let nobody =
         format!("global_defs {{\nscript_user nobodyhere\n}}\n{}", server("quorum_up /usr/bin/true", ""));
     let nobody = file("quorum_up with an unknown script_user", &nobody);
-    all.extend([forever, bare, empty, open, nobody]);
+    let sni_name = file("SSL_GET: sni_name", &check("SSL_GET", "sni_name a.example\nurl {\npath /\n}"))
+        .differs("keepalived accepts it only after 2.4.3");
+    all.extend([forever, bare, empty, open, nobody, sni_name]);
     all
 }
 

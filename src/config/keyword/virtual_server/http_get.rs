@@ -42,6 +42,7 @@ pub(super) static SSL_GET: Table<HttpDraft> = Table::new(
     &[
         Row::opens("url", "{ ... }", &SSL_URL, |d, s, c| url(&SSL_URL, d, s, c)),
         Row::boolean("tls_compliant", |d, yes| d.check.tls_compliant = yes),
+        Row::words("sni_name", "<name>", |d, l| last(&mut d.check.sni_name, l)).bare_is_error(),
     ],
 )
 .sharing(&[&COMMON, &Rows::<HttpDraft>::CONNECTION, &Rows::<HttpDraft>::SCHEDULE]);

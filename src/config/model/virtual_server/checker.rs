@@ -191,6 +191,9 @@ pub struct HttpGet {
     pub protocol: HttpProtocol,
     /// `enable_sni`.
     pub sni: bool,
+    /// `sni_name`: the server name for TLS, sent instead of the virtual host and also without `enable_sni`.
+    #[serde(default)]
+    pub sni_name: Option<String>,
     /// `fast_recovery`.
     pub fast_recovery: bool,
     /// `tls_compliant`: the end of the connection must be announced.
@@ -210,15 +213,15 @@ pub struct Url {
     pub status_codes: Vec<(u16, u16)>,
     /// `virtualhost`.
     pub virtualhost: Option<String>,
-    /// `regex`: pattern of PCRE2 for the body.
+    /// `regex`: PCRE2 pattern for the response.
     pub regex: Option<String>,
     /// `regex_no_match`.
     pub regex_no_match: bool,
     /// `regex_options`.
     pub regex_options: Vec<String>,
-    /// `regex_min_offset`: the match begins at this byte of the body or behind it.
+    /// `regex_min_offset`: the match begins at this offset or after it.
     pub regex_min_offset: u32,
-    /// `regex_max_offset`: the match begins at this byte of the body or before it.
+    /// `regex_max_offset`: the match begins at this offset or before it.
     pub regex_max_offset: Option<u32>,
     /// `regex_stack`: bytes that a search may take, at first and at most.
     pub regex_stack: Option<(u32, u32)>,
