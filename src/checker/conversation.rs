@@ -1,4 +1,7 @@
-//! What client and server say to each other over a connection.
+//! Runs a protocol dialogue (HTTP, TLS, SMTP) over a TCP connection.
+
+use std::io;
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -8,68 +11,81 @@ use super::fault::{Fault, words_of};
 use super::socket::connect;
 use crate::virtual_server::Target;
 
-/// Our side, without the connection: bytes in, bytes out, verdict. What it keeps of the bytes has a bound.
+/// A whole dialogue may take this many times `connect_timeout`. keepalived limits only each step, so a server that
+/// trickles data never gets a result there.
+const TOTAL_TIMEOUT_FACTOR: u32 = 10;
+
+/// The client side of a protocol, without the socket. Implementations buffer a bounded amount of input.
 pub(super) trait Dialogue {
-    /// What we say first; nothing when the server begins.
+    /// The first bytes to send; empty if the server sends first.
     fn begin(&mut self) -> Result<Vec<u8>, Fault>;
 
-    /// The server said this, which may be a part of what it has to say, and never nothing.
-    fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault>;
+    /// Processes received bytes. They are never empty, and may be any part of a message.
+    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault>;
 
-    /// The server will say no more.
-    fn closed(&mut self) -> Result<(), Fault>;
+    /// The result after the server has closed the connection.
+    async fn closed(&mut self) -> Result<(), Fault>;
 
-    /// What we wait for: "no ... in 5 s".
+    /// The result after the connection has failed with `cause`, such as a reset.
+    async fn aborted(&mut self, cause: Fault) -> Result<(), Fault> {
+        Err(cause)
+    }
+
+    /// What the dialogue is waiting for, to complete "no ... in 5 s".
     fn missing(&self) -> &'static str;
 }
 
-/// What follows from what the server said.
+/// The next step of a dialogue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// Listen on.
+    /// Keep reading.
     Listen,
-    /// Say this, and listen on.
+    /// Send these bytes, then keep reading.
     Say(Vec<u8>),
-    /// All is well; say this, if anything, and close.
+    /// The check has passed. Send these bytes, if any, and close the connection.
     Over(Vec<u8>),
 }
 
-/// Connects and holds the dialogue.
-pub(super) async fn hold(
-    target: &Target,
-    deadline: Deadline,
-    dialogue: &mut impl Dialogue,
-) -> Result<(), Fault> {
-    hold_on(connect(target, deadline).await?, deadline, dialogue).await
+/// Connects and runs the dialogue.
+pub(super) async fn hold(target: &Target, dialogue: &mut impl Dialogue) -> Result<(), Fault> {
+    hold_on(connect(target).await?, target.timeout, dialogue).await
 }
 
-/// Holds the dialogue over a connection that is there.
+/// Runs the dialogue over an open connection. `timeout` applies to each write and the read that follows it.
 pub(super) async fn hold_on(
     stream: TcpStream,
-    deadline: Deadline,
+    timeout: Duration,
     dialogue: &mut impl Dialogue,
 ) -> Result<(), Fault> {
-    let held = deadline.keep(talk(stream, dialogue)).await;
-    held.unwrap_or_else(|| Err(deadline.passed_without(dialogue.missing())))
+    let total = Deadline::after(timeout.saturating_mul(TOTAL_TIMEOUT_FACTOR));
+    let result = total.keep(run(stream, timeout, dialogue)).await;
+    result.unwrap_or_else(|| Err(total.passed_without(dialogue.missing())))
 }
 
-async fn talk(mut stream: TcpStream, dialogue: &mut impl Dialogue) -> Result<(), Fault> {
-    let lost = |error| Fault::Server(words_of(&error));
-    stream.write_all(&dialogue.begin()?).await.map_err(lost)?;
-    let mut piece = vec![0; 16 * 1024];
+async fn run(mut stream: TcpStream, timeout: Duration, dialogue: &mut impl Dialogue) -> Result<(), Fault> {
+    let mut output = dialogue.begin()?;
+    let mut input = vec![0; 16 * 1024];
     loop {
-        let length = stream.read(&mut piece).await.map_err(lost)?;
-        if length == 0 {
-            return dialogue.closed();
-        }
-        match dialogue.hear(piece.get(..length).unwrap_or_default())? {
-            Turn::Listen => {}
-            Turn::Say(words) => stream.write_all(&words).await.map_err(lost)?,
-            Turn::Over(words) => {
-                // The verdict stands, whether the server hears this or not.
-                let _ = stream.write_all(&words).await;
+        let step = Deadline::after(timeout);
+        let length = match step.keep(exchange(&mut stream, &output, &mut input)).await {
+            None => return Err(step.passed_without(dialogue.missing())),
+            Some(Err(error)) => return dialogue.aborted(Fault::Server(words_of(&error))).await,
+            Some(Ok(0)) => return dialogue.closed().await,
+            Some(Ok(length)) => length,
+        };
+        output = match dialogue.hear(input.get(..length).unwrap_or_default()).await? {
+            Turn::Listen => Vec::new(),
+            Turn::Say(bytes) => bytes,
+            Turn::Over(bytes) => {
+                // The check has passed, whether or not this reaches the server.
+                let _ = stream.write_all(&bytes).await;
                 return Ok(());
             }
-        }
+        };
     }
+}
+
+async fn exchange(stream: &mut TcpStream, output: &[u8], input: &mut [u8]) -> io::Result<usize> {
+    stream.write_all(output).await?;
+    stream.read(input).await
 }

@@ -15,8 +15,8 @@ use super::fault::{Fault, unreachable, words_of};
 use super::socket::{open, peer};
 use crate::virtual_server::Target;
 
-/// Bytes of an answer that are looked at; the kernel throws the rest away.
-const MOST: usize = 4096;
+/// The largest UDP payload, rounded up.
+const MAX_DATAGRAM: usize = 64 * 1024;
 
 /// A socket for datagrams to and from the target alone, which hears when the network cannot deliver them.
 pub(super) fn socket(target: &Target, kind: Type, protocol: Protocol) -> Result<UdpSocket, Fault> {
@@ -40,12 +40,10 @@ pub(super) async fn ask(
 ) -> Option<Result<(), Fault>> {
     let asked = async {
         socket.send(question).await.map_err(|error| unreachable(&error))?;
-        let mut answer = [0; MOST];
         loop {
             // Whatever the error is, the network sent it.
-            let length = receive(socket, &mut answer).await;
-            let length = length.map_err(|error| Fault::Server(words_of(&error)))?;
-            if let Some(verdict) = judge(answer.get(..length).unwrap_or_default()) {
+            let answer = receive(socket).await.map_err(|error| Fault::Server(words_of(&error)))?;
+            if let Some(verdict) = judge(&answer) {
                 return verdict;
             }
         }
@@ -54,8 +52,13 @@ pub(super) async fn ask(
 }
 
 /// An error of the network makes a socket ready for neither reading nor writing.
-async fn receive(socket: &UdpSocket, into: &mut [u8]) -> io::Result<usize> {
+async fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
     let ready = Interest::READABLE.add(Interest::ERROR);
-    let read = || recv(socket.as_raw_fd(), into, MsgFlags::MSG_DONTWAIT).map_err(io::Error::from);
+    let read = || {
+        // On the stack, so that thousands of waiting checks do not hold a buffer each.
+        let mut buffer = [0; MAX_DATAGRAM];
+        let length = recv(socket.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT)?;
+        Ok(buffer.get(..length).unwrap_or_default().to_vec())
+    };
     socket.async_io(ready, read).await
 }

@@ -1,4 +1,4 @@
-//! The time that a whole look may take. A server that answers in drops gets no more of it.
+//! Time limits of a health check.
 
 use std::time::Duration;
 
@@ -6,11 +6,11 @@ use tokio::time::{Instant, timeout_at};
 
 use super::fault::Fault;
 
-/// The end of a look.
+/// The time at which one step, or a whole check, times out.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadline {
     at: Instant,
-    /// From the beginning.
+    /// The configured duration, for messages.
     after: Duration,
 }
 
@@ -20,17 +20,12 @@ impl Deadline {
         Self { at: Instant::now() + after, after }
     }
 
-    /// For work that cannot be dropped.
-    pub(super) fn end(self) -> std::time::Instant {
-        self.at.into_std()
-    }
-
-    /// What comes of `work`; `None` when time is up.
+    /// Runs `work` until the deadline; `None` if it times out.
     pub(super) async fn keep<T>(self, work: impl Future<Output = T>) -> Option<T> {
         timeout_at(self.at, work).await.ok()
     }
 
-    /// Time is up and this is `missing`: "no answer in 5 s".
+    /// The failure for a timeout while waiting for `missing`: "no answer in 5 s".
     pub(super) fn passed_without(self, missing: &str) -> Fault {
         Fault::Server(format!("no {missing} in {} s", self.after.as_secs_f64()))
     }

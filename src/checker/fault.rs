@@ -13,6 +13,8 @@ pub(super) enum Fault {
     Server(String),
     /// Something on this host, which says nothing of the real server.
     Host(String),
+    /// The `bindto` address is not on this host. That is normal for a VIP on a backup, and a path failure otherwise.
+    NoSource(String),
 }
 
 impl Fault {
@@ -29,7 +31,7 @@ impl Fault {
 impl From<Fault> for Outcome {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Server(words) => Self::Failed(words),
+            Fault::Server(words) | Fault::NoSource(words) => Self::Failed(words),
             Fault::Host(words) => Self::Unknown(words),
         }
     }
@@ -52,21 +54,24 @@ pub(super) fn quoted(bytes: &[u8]) -> String {
     line + if begin.chars().nth(SHOWN).is_some() { "...`" } else { "`" }
 }
 
-/// What the error of an attempt to reach the real server says: the network or the server answered so, or this host
-/// would not even try. Which is which is keepalived's list.
+/// Classifies an error from `connect` or `send`. Only a shortage of local resources is not a failure of the path to the
+/// real server.
 pub(super) fn unreachable(error: &io::Error) -> Fault {
     match error.raw_os_error().map(Errno::from_raw) {
         Some(
-            Errno::ENETUNREACH
-            | Errno::EHOSTUNREACH
-            | Errno::ECONNREFUSED
-            | Errno::EHOSTDOWN
-            | Errno::ENETDOWN
-            | Errno::ECONNRESET
-            | Errno::ECONNABORTED
-            | Errno::ETIMEDOUT,
-        ) => Fault::Server(words_of(error)),
-        _ => Fault::host("cannot connect", error),
+            Errno::ENOMEM
+            | Errno::ENOBUFS
+            | Errno::EAGAIN
+            | Errno::EMFILE
+            | Errno::ENFILE
+            | Errno::EADDRINUSE
+            | Errno::EINTR,
+        )
+        | None => Fault::host("cannot connect", error),
+        // The kernel's errors for these two route types do not suggest a route.
+        Some(Errno::EINVAL) => Fault::server("invalid argument (blackhole route?)"),
+        Some(Errno::EACCES) => Fault::server("permission denied (prohibit route?)"),
+        Some(_) => Fault::Server(words_of(error)),
     }
 }
 
@@ -81,8 +86,10 @@ mod tests {
             (libc::EHOSTUNREACH, Fault::server("no route to host")),
             (libc::ENETUNREACH, Fault::server("network is unreachable")),
             (libc::EMFILE, Fault::Host("cannot connect: too many open files".to_owned())),
-            (libc::EADDRNOTAVAIL, Fault::Host("cannot connect: cannot assign requested address".to_owned())),
-            (libc::EPERM, Fault::Host("cannot connect: operation not permitted".to_owned())),
+            (libc::ENOBUFS, Fault::Host("cannot connect: no buffer space available".to_owned())),
+            (libc::EINVAL, Fault::server("invalid argument (blackhole route?)")),
+            (libc::EACCES, Fault::server("permission denied (prohibit route?)")),
+            (libc::EPERM, Fault::server("operation not permitted")),
         ];
         for (number, want) in cases {
             assert_eq!(unreachable(&io::Error::from_raw_os_error(number)), want);

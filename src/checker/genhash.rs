@@ -5,7 +5,6 @@
 use std::fmt::Write;
 use std::time::Instant;
 
-use super::deadline::Deadline;
 use super::fault::Fault;
 use super::http;
 use super::socket::connect;
@@ -27,12 +26,11 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
 }
 
 async fn ask(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
-    let deadline = Deadline::after(target.timeout);
-    let stream = match connect(target, deadline).await {
+    let stream = match connect(target).await {
         Ok(stream) => stream,
         Err(fault) => return ("Connection failed\n".to_owned(), words(fault)),
     };
-    let (found, heard) = http::digest(stream, target, probe, deadline).await;
+    let (found, heard) = http::digest(stream, target, probe).await;
     let mut out = if verbose { shown(&heard) } else { String::new() };
     match found {
         Ok(digest) => {
@@ -50,7 +48,7 @@ async fn ask(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, Stri
 }
 
 fn words(fault: Fault) -> String {
-    let (Fault::Server(words) | Fault::Host(words)) = fault;
+    let (Fault::Server(words) | Fault::Host(words) | Fault::NoSource(words)) = fault;
     format!("{words}\n")
 }
 

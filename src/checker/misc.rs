@@ -75,9 +75,10 @@ pub(super) async fn look(
         return judge(ended.map_err(|error| Fault::host("cannot be waited for", &error))?, dynamic);
     }
     group.end(Signal::SIGTERM);
-    // One that stays is killed.
-    let _ = at_most(GRACE, leader.ended()).await;
-    Err(deadline.passed_without("end"))
+    // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
+    // after the grace period is killed.
+    let status = at_most(GRACE, leader.ended()).await.ok().and_then(Result::ok);
+    status.and_then(|status| judge(status, dynamic).ok()).ok_or_else(|| deadline.passed_without("end"))
 }
 
 fn judge(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, Fault> {

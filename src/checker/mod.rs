@@ -22,15 +22,17 @@ mod tcp;
 mod tls;
 mod udp;
 mod verified;
+mod vips;
 
 pub use genhash::genhash;
 pub use http::{answer as http_answer, fault_of_pattern};
 pub use tcp::{begin_connection, judge_connection};
 pub use verified::Verified;
+pub use vips::Vips;
 
 use crate::config::model::TlsClient;
 use crate::script::ScriptPermissions;
-use crate::virtual_server::{Outcome, Probe, ProbeKind};
+use crate::virtual_server::{Outcome, Probe, ProbeKind, Target};
 use client::Client;
 use fault::Fault;
 use misc::Programs;
@@ -40,20 +42,38 @@ use misc::Programs;
 pub struct Means {
     programs: Programs,
     client: Client,
+    vips: Vips,
 }
 
 impl Means {
     /// Programs that `permissions` allows, and what `SSL_GET` shows to servers.
     pub fn new(permissions: ScriptPermissions, tls: TlsClient) -> Self {
-        Self { programs: Programs::new(permissions), client: Client::new(tls) }
+        Self { programs: Programs::new(permissions), client: Client::new(tls), vips: Vips::default() }
+    }
+
+    /// Sets the addresses that a check may use as `bindto` although another node holds them.
+    #[must_use]
+    pub fn with_vips(self, vips: Vips) -> Self {
+        Self { vips, ..self }
+    }
+
+    /// A check that is bound to a VIP has no result while this node does not hold the VIP.
+    fn outcome_of(&self, fault: Fault, target: &Target) -> Outcome {
+        match fault {
+            Fault::NoSource(message) if target.source.is_some_and(|source| self.vips.contains(source)) => {
+                Outcome::Unknown(message)
+            }
+            fault => fault.into(),
+        }
     }
 }
 
-/// Looks once. It takes no longer than the timeout of the probe, whatever the real server does; a program that does not
-/// end gets 2 s more to do so. Needs a runtime with sockets and time. Dropping it closes the socket or kills the program.
+/// Runs one health check. Each step is limited by the probe's timeout, and a whole TCP dialogue by ten times that. A program
+/// that times out gets 2 s more to exit. Needs a runtime with I/O and time. Dropping the future closes the socket or kills
+/// the program.
 pub async fn look(probe: &Probe, means: &Means) -> Outcome {
     let found = find(probe, means).await;
-    found.map_or_else(Outcome::from, |weight| Outcome::Passed { weight })
+    found.map_or_else(|fault| means.outcome_of(fault, &probe.target), |weight| Outcome::Passed { weight })
 }
 
 /// The weight, where a program says one.

@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::IpAddr;
+use std::ops::Range;
 
 use pnet::util::checksum;
 use socket2::{Protocol, Type};
@@ -15,6 +16,8 @@ use crate::virtual_server::Target;
 const DATA: usize = 128;
 /// Bytes before them: type, code, checksum, identifier, sequence number.
 const HEADER: usize = 8;
+/// The position of the sequence number in the header.
+const SEQUENCE: Range<usize> = 6..HEADER;
 
 pub(super) async fn look(target: &Target) -> Result<(), Fault> {
     let deadline = Deadline::after(target.timeout);
@@ -24,8 +27,12 @@ pub(super) async fn look(target: &Target) -> Result<(), Fault> {
         IpAddr::V4(_) => (Protocol::ICMPV4, Types { request: 8, reply: 0 }),
         IpAddr::V6(_) => (Protocol::ICMPV6, Types { request: 128, reply: 129 }),
     };
-    // The first needs no right but must be allowed by `ping_group_range`, the second needs one.
-    let socket = socket(&target, Type::DGRAM, protocol).or_else(|_| socket(&target, Type::RAW, protocol))?;
+    // A datagram socket needs `ping_group_range`, and a raw socket needs CAP_NET_RAW.
+    let open =
+        |target| socket(target, Type::DGRAM, protocol).or_else(|_| socket(target, Type::RAW, protocol));
+    // keepalived ignores `bindto` and `bind_if` here, so an unusable one must not fail a server that is reachable.
+    let unbound = Target { source: None, interface: None, ..target.clone() };
+    let socket = open(&target).or_else(|_| open(&unbound))?;
     let request = types.request();
     let answered =
         ask(&socket, &request, deadline, |answer| types.is_reply(&request, answer).then_some(Ok(())));
@@ -40,29 +47,27 @@ struct Types {
 }
 
 impl Types {
-    /// A request that nobody else makes. The kernel sets the identifier of a socket without rights, and the checksum of
-    /// everything but raw IPv4.
+    /// A request with a random identifier and sequence number. On a datagram socket the kernel replaces the identifier,
+    /// and it computes the checksum except for raw IPv4.
     fn request(self) -> Vec<u8> {
-        let mut message = vec![self.request, 0, 0, 0, 0, 0, 0, 1];
-        let random = RandomState::new();
-        for number in 0..DATA / size_of::<u64>() {
-            message.extend(random.hash_one(number).to_be_bytes());
-        }
-        let identifier = random.build_hasher().finish().to_be_bytes();
-        message[4..6].copy_from_slice(&identifier[..2]);
+        let mut message = vec![0; HEADER + DATA];
+        message[0] = self.request;
+        let random = RandomState::new().build_hasher().finish().to_be_bytes();
+        message[4..HEADER].copy_from_slice(&random[..4]);
         let sum = checksum(&message, 1).to_be_bytes();
         message[2..4].copy_from_slice(&sum);
         message
     }
 
-    /// A raw socket gets the messages of everybody, those of IPv4 with the header of their packet.
+    /// Compares only the sequence number, because some hosts truncate the echoed data. A raw socket receives every ICMP
+    /// message from the target, for IPv4 with its IP header.
     fn is_reply(self, request: &[u8], answer: &[u8]) -> bool {
         let header = match answer.first() {
             Some(first) if first >> 4 == 4 => usize::from(first & 0x0f) * 4,
             _ => 0,
         };
         let Some(message) = answer.get(header..) else { return false };
-        message.first() == Some(&self.reply) && message.get(HEADER..) == request.get(HEADER..)
+        message.first() == Some(&self.reply) && message.get(SEQUENCE) == request.get(SEQUENCE)
     }
 }
 

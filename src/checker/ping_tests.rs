@@ -16,14 +16,13 @@ fn only_the_echo_of_the_request_is_its_reply() {
     // The kernel may have set another identifier.
     reply[4] ^= 1;
     let packet = [&[0x46; 24], &reply[..]].concat();
-    let other = {
-        let mut other = types.request();
-        other[0] = 0;
-        other
-    };
+    let truncated = reply[..HEADER].to_vec();
+    let mut other = reply.clone();
+    other[7] ^= 1;
     let cases = [
         (&reply, true),
         (&packet, true),
+        (&truncated, true),
         (&request, false),
         (&other, false),
         (&vec![], false),

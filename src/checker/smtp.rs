@@ -1,7 +1,6 @@
 //! `SMTP_CHECK`: a greeting, `HELO` and `QUIT` (RFC 5321).
 
 use super::conversation::{Dialogue, Turn, hold};
-use super::deadline::Deadline;
 use super::fault::{Fault, quoted};
 use crate::units::any_bytes::bytes_of;
 use crate::virtual_server::Target;
@@ -12,7 +11,7 @@ const HELO_NAME: &str = "smtpchecker.keepalived.org";
 const LONGEST_LINE: usize = 4096;
 
 pub(super) async fn look(target: &Target, helo_name: Option<&str>) -> Result<(), Fault> {
-    hold(target, Deadline::after(target.timeout), &mut Smtp::new(helo_name)).await
+    hold(target, &mut Smtp::new(helo_name)).await
 }
 
 /// What the next reply answers.
@@ -72,19 +71,25 @@ impl Dialogue for Smtp<'_> {
         Ok(Vec::new())
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
         self.line.extend(bytes);
         let mut say = Vec::new();
         while let Some(end) = self.line.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = self.line.drain(..=end).collect();
             let line = line.trim_ascii_end();
-            if is_continued(line) {
+            // Any line is accepted after QUIT.
+            if is_continued(line) && self.step != Step::Quit {
                 continue;
             }
-            match self.replied(line)? {
-                Turn::Say(words) => say.extend(words),
-                turn => return Ok(turn),
+            match self.replied(line) {
+                Ok(Turn::Say(words)) => say.extend(words),
+                // keepalived ignores whatever follows a reply in the same read.
+                Err(_) if !say.is_empty() => {}
+                result => return result,
             }
+        }
+        if !say.is_empty() {
+            self.line.clear();
         }
         if self.line.len() > LONGEST_LINE {
             return Err(Fault::Server(format!("a line without end: {}", quoted(&self.line))));
@@ -92,7 +97,7 @@ impl Dialogue for Smtp<'_> {
         Ok(if say.is_empty() { Turn::Listen } else { Turn::Say(say) })
     }
 
-    fn closed(&mut self) -> Result<(), Fault> {
+    async fn closed(&mut self) -> Result<(), Fault> {
         Err(Fault::Server(format!("closed the connection without {}", self.missing())))
     }
 

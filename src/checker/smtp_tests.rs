@@ -7,28 +7,29 @@ use crate::checker::lab::{PASSED, SHORT, failed, look_at, server};
 use crate::virtual_server::{Outcome, ProbeKind};
 
 /// What we say to these replies, and the verdict.
-fn hold(replies: &[&str]) -> (String, Outcome) {
+async fn hold(replies: &[&str]) -> (String, Outcome) {
     let mut smtp = Smtp::new(Some("probe.example"));
     let mut said = smtp.begin().unwrap();
     for reply in replies {
-        match smtp.hear(reply.as_bytes()) {
+        match smtp.hear(reply.as_bytes()).await {
             Ok(Turn::Listen) => {}
             Ok(Turn::Say(words)) => said.extend(words),
             Ok(Turn::Over(_)) => return (String::from_utf8(said).unwrap(), PASSED),
             Err(fault) => return (String::from_utf8(said).unwrap(), fault.into()),
         }
     }
-    (String::from_utf8(said).unwrap(), smtp.closed().map_or_else(Outcome::from, |()| PASSED))
+    (String::from_utf8(said).unwrap(), smtp.closed().await.map_or_else(Outcome::from, |()| PASSED))
 }
 
-#[test]
-fn replies_are_judged_by_their_last_line() {
+#[tokio::test]
+async fn replies_are_judged_by_their_last_line() {
     let (helo, quit) = ("HELO probe.example\r\n", "HELO probe.example\r\nQUIT\r\n");
     let long = "x".repeat(5000);
     let cases: &[(&[&str], &str, Outcome)] = &[
         (&["220 here\r\n", "250 hello\r\n", "221 bye\r\n"], quit, PASSED),
         (&["220\r\n", "250\r\n", "500 what?\r\n"], quit, PASSED),
         (&["220-a\r\n220", "-b\r\n22", "0 c\r\n", "250-x\n250 y\n", "221 bye\n"], quit, PASSED),
+        (&["220 x\r\n\r\nrest", "250 y\r\n", "221-bye\r\n"], quit, PASSED),
         (&["554 go away\r\n"], "", failed("`554 go away` after the connection, expected 220")),
         (&["2200 x\r\n"], "", failed("`2200 x` after the connection, expected 220")),
         (&["220 x\r\n", "502 no\r\n"], helo, failed("`502 no` after HELO, expected 250")),
@@ -43,7 +44,7 @@ fn replies_are_judged_by_their_last_line() {
         (&[&long], "", failed(&format!("a line without end: `{}...`", &long[..60]))),
     ];
     for (replies, said, want) in cases {
-        assert_eq!(hold(replies), ((*said).to_owned(), want.clone()), "{replies:?}");
+        assert_eq!(hold(replies).await, ((*said).to_owned(), want.clone()), "{replies:?}");
     }
 }
 
@@ -74,13 +75,14 @@ async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not()
 }
 
 #[tokio::test]
-async fn a_greeting_without_end_gets_no_more_time() {
+async fn an_endless_greeting_is_limited_to_ten_timeouts() {
     let (mut there, task) = server(|mut stream| async move {
-        let lines = "220-welcome\r\n".repeat(1000);
-        while stream.write_all(lines.as_bytes()).await.is_ok() {}
+        while stream.write_all(b"220-welcome\r\n").await.is_ok() {
+            tokio::time::sleep(SHORT / 100).await;
+        }
     })
     .await;
     there.timeout = SHORT;
-    assert_eq!(look_at(&there, ProbeKind::Smtp { helo_name: None }).await, failed("no greeting in 1 s"));
+    assert_eq!(look_at(&there, ProbeKind::Smtp { helo_name: None }).await, failed("no greeting in 10 s"));
     task.await.unwrap();
 }

@@ -15,13 +15,28 @@ use crate::virtual_server::Target;
 pub(super) fn begin(target: &Target) -> Result<Socket, Fault> {
     let socket = open(target, Type::STREAM, None)?;
     match socket.connect(&peer(target).into()) {
-        Err(error) if error.raw_os_error() != Some(libc::EINPROGRESS) => Err(unreachable(&error)),
-        _ => Ok(socket),
+        Ok(()) => Ok(socket),
+        Err(error) => match error.raw_os_error() {
+            Some(libc::EINPROGRESS) => Ok(socket),
+            // Besides a prohibit route or a missing IPv6 source address, these can mean that a security module denies the
+            // port or that no local port is free. That would affect all real servers, and says nothing about any of them.
+            Some(libc::EACCES | libc::EPERM | libc::EADDRNOTAVAIL) if !is_unroutable(target) => {
+                Err(Fault::host("cannot connect", &error))
+            }
+            _ => Err(unreachable(&error)),
+        },
     }
 }
 
-/// Opens a connection.
-pub(super) async fn connect(target: &Target, deadline: Deadline) -> Result<TcpStream, Fault> {
+/// Whether the route lookup for the target fails. Connecting a UDP socket does the lookup without sending a packet.
+fn is_unroutable(target: &Target) -> bool {
+    let socket = open(&Target { source_port: 0, ..target.clone() }, Type::DGRAM, None);
+    socket.is_ok_and(|socket| socket.connect(&peer(target).into()).is_err())
+}
+
+/// Opens a connection within the target's timeout.
+pub(super) async fn connect(target: &Target) -> Result<TcpStream, Fault> {
+    let deadline = Deadline::after(target.timeout);
     let stream =
         TcpStream::from_std(begin(target)?.into()).map_err(|error| Fault::host("cannot wait", &error))?;
     let writable = deadline.keep(stream.writable()).await;
@@ -48,8 +63,14 @@ pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> R
     }
     // Before the address: one of link-local scope means nothing without its interface.
     if let Some(interface) = &target.interface {
-        let bound = socket.bind_device(Some(interface.as_str().as_bytes()));
-        step(&format!("cannot use interface {interface}"), bound)?;
+        socket.bind_device(Some(interface.as_str().as_bytes())).map_err(|error| {
+            let message = format!("cannot use interface {interface}: {}", words_of(&error));
+            if error.raw_os_error() == Some(libc::ENODEV) {
+                Fault::Server(message)
+            } else {
+                Fault::Host(message)
+            }
+        })?;
     }
     if target.source_port != 0 {
         // The next look comes from the same port, while this connection might still be waiting for stray packets.
@@ -64,7 +85,11 @@ pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> R
             IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
         };
         let own = SocketAddr::new(target.source.unwrap_or(any), target.source_port);
-        step(&format!("cannot bind to {own}"), socket.bind(&own.into()))?;
+        socket.bind(&own.into()).map_err(|error| {
+            let message = format!("cannot bind to {own}: {}", words_of(&error));
+            let is_missing = error.raw_os_error() == Some(libc::EADDRNOTAVAIL);
+            if is_missing { Fault::NoSource(message) } else { Fault::Host(message) }
+        })?;
     }
     Ok(socket)
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
+use super::Means;
 use super::deadline::Deadline;
 use super::fault::{Fault, words_of};
 use super::socket::{begin, connect};
@@ -13,8 +14,8 @@ use crate::virtual_server::{Outcome, Target};
 ///
 /// # Errors
 /// What was found at once.
-pub fn begin_connection(target: &Target) -> Result<OwnedFd, Outcome> {
-    begin(target).map(OwnedFd::from).map_err(Outcome::from)
+pub fn begin_connection(target: &Target, means: &Means) -> Result<OwnedFd, Outcome> {
+    begin(target).map(OwnedFd::from).map_err(|fault| means.outcome_of(fault, target))
 }
 
 /// What the end of that says: it is open, or there was an error, or time was up after `timeout`.
@@ -27,7 +28,7 @@ pub fn judge_connection(timeout: Duration, connected: Result<(), Option<io::Erro
 }
 
 pub(super) async fn look(target: &Target) -> Result<(), Fault> {
-    connect(target, Deadline::after(target.timeout)).await.map(drop)
+    connect(target).await.map(drop)
 }
 
 #[cfg(test)]

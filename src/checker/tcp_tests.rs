@@ -45,7 +45,7 @@ async fn the_connection_comes_from_where_the_target_says_again_and_again() {
 }
 
 #[tokio::test]
-async fn what_this_host_cannot_do_says_nothing_of_the_server() {
+async fn a_missing_source_address_or_interface_fails_the_check() {
     let (there, _server) = server(|_| async {}).await;
     let mut elsewhere = there.clone();
     elsewhere.source = Some("192.0.2.1".parse().unwrap());
@@ -56,7 +56,7 @@ async fn what_this_host_cannot_do_says_nothing_of_the_server() {
         (unplugged, "cannot use interface no-such-if: no such device"),
     ];
     for (target, want) in cases {
-        assert_eq!(look_at(&target, ProbeKind::Tcp).await, Outcome::Unknown(want.to_owned()));
+        assert_eq!(look_at(&target, ProbeKind::Tcp).await, failed(want));
     }
 }
 

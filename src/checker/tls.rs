@@ -32,20 +32,23 @@ impl<'d, D: Dialogue> Tls<'d, D> {
     }
 
     /// Hands everything that the server has said to the dialogue.
-    fn read(&mut self) -> Result<Turn, Fault> {
+    async fn read(&mut self) -> Result<Turn, Fault> {
         let mut piece = vec![0; 16 * 1024];
         loop {
-            match self.session.read(&mut piece).map_err(fault)? {
-                Progress::Wait => return Ok(Turn::Say(self.session.outgoing())),
-                Progress::End => {
-                    self.inner.closed()?;
+            match self.session.read(&mut piece) {
+                Err(why) => return self.aborted(fault(why)).await.map(|()| Turn::Over(Vec::new())),
+                Ok(Progress::Wait) => return Ok(Turn::Say(self.session.outgoing())),
+                Ok(Progress::End) => {
+                    self.inner.closed().await?;
                     return Ok(self.over());
                 }
-                Progress::Done(length) => match self.inner.hear(piece.get(..length).unwrap_or_default())? {
-                    Turn::Listen => {}
-                    Turn::Say(words) => drop(self.session.write(&words).map_err(fault)?),
-                    Turn::Over(_) => return Ok(self.over()),
-                },
+                Ok(Progress::Done(length)) => {
+                    match self.inner.hear(piece.get(..length).unwrap_or_default()).await? {
+                        Turn::Listen => {}
+                        Turn::Say(words) => drop(self.session.write(&words).map_err(fault)?),
+                        Turn::Over(_) => return Ok(self.over()),
+                    }
+                }
             }
         }
     }
@@ -64,7 +67,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
         Ok(self.session.outgoing())
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
         self.session.receive(bytes);
         if !self.has_begun {
             if self.session.handshake().map_err(fault)? == Progress::Wait {
@@ -74,15 +77,24 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
             let words = self.inner.begin()?;
             self.session.write(&words).map_err(fault)?;
         }
-        self.read()
+        self.read().await
     }
 
     /// Many servers do not announce it.
-    fn closed(&mut self) -> Result<(), Fault> {
+    async fn closed(&mut self) -> Result<(), Fault> {
         if self.has_begun {
-            return self.inner.closed();
+            return self.inner.closed().await;
         }
         Err(Fault::server("closed the connection before TLS began"))
+    }
+
+    /// As in keepalived, a reset or a TLS error ends the data like a close. Servers that close without reading the
+    /// client's last TLS record cause a reset.
+    async fn aborted(&mut self, cause: Fault) -> Result<(), Fault> {
+        match self.closed().await {
+            Err(Fault::Server(_)) => Err(cause),
+            result => result,
+        }
     }
 
     fn missing(&self) -> &'static str {

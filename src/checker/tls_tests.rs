@@ -49,7 +49,7 @@ fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
         tls: true,
         virtualhost: name.map(str::to_owned),
         protocol: HttpProtocol::V1_0,
-        sni: name.is_some(),
+        sni: name.map(str::to_owned),
         tls_compliant: false,
         url: Url { path: "/".to_owned(), regex: Some(regex.to_owned()), ..Url::default() },
     }
@@ -113,7 +113,7 @@ async fn the_server_hears_which_host_is_meant() {
     assert_eq!(look_for(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
     let refused = look_for(&server.target, probe(Some("b.example"), "Cipher")).await;
     assert_eq!(refused, failed("TLS: tlsv1 unrecognized name"));
-    let silent = HttpProbe { sni: false, ..probe(Some("b.example"), "Cipher") };
+    let silent = HttpProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
     assert_eq!(look_for(&server.target, silent).await, PASSED);
 }
 

@@ -7,8 +7,8 @@ use super::deadline::Deadline;
 use super::fault::Fault;
 use crate::virtual_server::Target;
 
-/// What to send when the file does not say it.
-const PAYLOAD: &[u8] = b"vrrpd looks whether you are here";
+/// The default payload. It is keepalived's, because `require_reply` may expect its echo.
+const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
 
 /// What a reply must be.
 #[derive(Clone, Copy, Debug)]
@@ -36,9 +36,13 @@ pub(super) async fn look(
 }
 
 impl Expected<'_> {
-    /// A reply that is shorter than the bytes that count may still be right, as to keepalived.
+    /// As in keepalived, a reply may be shorter than the expected bytes, and the length limits apply only if bytes are
+    /// expected.
     fn judge(self, reply: &[u8]) -> Result<(), Fault> {
         let Self { begin, least, most } = self;
+        if begin.is_empty() {
+            return Ok(());
+        }
         let wrong = reply.iter().zip(begin).position(|(byte, (wanted, mask))| (byte ^ wanted) & mask != 0);
         if let Some(at) = wrong {
             return Err(Fault::Server(format!("byte {} of the reply is not what it should be", at + 1)));

@@ -34,7 +34,9 @@ async fn a_reply_is_compared_where_it_counts() {
         (b"po", Some(&pong), PASSED),
         (b"p0ng", Some(&pong), failed("byte 2 of the reply is not what it should be")),
         (b"pong!!", Some(&pong), failed("a reply of 6 bytes, expected 2 to 5")),
-        (b"x", Some(&[]), failed("a reply of 1 bytes, expected 2 to 5")),
+        (b"p", Some(&pong), failed("a reply of 1 bytes, expected 2 to 5")),
+        (&[b'x'; 9000], Some(&[(b'x', 0xff)]), failed("a reply of 9000 bytes, expected 2 to 5")),
+        (&[b'x'; 600], Some(&[]), PASSED),
     ];
     for (reply, expected, want) in cases {
         assert_eq!(answered(reply, *expected).await, *want, "{reply:?}");

@@ -110,11 +110,12 @@ fn read(words: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
         fwmark: mark.transpose()?.unwrap_or(0),
         timeout: Duration::from_secs(timeout.transpose()?.unwrap_or(60u32).into()),
     };
+    let virtualhost = flags.use_virtualhost.map(|name| name.to_string_lossy().into_owned());
     let probe = HttpProbe {
         tls: flags.use_ssl,
-        virtualhost: flags.use_virtualhost.map(|name| name.to_string_lossy().into_owned()),
+        sni: virtualhost.clone().filter(|_| flags.use_sni),
+        virtualhost,
         protocol,
-        sni: flags.use_sni,
         tls_compliant: false,
         url: Url { path: url.to_string_lossy().into_owned(), ..Url::default() },
     };

@@ -205,7 +205,7 @@ fn behind_genhash_stand_options_of_its_own() {
     assert_eq!((page.target.port, &*page.probe.url.path, page.probe.tls), (80, "/x", false));
     let all = "-SI -V a.example -P 1.1 -m 5 -t 9 -v --server=2001:db8::1 --port 443 --url /";
     let page = asked(&format!("--genhash {all}"));
-    assert!(page.verbose && page.probe.tls && page.probe.sni);
+    assert!(page.verbose && page.probe.tls && page.probe.sni.as_deref() == Some("a.example"));
     assert_eq!((page.target.fwmark, page.target.timeout.as_secs()), (5, 9));
     assert_eq!(page.probe.virtualhost.as_deref(), Some("a.example"));
     assert_eq!(run("-n -T -s 192.0.2.1 -p 80 -u /x").warnings.len(), 1);

@@ -188,12 +188,14 @@ impl Origin<'_> {
         let probe = |url: &Url| {
             let (real, server) = (&self.real.defaults, &self.server.defaults);
             let virtualhost = url.virtualhost.as_ref().or(check.virtualhost.as_ref());
-            let virtualhost = virtualhost.or(real.virtualhost.as_ref()).or(server.virtualhost.as_ref());
+            let (real, server) = (real.virtualhost.as_ref(), server.virtualhost.as_ref());
+            // For SNI, keepalived takes the virtual server's name even if the real server has its own.
+            let sni = virtualhost.or(server).or(real).filter(|_| check.sni);
             let kind = ProbeKind::Http(Box::new(HttpProbe {
                 tls: check.tls,
-                virtualhost: virtualhost.cloned(),
+                virtualhost: virtualhost.or(real).or(server).cloned(),
                 protocol: check.protocol,
-                sni: check.sni,
+                sni: check.sni_name.as_ref().or(sni).cloned(),
                 tls_compliant: url.tls_compliant.unwrap_or(check.tls_compliant),
                 url: url.clone(),
             }));

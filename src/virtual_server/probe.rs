@@ -87,12 +87,12 @@ pub enum ProbeKind {
 pub struct HttpProbe {
     /// Over TLS.
     pub tls: bool,
-    /// `Host` of the request, and the name for `sni`; `None` for the address.
+    /// `Host` of the request; `None` for the address.
     pub virtualhost: Option<String>,
     /// Version of the request.
     pub protocol: HttpProtocol,
-    /// Say the virtual host when TLS begins.
-    pub sni: bool,
+    /// The server name to send in the TLS handshake.
+    pub sni: Option<String>,
     /// The end of the connection must be announced.
     pub tls_compliant: bool,
     /// What to ask for, and what to expect.

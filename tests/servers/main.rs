@@ -60,7 +60,7 @@ fn page(host: Option<&str>, tls: bool, url: Url) -> ProbeKind {
         tls,
         virtualhost: host.map(str::to_owned),
         protocol: HttpProtocol::V1_1,
-        sni: tls,
+        sni: host.filter(|_| tls).map(str::to_owned),
         tls_compliant: false,
         url: Url { path: if url.path.is_empty() { "/".to_owned() } else { url.path }, ..url },
     }))
@@ -80,7 +80,7 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
          location / {{ return 200 \"hello\\n\"; }} location /moved {{ return 302 /; }}\n\
          location /large {{ root .; }} }}\n}}\n"
     );
-    let server = server.file("nginx.conf", &text).run("truncate", "-s 3G large");
+    let server = server.file("nginx.conf", &text).run("truncate", "-s 400M large");
     let _server = server.start("nginx", "usr/sbin/nginx", "-p . -c nginx.conf");
     until_it_serves(plain, &ProbeKind::Tcp).await;
     let digest = |digest: &str| Url { digest: Some(digest.to_owned()), ..Url::default() };
@@ -104,11 +104,11 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
     ] {
         assert_eq!(find(port, kind.clone()).await, want, "{kind:?}");
     }
-    // Gigabytes take neither memory nor time.
-    let large = || Url { path: "/large".to_owned(), ..Url { regex: Some("x".to_owned()), ..digest(wrong) } };
+    // A large body is searched to its end without being held in memory.
+    let large = || Url { path: "/large".to_owned(), regex: Some("absent".to_owned()), ..Url::default() };
     for (port, is_tls) in [(plain, false), (tls, true)] {
         let found = find(port, page(Some("a.example"), is_tls, large())).await;
-        assert_eq!(found, failed("the page does not end after 64 MiB"));
+        assert_eq!(found, failed("the page has no match of the regex"));
     }
     assert!(most_memory() < 300 * 1024, "{} KiB", most_memory());
     let found = find(plain, page(Some("a.example"), true, Url::default())).await;

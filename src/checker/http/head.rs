@@ -1,56 +1,87 @@
-//! The header of an answer (RFC 9112), as much of it as matters, read as leniently as a browser does.
+//! The header section of a response (RFC 9112), parsed at least as leniently as keepalived parses it.
+
+use memchr::memmem;
 
 use crate::checker::fault::{Fault, quoted};
 use crate::config::model::virtual_server::Url;
 
-/// What an answer begins with.
-const HTTP: &[u8] = b"HTTP/";
-/// `status_code` when the file does not say it.
+/// Accepted status codes when the configuration has no `status_code`.
 const SUCCESS: (u16, u16) = (200, 299);
+/// keepalived's limit for the header section, in bytes.
+pub(super) const KEEPALIVED_MAX_HEAD: usize = 4096;
 
-/// A whole header.
+/// A complete header section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Head {
     pub(super) status: u16,
-    /// Bytes of the page, when it says so.
-    pub(super) length: Option<u64>,
+    pub(super) framing: Framing,
 }
 
-/// Whether more bytes can make this an answer.
-pub(super) fn may_be_http(bytes: &[u8]) -> bool {
-    bytes.iter().zip(HTTP).all(|(byte, wanted)| byte == wanted)
+/// How the end of the body is marked (RFC 9112, 6.3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Framing {
+    /// The body has this many bytes.
+    Length(u64),
+    Chunked,
+    /// The body ends when the connection is closed.
+    Close,
 }
 
-/// Where the page begins, which is behind an empty line; nothing before `known` need be looked at.
+/// Fails as soon as `bytes` cannot be the start of a response, so that a server with another protocol causes no timeout.
+pub(super) fn check_start(bytes: &[u8]) -> Result<(), Fault> {
+    if bytes.contains(&b'\r') { status(bytes).map(drop) } else { Ok(()) }
+}
+
+/// The offset after the first empty line that follows the status code. The first `known` bytes contain no such line.
 pub(super) fn end(bytes: &[u8], known: usize) -> Option<usize> {
-    (known..bytes.len()).find_map(|at| match bytes.get(at..)? {
+    let start = memchr::memchr(b' ', bytes)?.max(known);
+    (start..bytes.len()).find_map(|at| match bytes.get(at..)? {
         [b'\n', b'\n', ..] => Some(at + 2),
         [b'\n', b'\r', b'\n', ..] => Some(at + 3),
         _ => None,
     })
 }
 
+/// The offset at which the body starts for keepalived, which accepts only CRLF as a line ending.
+pub(super) fn keepalived_end(bytes: &[u8]) -> Option<usize> {
+    memmem::find(bytes, b"\r\n\r\n").map(|at| at + 4)
+}
+
+/// The body length for keepalived: the first `Content-Length:` in exactly this case, whatever else the header contains.
+pub(super) fn keepalived_length(head: &[u8]) -> Option<u64> {
+    const NAME: &[u8] = b"Content-Length:";
+    let value = head.get(memmem::find(head, NAME)? + NAME.len()..)?;
+    number(value.split(|byte| matches!(byte, b'\r' | b'\n')).next()?)
+}
+
 impl Head {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, Fault> {
-        let mut lines = bytes.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
-        let first = lines.next().unwrap_or_default();
-        let status = status(first);
-        let status = status.ok_or_else(|| Fault::Server(format!("no status in {}", quoted(first))))?;
-        let mut length = None;
-        for line in lines {
-            let Some(colon) = line.iter().position(|byte| *byte == b':') else { continue };
-            let (name, value) = line.split_at(colon);
+        let status = status(bytes)?;
+        let (mut length, mut encoding) = (None, None);
+        for line in bytes.split(|byte| *byte == b'\n').skip(1) {
+            let mut parts = line.splitn(2, |byte| *byte == b':');
+            let (Some(name), Some(value)) = (parts.next(), parts.next()) else { continue };
             if name.eq_ignore_ascii_case(b"Content-Length") {
-                length = str::from_utf8(value).ok().and_then(|value| value[1..].trim().parse().ok());
+                length = number(value);
             } else if name.eq_ignore_ascii_case(b"Transfer-Encoding") {
-                // Which wins (RFC 9112 §6.3); the end of the connection ends the page.
-                return Ok(Self { status, length: None });
+                encoding = value.rsplit(|byte| *byte == b',').next().map(<[u8]>::trim_ascii);
             }
         }
-        // These have none, whatever they say.
-        Ok(Self { status, length: if matches!(status, 204 | 304) { Some(0) } else { length } })
+        let framing = match encoding {
+            _ if matches!(status, 204 | 304) => Framing::Length(0),
+            Some(last) if last.eq_ignore_ascii_case(b"chunked") => Framing::Chunked,
+            Some(_) => Framing::Close,
+            None => length.map_or(Framing::Close, Framing::Length),
+        };
+        Ok(Self { status, framing })
     }
 
+    /// Whether the final response is still to come (RFC 9110, 15.2). No HTTP follows 101 Switching Protocols.
+    pub(super) fn is_interim(self) -> bool {
+        matches!(self.status, 100 | 102..=199)
+    }
+
+    /// Checks the status against `status_code`.
     pub(super) fn judge(self, url: &Url) -> Result<(), Fault> {
         let expected = if url.status_codes.is_empty() { &[SUCCESS][..] } else { &url.status_codes };
         if expected.iter().any(|(first, last)| (*first..=*last).contains(&self.status)) {
@@ -65,9 +96,20 @@ impl Head {
     }
 }
 
-/// Three digits behind the version.
-fn status(line: &[u8]) -> Option<u16> {
-    let mut words = line.split(|byte| *byte == b' ').filter(|word| !word.is_empty());
-    let code = words.nth(1).filter(|code| code.len() == 3)?;
-    str::from_utf8(code).ok()?.parse().ok()
+/// The three digits after the first space. The protocol name is ignored, so `ICY`, `RTSP/1.0` and `SIP/2.0` work too.
+fn status(bytes: &[u8]) -> Result<u16, Fault> {
+    let line = bytes.split(|byte| *byte == b'\r').next().unwrap_or_default();
+    let rest = line.splitn(2, |byte| *byte == b' ').nth(1).unwrap_or_default();
+    let code = rest.trim_ascii_start().split(u8::is_ascii_whitespace).next().unwrap_or_default();
+    let is_code = code.len() == 3 && code.iter().all(u8::is_ascii_digit);
+    number(code).filter(|_| is_code).ok_or_else(|| {
+        Fault::Server(match line.starts_with(b"HTTP/") {
+            true => format!("no status in {}", quoted(line)),
+            false => format!("the answer is not HTTP: {}", quoted(bytes)),
+        })
+    })
+}
+
+fn number<T: std::str::FromStr>(bytes: &[u8]) -> Option<T> {
+    str::from_utf8(bytes).ok()?.trim().parse().ok()
 }

@@ -3,6 +3,8 @@
 //! In: an [`HttpProbe`], what the server answers, in pieces. Out: the request, the verdict.
 //! Never here: sockets, keys, which page is next.
 
+mod body;
+mod digest;
 mod head;
 mod page;
 mod pattern;
@@ -21,51 +23,45 @@ use crate::virtual_server::{HttpProbe, Target};
 use head::Head;
 use page::Page;
 
-/// Bytes of a header.
-const LONGEST_HEAD: usize = 64 * 1024;
+/// Limit for one header section, in bytes.
+const MAX_HEAD: usize = 64 * 1024;
+/// Bytes of a response that `--genhash --verbose` prints.
+const MAX_RECORDED: usize = 1024 * 1024 + MAX_HEAD;
 
 pub(super) async fn look(target: &Target, probe: &HttpProbe, client: &Client) -> Result<(), Fault> {
-    let deadline = Deadline::after(target.timeout);
     let mut http = Http::new(probe, target);
-    if probe.tls {
-        let name = probe.virtualhost.as_deref().filter(|_| probe.sni);
+    let result = if probe.tls {
         let announces_end = probe.url.tls_compliant.unwrap_or(probe.tls_compliant);
-        let context = deadline.keep(client.context()).await;
+        let context = Deadline::after(target.timeout).keep(client.context()).await;
         let context =
             context.unwrap_or_else(|| Err(Fault::Host("files for TLS take too long".to_owned())))?;
-        hold(target, deadline, &mut Tls::new(&context, &mut http, name, announces_end)?).await?;
+        hold(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), announces_end)?).await
     } else {
-        hold(target, deadline, &mut http).await?;
-    }
-    pattern::judge(&probe.url, http.text(), deadline).await
+        hold(target, &mut http).await
+    };
+    result.map_err(|fault| http.mismatch.unwrap_or(fault))
 }
 
-/// The MD5 of a page, whatever its status is, with what the server said if that is asked for.
+/// The MD5 of the final response's body, whatever its status is, and the start of what the server sent.
 pub(super) async fn digest(
     stream: TcpStream,
     target: &Target,
     probe: &HttpProbe,
-    deadline: Deadline,
 ) -> (Result<String, Fault>, Vec<u8>) {
-    let url = Url { status_codes: vec![(0, 999)], digest: Some(String::new()), ..probe.url.clone() };
+    let status_codes = vec![(0, 99), (101, 101), (200, 999)];
+    let url = Url { status_codes, digest: Some(String::new()), ..probe.url.clone() };
     let probe = HttpProbe { url, ..probe.clone() };
-    let mut http = Overheard { inner: Http::new(&probe, target), heard: Vec::new() };
-    let held = if probe.tls {
-        let name = probe.virtualhost.as_deref().filter(|_| probe.sni);
-        let context = Client::default().context().await;
-        match context.and_then(|context| Tls::new(&context, &mut http, name, false)) {
-            Ok(mut tls) => hold_on(stream, deadline, &mut tls).await,
-            Err(fault) => Err(fault),
+    let mut recorder = Recorder { http: Http::new(&probe, target), received: Vec::new() };
+    let result = async {
+        if !probe.tls {
+            return hold_on(stream, target.timeout, &mut recorder).await;
         }
-    } else {
-        hold_on(stream, deadline, &mut http).await
+        let context = Client::default().context().await?;
+        let mut tls = Tls::new(&context, &mut recorder, probe.sni.as_deref(), false)?;
+        hold_on(stream, target.timeout, &mut tls).await
     };
-    let found = match http.inner.answer {
-        Answer::Page(Page { found: Some(digest), .. }) => Ok(digest),
-        // It cannot have passed: there is no such digest.
-        Answer::Page(_) | Answer::Head(_) => Err(held.err().unwrap_or_else(|| Fault::server("no page"))),
-    };
-    (found, http.heard)
+    let found = result.await.and_then(|()| recorder.digest().ok_or_else(|| Fault::server("no page")));
+    (found, recorder.received)
 }
 
 /// Status and page of an answer that is whole.
@@ -79,70 +75,98 @@ pub(super) fn parts(heard: &[u8]) -> (&[u8], &[u8]) {
     heard.split_at(head::end(heard, 0).unwrap_or(heard.len()))
 }
 
-/// A dialogue that is written down, as far as anybody may want to read it.
+/// The dialogue of `--genhash`: records the response, and succeeds at its end whatever the digest is.
 #[derive(Debug)]
-struct Overheard<D> {
-    inner: D,
-    heard: Vec<u8>,
+struct Recorder<'p> {
+    http: Http<'p>,
+    received: Vec<u8>,
 }
 
-impl<D: Dialogue> Dialogue for Overheard<D> {
+impl Recorder<'_> {
+    fn digest(&self) -> Option<String> {
+        self.http.page.as_ref()?.digest()
+    }
+}
+
+impl Dialogue for Recorder<'_> {
     fn begin(&mut self) -> Result<Vec<u8>, Fault> {
-        self.inner.begin()
+        self.http.begin()
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
-        let room = LONGEST_HEAD + pattern::SEARCHED - self.heard.len();
-        self.heard.extend(bytes.iter().take(room));
-        self.inner.hear(bytes)
+    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+        self.received.extend(bytes.iter().take(MAX_RECORDED - self.received.len()));
+        self.http.hear(bytes).await?;
+        // The digest of a chunked body includes everything up to the end of the connection.
+        let is_complete = self.http.page.as_ref().is_some_and(Page::is_digest_complete);
+        Ok(if is_complete { Turn::Over(Vec::new()) } else { Turn::Listen })
     }
 
-    fn closed(&mut self) -> Result<(), Fault> {
-        self.inner.closed()
+    async fn closed(&mut self) -> Result<(), Fault> {
+        if self.http.page.is_some() { Ok(()) } else { self.http.closed().await }
     }
 
     fn missing(&self) -> &'static str {
-        self.inner.missing()
+        self.http.missing()
     }
 }
 
-/// One request.
+/// One request and its response.
 #[derive(Debug)]
 struct Http<'p> {
     probe: &'p HttpProbe,
     target: &'p Target,
-    answer: Answer,
-}
-
-/// How far the answer has come.
-#[derive(Debug)]
-enum Answer {
-    /// A part of its header.
-    Head(Vec<u8>),
-    /// The header was right.
-    Page(Page),
+    /// The received part of an incomplete header section.
+    head: Vec<u8>,
+    /// The final response, once its status has been accepted.
+    page: Option<Page<'p>>,
+    /// Why the body did not pass at its declared end. keepalived also checks data after that end, so reading continues
+    /// until the connection is closed.
+    mismatch: Option<Fault>,
 }
 
 impl<'p> Http<'p> {
     fn new(probe: &'p HttpProbe, target: &'p Target) -> Self {
-        Self { probe, target, answer: Answer::Head(Vec::new()) }
+        Self { probe, target, head: Vec::new(), page: None, mismatch: None }
     }
 
-    /// What a pattern is searched in.
-    fn text(self) -> Vec<u8> {
-        match self.answer {
-            Answer::Head(_) => Vec::new(),
-            Answer::Page(page) => page.text,
+    /// Takes bytes before the body. Returns the first body bytes once the final header section is complete.
+    fn read_head(&mut self, bytes: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        let url = &self.probe.url;
+        // The empty line may be split across two reads.
+        let mut known = self.head.len().saturating_sub(3);
+        self.head.extend(bytes);
+        while let Some(end) = head::end(&self.head, known) {
+            let rest = self.head.split_off(end);
+            let head = Head::read(&self.head)?;
+            match head.judge(url) {
+                // An interim status that `status_code` lists is final, as in keepalived.
+                Ok(()) => {
+                    let has_body = !rest.is_empty();
+                    self.page = Some(Page::new(url, &self.head, head.framing, has_body, self.target.timeout));
+                    return Ok(Some(rest));
+                }
+                Err(_) if head.is_interim() => {
+                    self.head = rest;
+                    known = 0;
+                }
+                Err(fault) => return Err(fault),
+            }
         }
+        head::check_start(&self.head)?;
+        if self.head.len() > MAX_HEAD { Err(Fault::server("a header without end")) } else { Ok(None) }
     }
 
-    /// Takes a part of the page; says whether that was all of it.
-    fn read_on(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
-        let Answer::Page(page) = &mut self.answer else { return Ok(Turn::Listen) };
-        if !page.take(bytes)? {
-            return Ok(Turn::Listen);
+    async fn read_body(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+        let Some(page) = &mut self.page else { return Ok(Turn::Listen) };
+        page.update(bytes).await?;
+        if page.is_complete() && self.mismatch.is_none() {
+            match page.judge().await {
+                Ok(()) => return Ok(Turn::Over(Vec::new())),
+                Err(mismatch @ Fault::Server(_)) => self.mismatch = Some(mismatch),
+                Err(fault) => return Err(fault),
+            }
         }
-        page.judge(&self.probe.url).map(|()| Turn::Over(Vec::new()))
+        Ok(Turn::Listen)
     }
 }
 
@@ -151,42 +175,31 @@ impl Dialogue for Http<'_> {
         Ok(request::request(self.probe, self.target))
     }
 
-    fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
-        let Answer::Head(head) = &mut self.answer else { return self.read_on(bytes) };
-        // Its end may stand across two pieces.
-        let known = head.len().saturating_sub(3);
-        head.extend(bytes);
-        if !head::may_be_http(head) {
-            return Err(Fault::Server(format!("the answer is not HTTP: {}", quoted(head))));
+    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+        if self.page.is_some() {
+            return self.read_body(bytes).await;
         }
-        let Some(end) = head::end(head, known) else {
-            let too_long = head.len() > LONGEST_HEAD;
-            return if too_long { Err(Fault::server("a header without end")) } else { Ok(Turn::Listen) };
-        };
-        let body = head.split_off(end);
-        let head = Head::read(head)?;
-        head.judge(&self.probe.url)?;
-        self.answer = Answer::Page(Page::new(&head, &self.probe.url));
-        self.read_on(&body)
+        match self.read_head(bytes)? {
+            Some(body) => self.read_body(&body).await,
+            None => Ok(Turn::Listen),
+        }
     }
 
-    fn closed(&mut self) -> Result<(), Fault> {
-        match &mut self.answer {
-            Answer::Head(head) if head.is_empty() => {
-                Err(Fault::server("closed the connection without an answer"))
+    async fn closed(&mut self) -> Result<(), Fault> {
+        match &mut self.page {
+            Some(page) => page.judge().await,
+            None if self.head.is_empty() => Err(Fault::server("closed the connection without an answer")),
+            None => {
+                Err(Fault::Server(format!("closed the connection within the header: {}", quoted(&self.head))))
             }
-            Answer::Head(head) => {
-                Err(Fault::Server(format!("closed the connection within the header: {}", quoted(head))))
-            }
-            Answer::Page(page) => page.judge(&self.probe.url),
         }
     }
 
     fn missing(&self) -> &'static str {
-        match &self.answer {
-            Answer::Head(head) if head.is_empty() => "answer",
-            Answer::Head(_) => "end of the header",
-            Answer::Page(_) => "end of the page",
+        match self.page {
+            Some(_) => "end of the page",
+            None if self.head.is_empty() => "answer",
+            None => "end of the header",
         }
     }
 }

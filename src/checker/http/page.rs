@@ -1,63 +1,81 @@
-//! What follows the header. Nothing of it is kept but what a pattern may need.
+//! Checks the final response against `digest` and `regex` while its body is being received.
 
-use md5::{Digest, Md5};
+use std::time::Duration;
 
-use super::head::Head;
-use super::pattern::SEARCHED;
+use super::body::Body;
+use super::digest::{Digest, KeepalivedDigest};
+use super::head::Framing;
+use super::pattern::Matcher;
 use crate::checker::fault::Fault;
 use crate::config::model::virtual_server::Url;
 
-/// Bytes of a page; one that is longer is taken for one without end.
-const LONGEST: u64 = 64 * 1024 * 1024;
-
-/// As much of a page as has come.
+/// A response whose status has been accepted.
 #[derive(Debug)]
-pub(super) struct Page {
-    /// Bytes that the header promised.
-    length: Option<u64>,
-    /// Bytes that came.
-    read: u64,
-    digest: Option<Md5>,
-    /// What came of that at its end.
-    pub(super) found: Option<String>,
-    /// Its begin, as far as it is searched; empty when nothing is.
-    pub(super) text: Vec<u8>,
-    /// Bytes of it to keep.
-    searched: usize,
+pub(super) struct Page<'u> {
+    url: &'u Url,
+    body: Body,
+    digests: Option<(Digest, KeepalivedDigest)>,
+    matcher: Option<Matcher<'u>>,
 }
 
-impl Page {
-    pub(super) fn new(head: &Head, url: &Url) -> Self {
-        let digest = url.digest.as_ref().map(|_| Md5::new());
-        let searched = if url.regex.is_some() { SEARCHED } else { 0 };
-        Self { length: head.length, read: 0, digest, found: None, text: Vec::new(), searched }
+impl<'u> Page<'u> {
+    /// `head` is the header section, and `has_body` is whether body bytes arrived in the same read as its end.
+    /// `timeout` limits each regex search.
+    pub(super) fn new(
+        url: &'u Url,
+        head: &[u8],
+        framing: Framing,
+        has_body: bool,
+        timeout: Duration,
+    ) -> Self {
+        let digests = url.digest.is_some().then(|| {
+            let mut keepalived = KeepalivedDigest::Head(Vec::new());
+            keepalived.update(head);
+            (Digest::new(framing), keepalived)
+        });
+        let matcher = Matcher::new(url, head, framing, has_body, timeout);
+        Self { url, body: Body::new(framing), digests, matcher }
     }
 
-    /// Takes a part of it; answers whether it is whole. What comes behind its end is none of it.
-    pub(super) fn take(&mut self, bytes: &[u8]) -> Result<bool, Fault> {
-        let room = self.length.map_or(u64::MAX, |length| length - self.read);
-        let room = usize::try_from(room).unwrap_or(usize::MAX);
-        let bytes = bytes.get(..room).unwrap_or(bytes);
-        self.read += bytes.len() as u64;
-        if let Some(digest) = &mut self.digest {
+    /// Whether the body has reached the end that its header declares.
+    pub(super) fn is_complete(&self) -> bool {
+        self.body.is_complete()
+    }
+
+    /// Whether more data would not change [`Self::digest`].
+    pub(super) fn is_digest_complete(&self) -> bool {
+        self.digests.as_ref().is_some_and(|(digest, _)| digest.is_complete())
+    }
+
+    /// The MD5 of the body so far, if the URL has a `digest`.
+    pub(super) fn digest(&self) -> Option<String> {
+        self.digests.as_ref().map(|(digest, _)| digest.hex())
+    }
+
+    /// Takes the next bytes after the header.
+    pub(super) async fn update(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+        let content = self.body.decode(bytes);
+        if let Some((digest, keepalived)) = &mut self.digests {
             digest.update(bytes);
+            keepalived.update(bytes);
         }
-        let room = self.searched - self.text.len();
-        self.text.extend(bytes.iter().take(room));
-        if self.read > LONGEST {
-            return Err(Fault::Server(format!("the page does not end after {} MiB", LONGEST >> 20)));
+        match &mut self.matcher {
+            Some(matcher) => matcher.update(bytes, &content).await,
+            None => Ok(()),
         }
-        Ok(self.length == Some(self.read))
     }
 
-    /// It has ended, maybe too early, which keepalived minds as little.
-    pub(super) fn judge(&mut self, url: &Url) -> Result<(), Fault> {
-        let (Some(digest), Some(expected)) = (self.digest.take(), &url.digest) else { return Ok(()) };
-        let found: String = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-        let found = self.found.insert(found);
-        if found.eq_ignore_ascii_case(expected) {
-            return Ok(());
+    /// The result if the response ends here. As in keepalived, a body may be shorter than its header declares.
+    pub(super) async fn judge(&mut self) -> Result<(), Fault> {
+        if let (Some((digest, keepalived)), Some(expected)) = (&self.digests, &self.url.digest) {
+            let (found, length) = (digest.hex(), digest.length());
+            if !found.eq_ignore_ascii_case(expected) && !keepalived.matches(expected) {
+                return Err(Fault::Server(format!("MD5 {found} of {length} bytes, expected {expected}")));
+            }
         }
-        Err(Fault::Server(format!("MD5 {found} of {} bytes, expected {expected}", self.read)))
+        match &mut self.matcher {
+            Some(matcher) => matcher.judge().await,
+            None => Ok(()),
+        }
     }
 }

@@ -1,17 +1,19 @@
-//! `regex`: what must stand in a page, or must not.
+//! `regex`: a pattern that a response must, or must not, contain.
 
 use std::time::{Duration, Instant};
 
 use tokio::task::spawn_blocking;
 
-use crate::checker::deadline::Deadline;
+use super::head::Framing;
 use crate::checker::fault::Fault;
 use crate::checker::libraries::{NoResult, Search, are_patterns_known};
 use crate::config::model::virtual_server::Url;
 use crate::units::any_bytes::bytes_of;
 
-/// Bytes of a page that are searched.
-pub(super) const SEARCHED: usize = 1024 * 1024;
+/// Bytes that are buffered for one search. A longer response is searched in overlapping windows.
+const WINDOW: usize = 1024 * 1024;
+/// Bytes that consecutive windows share, so that a match up to this length is always found. keepalived's limit is 4 KiB.
+const OVERLAP: usize = 64 * 1024;
 
 /// KiB that a search may take unless `regex_stack` allows more.
 const MEMORY: u32 = 64 * 1024;
@@ -47,30 +49,103 @@ const UTF: u32 = 0x8_0000;
 /// What is no UTF-8 is never found, but what stands around it is.
 const MATCH_INVALID_UTF: u32 = 0x400_0000;
 
-/// Searches on a thread of its own, since a pattern can make it long.
-pub(super) async fn judge(url: &Url, text: Vec<u8>, deadline: Deadline) -> Result<(), Fault> {
-    let Some(pattern) = &url.regex else { return Ok(()) };
-    let options = options(&url.regex_options)?;
-    let whole = text.len() < SEARCHED;
-    let search = Search {
-        pattern: bytes_of(pattern).into_owned(),
-        options,
-        text,
-        first: usize::try_from(url.regex_min_offset).unwrap_or(usize::MAX),
-        last: url.regex_max_offset.and_then(|offset| usize::try_from(offset).ok()),
-        // keepalived's limit is about another way to search, which needs less.
-        kibibytes: url.regex_stack.map_or(0, |(_, most)| most / 1024).max(MEMORY),
-        until: deadline.end(),
-    };
-    let searched = spawn_blocking(move || search.run()).await;
-    match searched {
-        Ok(Ok(found)) if found != url.regex_no_match => Ok(()),
-        Ok(Ok(true)) => Err(Fault::server("the page has what the regex forbids")),
-        Ok(Ok(false)) if whole => Err(Fault::server("the page has no match of the regex")),
-        Ok(Ok(false)) => Err(Fault::server("the first MiB of the page has no match of the regex")),
-        Ok(Err(NoResult::Text(why))) => Err(Fault::Server(format!("the page cannot be searched: {why}"))),
-        Ok(Err(NoResult::Pattern(why))) => Err(Fault::Host(why)),
-        Err(_) => Err(Fault::Host("the search was cancelled".to_owned())),
+/// Searches one response.
+///
+/// keepalived searches the undecoded body. It includes the header, also for `^` and the offsets, only if the first read of
+/// the body contains the end of the header. To pass every server that passes there, a required pattern may match with or
+/// without the header, and a forbidden pattern is searched in the header only where keepalived searches it.
+#[derive(Debug)]
+pub(super) struct Matcher<'u> {
+    url: &'u Url,
+    timeout: Duration,
+    subjects: Vec<Subject>,
+    found: bool,
+}
+
+/// One form of the response that is searched.
+#[derive(Debug)]
+struct Subject {
+    /// Whether the body is appended without its framing.
+    decoded: bool,
+    /// The current window.
+    text: Vec<u8>,
+    /// Bytes that have been dropped before the window.
+    offset: usize,
+}
+
+impl<'u> Matcher<'u> {
+    /// `None` if the URL has no `regex`. `has_body` is whether body bytes arrived together with the end of `head`.
+    pub(super) fn new(
+        url: &'u Url,
+        head: &[u8],
+        framing: Framing,
+        has_body: bool,
+        timeout: Duration,
+    ) -> Option<Self> {
+        url.regex.as_ref()?;
+        let subject = |prefix: &[u8], decoded| Subject { decoded, text: prefix.to_vec(), offset: 0 };
+        let subjects = if url.regex_no_match {
+            vec![subject(if has_body { head } else { &[] }, framing == Framing::Chunked)]
+        } else {
+            vec![subject(&[], true), subject(head, false), subject(&[], false)]
+        };
+        Some(Self { url, timeout, subjects, found: false })
+    }
+
+    /// Takes the next body bytes, as received and without their framing.
+    pub(super) async fn update(&mut self, raw: &[u8], content: &[u8]) -> Result<(), Fault> {
+        for subject in &mut self.subjects {
+            if self.found {
+                break;
+            }
+            subject.text.extend(if subject.decoded { content } else { raw });
+            if subject.text.len() >= WINDOW {
+                let searched = subject.text.len() - OVERLAP;
+                self.found = subject.search(self.url, searched, self.timeout).await?;
+                subject.text.drain(..searched);
+                subject.offset = subject.offset.saturating_add(searched);
+            }
+        }
+        Ok(())
+    }
+
+    /// The result if the response ends here.
+    pub(super) async fn judge(&mut self) -> Result<(), Fault> {
+        for subject in &self.subjects {
+            self.found = self.found || subject.search(self.url, usize::MAX, self.timeout).await?;
+        }
+        match (self.found, self.url.regex_no_match) {
+            (true, false) | (false, true) => Ok(()),
+            (true, true) => Err(Fault::server("the page has what the regex forbids")),
+            (false, false) => Err(Fault::server("the page has no match of the regex")),
+        }
+    }
+}
+
+impl Subject {
+    /// Whether a match starts in the window at `last` or before. Runs on another thread, because a pattern can be slow.
+    async fn search(&self, url: &Url, last: usize, timeout: Duration) -> Result<bool, Fault> {
+        let size = |offset: u32| usize::try_from(offset).unwrap_or(usize::MAX);
+        let max_offset = url.regex_max_offset.map_or(usize::MAX, size);
+        let Some(max_offset) = max_offset.checked_sub(self.offset) else { return Ok(false) };
+        // The previous window covered a match at the first byte. Starting after it also keeps `^` from matching there.
+        let start = usize::from(self.offset > 0);
+        let search = Search {
+            pattern: bytes_of(url.regex.as_deref().unwrap_or_default()).into_owned(),
+            options: options(&url.regex_options)?,
+            text: self.text.clone(),
+            first: size(url.regex_min_offset).saturating_sub(self.offset).max(start),
+            last: Some(last.min(max_offset)).filter(|last| *last < self.text.len()),
+            // `regex_stack` is sized for keepalived's JIT matcher, which needs less memory.
+            kibibytes: url.regex_stack.map_or(0, |(_, most)| most / 1024).max(MEMORY),
+            until: Instant::now() + timeout,
+        };
+        match spawn_blocking(move || search.run()).await {
+            Ok(Ok(found)) => Ok(found),
+            Ok(Err(NoResult::Text(why))) => Err(Fault::Server(format!("the page cannot be searched: {why}"))),
+            Ok(Err(NoResult::Pattern(why))) => Err(Fault::Host(why)),
+            Err(_) => Err(Fault::Host("the search was cancelled".to_owned())),
+        }
     }
 }
 
@@ -79,7 +154,7 @@ pub fn fault_of_pattern(url: &Url) -> Option<String> {
     let pattern = url.regex.as_deref().filter(|_| are_patterns_known())?;
     let options = match options(&url.regex_options) {
         Ok(options) => options,
-        Err(Fault::Host(why) | Fault::Server(why)) => return Some(why),
+        Err(Fault::Host(why) | Fault::Server(why) | Fault::NoSource(why)) => return Some(why),
     };
     let (text, first, last, kibibytes) = (Vec::new(), 0, None, MEMORY);
     let until = Instant::now() + Duration::from_secs(1);

@@ -3,6 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::Command;
@@ -24,26 +25,26 @@ fn probe(url: Url) -> HttpProbe {
         tls: false,
         virtualhost: None,
         protocol: HttpProtocol::V1_0,
-        sni: false,
+        sni: None,
         tls_compliant: false,
         url: Url { path: "/x".to_owned(), ..url },
     }
 }
 
 /// The verdict on an answer that comes in pieces of this size, after which the connection is closed.
-fn verdict(url: &Url, answer: &[u8], size: usize) -> Outcome {
+async fn verdict(url: &Url, answer: &[u8], size: usize) -> Outcome {
     let (probe, there) = (probe(url.clone()), target("192.0.2.1:80".parse().unwrap()));
     let mut http = Http::new(&probe, &there);
     http.begin().unwrap();
     for piece in answer.chunks(size) {
-        match http.hear(piece) {
+        match http.hear(piece).await {
             Ok(Turn::Listen) => {}
             Ok(Turn::Over(words)) if words.is_empty() => return PASSED,
             Ok(turn) => panic!("{turn:?}"),
             Err(fault) => return fault.into(),
         }
     }
-    http.closed().map_or_else(Outcome::from, |()| PASSED)
+    http.closed().await.map_or_else(Outcome::from, |()| PASSED)
 }
 
 #[test]
@@ -82,12 +83,28 @@ fn the_request_is_keepalived_s() {
     }
 }
 
-#[test]
-fn answers_are_judged_however_they_are_cut() {
+#[tokio::test]
+async fn answers_are_judged_however_they_are_cut() {
     let any = Url::default();
     let moved = Url { status_codes: vec![(200, 200), (301, 302)], ..Url::default() };
     let hello = Url { digest: Some(MD5.to_owned()), ..Url::default() };
+    let whole_body = Url { regex: Some("^ready$".to_owned()), ..Url::default() };
+    let forbidden = Url { regex: Some("ready".to_owned()), regex_no_match: true, ..Url::default() };
+    let chunked = "HTTP/1.1 200 OK\r\ntransfer-encoding: Chunked\r\n\r\n2\r\nre\r\n3;a=b\r\nady\r\n0\r\n\r\n";
     let cases: &[(&Url, &str, Outcome)] = &[
+        (&whole_body, chunked, PASSED),
+        (&forbidden, chunked, failed("the page has what the regex forbids")),
+        (&any, "RTSP/1.0 200 OK\r\n\r\n", PASSED),
+        (
+            &hello,
+            "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Hints\r\nLink: a\r\n\r\nHTTP/1.1 200 OK\r\n\r\nhello\n",
+            PASSED,
+        ),
+        (
+            &any,
+            "HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 500 Error\r\n\r\n",
+            failed("status 500, expected 200 to 299"),
+        ),
         (&any, "HTTP/1.1 200 OK\r\n\r\n", PASSED),
         (&any, "HTTP/1.1 200 OK\r\nServer: x\r\n\r\nhello", PASSED),
         (&any, "HTTP/1.0 204\r\n\r\n", PASSED),
@@ -116,11 +133,11 @@ fn answers_are_judged_however_they_are_cut() {
     ];
     for (url, answer, want) in cases {
         for size in [1, 2, 3, 7, 1000] {
-            assert_eq!(verdict(url, answer.as_bytes(), size), *want, "{answer:?} in pieces of {size}");
+            assert_eq!(verdict(url, answer.as_bytes(), size).await, *want, "{answer:?} in pieces of {size}");
         }
     }
     assert_eq!(
-        verdict(&any, b"SSH-2.0-OpenSSH_9.2\r\n", 99),
+        verdict(&any, b"SSH-2.0-OpenSSH_9.2\r\n", 99).await,
         failed("the answer is not HTTP: `SSH-2.0-OpenSSH_9.2\\r\\n`")
     );
 }
@@ -158,7 +175,7 @@ async fn a_page_passes_when_the_server_closes_and_when_it_is_whole() {
 }
 
 #[tokio::test]
-async fn a_pattern_is_searched_in_the_page_alone() {
+async fn a_pattern_is_searched_in_the_header_and_the_body() {
     let url = |regex: &str, forbidden, options: &[&str]| Url {
         regex: Some(regex.to_owned()),
         regex_no_match: forbidden,
@@ -169,12 +186,13 @@ async fn a_pattern_is_searched_in_the_page_alone() {
     let cases = [
         (url("^gr.n$", false, &[]), PASSED),
         (url("GR.N", false, &["caseless", "dotall"]), PASSED),
-        (url("Server", false, &[]), failed("the page has no match of the regex")),
-        (url("Server", true, &[]), PASSED),
+        (url("Server", false, &[]), PASSED),
+        (url("Server", true, &[]), failed("the page has what the regex forbids")),
         (url("gr", true, &[]), failed("the page has what the regex forbids")),
         (url("n", false, &["utf"]), PASSED),
         (url("gr.n", false, &["utf"]), failed("the page has no match of the regex")),
-        (Url { regex_min_offset: 1, ..url("gr", false, &[]) }, failed("the page has no match of the regex")),
+        (Url { regex_min_offset: 30, ..url("gr", false, &[]) }, PASSED),
+        (Url { regex_min_offset: 31, ..url("gr", false, &[]) }, failed("the page has no match of the regex")),
         (Url { regex_max_offset: Some(0), ..url("gr", false, &[]) }, PASSED),
         (url("gr", false, &["fast"]), unknown("`fast` is no option of a regex")),
         (url("gr[", false, &[]), unknown("missing terminating ] for character class at 3 of the regex")),
@@ -186,6 +204,48 @@ async fn a_pattern_is_searched_in_the_page_alone() {
         .await;
         assert_eq!(look_for(&there, url.clone()).await, want, "{url:?}");
     }
+}
+
+#[tokio::test]
+async fn a_long_body_is_searched_to_its_end_and_across_windows() {
+    const MIB: usize = 1024 * 1024;
+    let head = "HTTP/1.0 200 OK\r\n\r\n";
+    for at in [MIB - 64 * 1024, MIB - 3, 2 * MIB] {
+        let answer = format!("{head}{}needle{}", "x".repeat(at), "y".repeat(MIB));
+        let offset = u32::try_from(at).unwrap();
+        for (regex, min, max, passes) in [
+            ("needle", 0, None, true),
+            ("needle", offset, Some(offset), true),
+            ("needle", offset + 100, None, false),
+            ("needle", 0, Some(offset - 1), false),
+            ("^y|x$", 0, None, false),
+        ] {
+            let url = Url {
+                regex: Some(regex.to_owned()),
+                regex_min_offset: min,
+                regex_max_offset: max,
+                ..Url::default()
+            };
+            assert_eq!(
+                verdict(&url, answer.as_bytes(), 16 * 1024).await == PASSED,
+                passes,
+                "at {at}: {url:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_mismatch_is_reported_although_the_server_keeps_the_connection_open() {
+    let (mut there, _task) = server(|stream| async {
+        let mut stream = heard(stream).await;
+        stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").await.unwrap();
+        assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
+    })
+    .await;
+    there.timeout = SHORT;
+    let url = Url { regex: Some("absent".to_owned()), ..Url::default() };
+    assert_eq!(look_for(&there, url).await, failed("the page has no match of the regex"));
 }
 
 /// It has a runtime of its own.
@@ -204,6 +264,13 @@ async fn a_digest_is_that_of_the_check() {
         ("HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello\n", format!("{digest}\n"), ""),
         // Whatever the status is.
         ("HTTP/1.0 404 Not Found\r\n\r\nhello\n", format!("{digest}\n"), ""),
+        ("HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 200 OK\r\n\r\nhello\n", format!("{digest}\n"), ""),
+        // Chunks are not decoded, as in keepalived.
+        (
+            "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+            "2da36a88295b9a01d34970e04062331b\n".to_owned(),
+            "",
+        ),
         ("SSH-2.0\r\n", String::new(), "the answer is not HTTP: `SSH-2.0\\r\\n`\n"),
     ] {
         assert_eq!(digest_of(answer, false).await, (out, err.to_owned()), "{answer:?}");
@@ -236,12 +303,13 @@ async fn a_server_of_python_has_some_pages_and_not_others() {
 }
 
 #[tokio::test]
-async fn who_sends_in_drops_gets_no_more_time() {
-    for (begin, want) in [
+async fn a_trickling_response_is_limited_to_ten_timeouts() {
+    let cases = [
         ("", "no answer in 1 s"),
-        ("HTTP/1.1 200 OK\r\n", "no end of the header in 1 s"),
-        ("HTTP/1.1 200 OK\r\n\r\n", "no end of the page in 1 s"),
-    ] {
+        ("HTTP/1.1 200 OK\r\n", "no end of the header in 10 s"),
+        ("HTTP/1.1 200 OK\r\n\r\n", "no end of the page in 10 s"),
+    ];
+    join_all(cases.map(async |(begin, want)| {
         let (mut there, _task) = server(move |stream| async move {
             let mut stream = heard(stream).await;
             let mut sent = stream.write_all(begin.as_bytes()).await;
@@ -253,26 +321,22 @@ async fn who_sends_in_drops_gets_no_more_time() {
         .await;
         there.timeout = SHORT;
         assert_eq!(look_for(&there, Url::default()).await, failed(want));
-    }
+    }))
+    .await;
 }
 
 #[tokio::test]
-async fn who_sends_without_end_is_stopped() {
-    for (begin, want) in [
-        ("HTTP/1.1 200 OK\r\nX: ", "a header without end"),
-        ("HTTP/1.1 200 OK\r\n\r\n", "the page does not end after 64 MiB"),
-    ] {
-        let (there, task) = server(move |stream| async move {
-            let mut stream = heard(stream).await;
-            let mut sent = stream.write_all(begin.as_bytes()).await;
-            while sent.is_ok() {
-                sent = stream.write_all(&[b'x'; 65_536]).await;
-            }
-        })
-        .await;
-        assert_eq!(look_for(&there, Url::default()).await, failed(want));
-        task.await.unwrap();
-    }
+async fn an_endless_header_fails() {
+    let (there, task) = server(|stream| async {
+        let mut stream = heard(stream).await;
+        let mut sent = stream.write_all(b"HTTP/1.1 200 OK\r\nX: ").await;
+        while sent.is_ok() {
+            sent = stream.write_all(&[b'x'; 65_536]).await;
+        }
+    })
+    .await;
+    assert_eq!(look_for(&there, Url::default()).await, failed("a header without end"));
+    task.await.unwrap();
 }
 
 #[tokio::test]

@@ -37,7 +37,7 @@ impl Looks {
     /// Begins one.
     pub(super) fn begin(&mut self, id: CheckId, probe: &Arc<Probe>, means: &Means) {
         if probe.kind == ProbeKind::Tcp {
-            let begun = self.connect(id, &probe.target);
+            let begun = self.connect(id, &probe.target, means);
             self.found.extend(begun.err().map(|outcome| (id, outcome)));
             return;
         }
@@ -48,8 +48,8 @@ impl Looks {
         self.running.insert(id, look);
     }
 
-    fn connect(&mut self, id: CheckId, target: &Target) -> Result<(), Outcome> {
-        let socket = begin_connection(target)?;
+    fn connect(&mut self, id: CheckId, target: &Target, means: &Means) -> Result<(), Outcome> {
+        let socket = begin_connection(target, means)?;
         let now = kernel::now();
         self.connections.add(now, id.0, socket, now + target.timeout, target.timeout);
         Ok(())
