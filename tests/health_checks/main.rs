@@ -1,0 +1,78 @@
+//! Differential test of health checks: vrrpd and keepalived check the same scripted real servers.
+//!
+//! Each test puts its cases into one configuration and runs each daemon on it under user-mode Linux, where `guest.py`
+//! plays the servers. Both daemons must reach the expected verdict, unless the case declares a difference. A server that
+//! keepalived keeps and vrrpd removes needs an entry in `docs/differences.md`.
+//!
+//! `KEEPALIVED` selects the keepalived binary; the default is the one on `PATH`.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "the whole crate is a test")]
+
+mod case;
+mod http;
+mod others;
+
+use std::collections::HashMap;
+use std::process::Command;
+use std::{env, fs};
+
+use case::{Case, Verdict};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+/// How long a daemon may take to reach all verdicts. Only a failing test waits this long.
+const TIME_LIMIT_SECONDS: &str = "120";
+/// The number of the first case, which is also its port.
+const FIRST_NUMBER: u16 = 2000;
+
+/// The instance stays in FAULT, so this node never holds its VIP.
+const PREAMBLE: &str = "global_defs {; script_user root; enable_script_security; };\
+    vrrp_instance idle {; interface inactive; virtual_router_id 1; virtual_ipaddress {; 10.0.0.2; }; };";
+
+/// Runs both daemons and fails with a list of all unexpected verdicts.
+fn compare(cases: Vec<Case>) {
+    let keepalived = env::var("KEEPALIVED").unwrap_or_else(|_| "keepalived".to_owned());
+    let version = Command::new(&keepalived).arg("-v").output().expect("keepalived is installed");
+    let has_regex = String::from_utf8_lossy(&[version.stdout, version.stderr].concat()).contains(" REGEX");
+    let ours: Vec<_> = cases.iter().map(|case| (case, case.expected())).collect();
+    let supported = cases.iter().filter(|case| has_regex || !case.uses_regex());
+    let theirs: Vec<_> = supported.filter_map(|case| Some((case, case.expected_of_keepalived()?))).collect();
+    let mut errors = run(env!("CARGO_BIN_EXE_vrrpd"), &ours);
+    errors.extend(run(&keepalived, &theirs));
+    let differences = fs::read_to_string(format!("{ROOT}/docs/differences.md")).unwrap();
+    let undocumented =
+        cases.iter().filter_map(Case::exception).filter(|title| !differences.contains(&format!("**{title}")));
+    errors.extend(undocumented.map(|title| format!("docs/differences.md has no entry \"{title}\"")));
+    assert!(errors.is_empty(), "\n{}", errors.join("\n"));
+}
+
+/// Runs one daemon in a guest. Returns a message for each unexpected verdict, with the log lines about that case.
+fn run(daemon: &str, cases: &[(&Case, Verdict)]) -> Vec<String> {
+    // guest.py detects that checks are running by the first case, which must pass.
+    let first = Case::tcp("TCP_CHECK", "", "");
+    let all = [(&first, Verdict::PASS)].into_iter().chain(cases.iter().copied());
+    let numbered: Vec<_> = (FIRST_NUMBER..).zip(all).collect();
+    let (mut configuration, mut servers) = (PREAMBLE.to_owned(), String::new());
+    for (number, (case, expected)) in &numbered {
+        configuration += &case.configuration(*number);
+        servers += &case.server(*number, *expected != Verdict::Undecided);
+    }
+    // Not TMPDIR, which the guest may mount over.
+    let directory = tempfile::tempdir_in("/tmp").unwrap();
+    let files = ["keepalived.conf", "servers"].map(|name| directory.path().join(name));
+    fs::write(&files[0], configuration.replace(';', "\n")).unwrap();
+    fs::write(&files[1], servers).unwrap();
+    let mut guest = Command::new(format!("{ROOT}/tests/guest/uml.sh"));
+    guest.args(["python3", &format!("{ROOT}/tests/health_checks/guest.py"), daemon]);
+    let output = guest.args(&files).arg(TIME_LIMIT_SECONDS).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{daemon}: {text}{}", String::from_utf8_lossy(&output.stderr));
+
+    let verdicts: HashMap<u16, Verdict> = text.lines().filter_map(Verdict::parse).collect();
+    let unexpected = numbered.iter().filter(|(number, (_, expected))| verdicts.get(number) != Some(expected));
+    let message = |(number, (case, expected)): &(u16, (&Case, Verdict))| {
+        let log: Vec<_> = text.lines().filter(|line| line.contains(&format!(":{number}"))).collect();
+        let found = verdicts.get(number);
+        format!("{daemon}: expected {expected:?}, found {found:?}: {case}\n    {}", log.join("\n    "))
+    };
+    unexpected.map(message).collect()
+}
