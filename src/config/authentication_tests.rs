@@ -65,9 +65,9 @@ fn a_secret_of_a_file_reaches_the_model_and_a_wrong_one_leaves_the_key_out() {
 
 /// Reads a configuration on this host, with `text` in the key file beside it. Returns the secret, if it is usable.
 fn secret_in_file(text: &[u8]) -> Option<Vec<u8>> {
-    let folder = tempfile::tempdir().unwrap();
-    let main = folder.path().join("k.conf");
-    std::fs::write(folder.path().join("key"), text).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let main = directory.path().join("k.conf");
+    std::fs::write(directory.path().join("key"), text).unwrap();
     let block = "auth_hmac {\nkey 7 file:key\nactive_key 7\n}";
     let configuration = "global_defs {\ndynamic_interfaces\n}\n".to_owned() + &VALID.replace("@@", block);
     std::fs::write(&main, configuration).unwrap();

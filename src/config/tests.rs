@@ -233,10 +233,10 @@ fn a_main_file_that_cannot_be_read_fails_with_4_and_does_not_start() {
 
 #[test]
 fn an_executable_main_file_is_read_with_a_warning_but_an_executable_include_is_not() {
-    let folder = tempfile::tempdir().unwrap();
-    let main = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let main = directory.path().join("k.conf");
     let text = VALID.replace("@@", "") + "include hook.sh\n";
-    for (path, text) in [(&main, text.as_str()), (&folder.path().join("hook.sh"), "exit 0\n")] {
+    for (path, text) in [(&main, text.as_str()), (&directory.path().join("hook.sh"), "exit 0\n")] {
         std::fs::write(path, text).unwrap();
         std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
     }
@@ -246,7 +246,7 @@ fn an_executable_main_file_is_read_with_a_warning_but_an_executable_include_is_n
     assert_eq!(reading.exit_status(), 0);
     assert_eq!(reading.clone().for_start().unwrap().instances.len(), 1);
     assert!(reading.for_reload().is_ok());
-    let by_pattern = read(&request(&folder.path().join("*.conf")));
+    let by_pattern = read(&request(&directory.path().join("*.conf")));
     assert_eq!(by_pattern.exit_status(), 4);
 }
 

@@ -224,8 +224,8 @@ fn no_secret_is_logged_by_nodes_that_disagree_on_it() {
 fn an_instance_whose_key_is_unusable_never_advertises_without_authentication() {
     const LIMIT: Duration = Duration::from_secs(20);
     let lab = Lab::new(1);
-    let folder = tempfile::tempdir().unwrap();
-    let key = folder.path().join("key");
+    let directory = tempfile::tempdir().unwrap();
+    let key = directory.path().join("key");
     let signing = Protocol::V3Hmac.configuration(1, HIGH, &[]);
     let signing = signing.replace(HMAC_SECRET, &format!("file:{}", key.display()));
     let with_other = |vip: &str| {

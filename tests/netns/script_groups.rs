@@ -12,11 +12,12 @@ use crate::protocol::{HIGH, Protocol};
 /// Returns the output of `id -G`, primary group first, in a notify script that runs as `account`. The daemon sees a
 /// group database in which root and daemon are also members of group 4712.
 fn groups_of_script(global: &str, account: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).unwrap();
-    let [database, output] = ["group", "output"].map(|name| folder.path().join(name).display().to_string());
+    let directory = tempfile::tempdir().unwrap();
+    fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o777)).unwrap();
+    let [database, output] =
+        ["group", "output"].map(|name| directory.path().join(name).display().to_string());
     fs::write(&database, "root:x:0:\ndaemon:x:1:\nsys:x:3:\nextra:x:4712:root,daemon\n").unwrap();
-    let script = executable(folder.path(), "hook", &format!("id -G > {output}"));
+    let script = executable(directory.path(), "hook", &format!("id -G > {output}"));
     let hook = format!("notify_backup {} {account}", script.display());
     let text = Protocol::V3.configuration(1, HIGH, &[&hook]) + &format!("global_defs {{\n{global}\n}}\n");
     let mount = format!("mount --bind {database} /etc/group && exec setpriv --clear-groups \"$@\"");

@@ -311,12 +311,12 @@ mod tests {
 
     #[test]
     fn a_stale_pid_file_whose_pid_was_reused_by_another_daemon_is_ignored() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let [ours, theirs] = ["ours", "theirs"].map(|name| {
-            fs::create_dir(folder.path().join(name)).unwrap();
-            folder.path().join(name).join("main.pid")
+            fs::create_dir(directory.path().join(name)).unwrap();
+            directory.path().join(name).join("main.pid")
         });
-        let link = folder.path().join("link");
+        let link = directory.path().join("link");
         std::os::unix::fs::symlink("ours", &link).unwrap();
         fs::write(&theirs, "").unwrap();
         let (fresh, old) = (Duration::ZERO, Duration::from_secs(3600));
