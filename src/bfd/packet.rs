@@ -140,8 +140,6 @@ pub enum Fault {
     NoReceiver,
     #[error("it asks and answers at once")]
     PollAndFinal,
-    #[error("its diagnostic is unknown")]
-    Diagnostic,
     #[error("there is no such session")]
     NoSession,
     #[error("it has come too far")]
@@ -161,7 +159,8 @@ impl Packet {
             word.map(u32::from_be_bytes).ok_or(Fault::Length)
         };
         let &[first, flags, multiplier, length, ..] = bytes else { return Err(Fault::Length) };
-        if bytes.len() < LENGTH || usize::from(length) != bytes.len() {
+        // Bytes after the packet are padding (RFC 5880 §6.8.6, RFC 9764).
+        if !(LENGTH..=bytes.len()).contains(&usize::from(length)) {
             return Err(Fault::Length);
         }
         if first >> 5 != VERSION {
@@ -183,7 +182,9 @@ impl Packet {
         if flags & (POLL | FINAL) == POLL | FINAL {
             return Err(Fault::PollAndFinal);
         }
-        let diagnostic = Diagnostic::ALL.get(usize::from(first & 0x1f)).ok_or(Fault::Diagnostic)?.0;
+        // The diagnostic is informational, and later RFCs add codes. `Diagnostic` is stored and cannot get new variants.
+        let known = Diagnostic::ALL.get(usize::from(first & 0x1f));
+        let diagnostic = known.map_or(Diagnostic::None, |(diagnostic, _)| *diagnostic);
         let interval = |at| number(at).map(|micros| Duration::from_micros(micros.into()));
         let packet = Self {
             diagnostic,

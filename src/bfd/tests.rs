@@ -273,7 +273,7 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
     let wrong = [
         (Fault::Length, vec![]),
         (Fault::Length, good[..23].to_vec()),
-        (Fault::Length, [&good[..], &[0]].concat()),
+        (Fault::Length, with(3, 23)),
         (Fault::Length, with(3, 25)),
         (Fault::Version, with(0, 0)),
         (Fault::Version, with(0, 0x40)),
@@ -282,7 +282,6 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
         (Fault::NoSender, no_sender),
         (Fault::NoReceiver, init_to_nobody),
         (Fault::PollAndFinal, with(1, 0x70)),
-        (Fault::Diagnostic, with(0, 0x29)),
         (Fault::NoSession, nobody),
         (Fault::Authenticated, with(1, 0x44)),
     ];
@@ -301,6 +300,23 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
     assert_eq!(sessions.all(), before);
     sessions.hear(at(5), &arrival(2), &good, &mut Vec::new());
     assert_eq!(sessions.all()[0].state(), State::Down, "the right one counts");
+}
+
+#[test]
+fn padding_and_unassigned_diagnostics_are_ignored() {
+    let expected = Ok((packet(State::Up), false));
+    let plain = packet(State::Up).encode();
+    for (length, size) in [(24, 25), (24, 1400), (32, 32), (255, 256)] {
+        let mut bytes = plain.to_vec();
+        bytes[3] = length;
+        bytes.resize(size, 0xff);
+        assert_eq!(Packet::decode(&bytes), expected, "Length {length} in {size} bytes");
+    }
+    for diagnostic in 9..32 {
+        let mut bytes = plain;
+        bytes[0] |= diagnostic;
+        assert_eq!(Packet::decode(&bytes), expected, "diagnostic {diagnostic}");
+    }
 }
 
 #[test]

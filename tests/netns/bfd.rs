@@ -198,7 +198,7 @@ fn packets_that_are_wrong_or_forged_are_dropped_and_counted() {
     };
     // One field each, and what is no session's: a discriminator that nobody has, a sender that nobody knows.
     let wrong = [with(0, 0x40), with(1, 0x41), with(1, 0x44), with(1, 0x70), with(1, 0xc0), with(2, 0)];
-    let wrong = wrong.into_iter().chain([with(3, 23), with(7, 0), with(0, 0x3f)]);
+    let wrong = wrong.into_iter().chain([with(3, 23), with(7, 0), with(3, 25)]);
     let of_neighbor = |packet: [u8; 24]| frame(2, 255, &packet);
     let mut frames: Vec<_> = wrong.map(of_neighbor).collect();
     frames.extend([frame(2, 254, &down), frame(7, 255, &down)]);
