@@ -4,14 +4,17 @@
 //! changed, [`News`] for those who track a session.
 //! Never here: sockets, clocks, random numbers, what follows for an address or a real server.
 
+mod drops;
 mod jitter;
 mod news;
 mod packet;
+mod scope;
 mod session;
 mod sessions;
 
 pub use news::News;
-pub use packet::{Fault, LENGTH, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT};
+pub use packet::{Fault, LENGTH, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT, State};
+pub use scope::{Scope, is_link_local, needs_interface};
 pub use session::{Action, Session};
 pub use sessions::{Arrival, Ordered, Sessions};
 

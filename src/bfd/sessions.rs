@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::drops::{DropReason, Dropped, Drops};
 use super::packet::{Fault, Packet, State};
+use super::scope::{Scope, needs_interface};
 use super::session::{Action, Session};
 use crate::config::model::BfdInstance;
-use crate::units::Instant;
+use crate::units::{IfIndex, Instant};
 
 /// How a packet came in.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +22,25 @@ pub struct Arrival {
     pub ttl: u8,
     /// On the port of sessions over several hops.
     pub multihop: bool,
+    /// The VRF and interface that received the packet.
+    pub scope: Scope,
+}
+
+/// The path to a session's neighbor. It is not in the session store, so a new process determines it again.
+#[derive(Clone, Copy, Debug)]
+struct Path {
+    /// `None` while the configured interface does not exist.
+    scope: Option<Scope>,
+    /// The source address of the last accepted packet.
+    source: Option<IpAddr>,
+    /// For a link-local session, the interface of the last accepted packet.
+    interface: Option<IfIndex>,
+}
+
+impl Default for Path {
+    fn default() -> Self {
+        Self { scope: Some(Scope::default()), source: None, interface: None }
+    }
 }
 
 /// How far ahead is looked for packets that may leave with those that are due.
@@ -36,11 +57,12 @@ pub struct Sessions {
     deadlines: Vec<Instant>,
     /// The same in order.
     next: BTreeSet<(Instant, usize)>,
-    /// Where packets of each came from last, as far as known.
-    sources: Vec<Option<IpAddr>>,
+    /// The path of each session.
+    paths: Vec<Path>,
     by_discriminator: HashMap<u32, usize>,
-    by_neighbor: HashMap<(IpAddr, bool), Vec<usize>>,
+    by_neighbor: HashMap<IpAddr, Vec<usize>>,
     discarded: BTreeMap<Fault, u64>,
+    drops: Drops,
     /// Something that a successor has to know.
     changed: bool,
     /// Room for what one session orders; empty between two of them.
@@ -59,6 +81,8 @@ impl Sessions {
         past: Vec<Session>,
         mut chance: impl FnMut() -> u64,
     ) {
+        let paths: HashMap<u32, Path> =
+            self.all.iter().map(Session::discriminator).zip(self.paths.drain(..)).collect();
         let known = past.into_iter().map(|mut session| {
             session.resume(now);
             session
@@ -81,6 +105,7 @@ impl Sessions {
                     Session::new(block, mine.unwrap_or(1), chance())
                 }
             };
+            self.paths.push(paths.get(&session.discriminator()).copied().unwrap_or_default());
             self.all.push(session);
         }
         self.arrange();
@@ -101,15 +126,14 @@ impl Sessions {
     }
 
     fn arrange(&mut self) {
-        self.sources = vec![None; self.all.len()];
+        self.drops.clear_all();
         self.deadlines = self.all.iter().map(Session::deadline).collect();
         self.next = self.deadlines.iter().copied().enumerate().map(|(place, at)| (at, place)).collect();
         self.by_discriminator =
             self.all.iter().enumerate().map(|(place, session)| (session.discriminator(), place)).collect();
         self.by_neighbor.clear();
         for (place, session) in self.all.iter().enumerate() {
-            let BfdInstance { neighbor, multihop, .. } = session.config();
-            self.by_neighbor.entry((*neighbor, *multihop)).or_default().push(place);
+            self.by_neighbor.entry(session.config().neighbor).or_default().push(place);
         }
     }
 
@@ -121,6 +145,32 @@ impl Sessions {
     /// Packets that were no session's, by what was wrong with them.
     pub fn discarded(&self) -> &BTreeMap<Fault, u64> {
         &self.discarded
+    }
+
+    /// The last packet that the session at `index` dropped while it was not up, unless it has accepted one since.
+    pub fn last_dropped(&self, index: usize) -> Option<&Dropped> {
+        self.drops.get(index)
+    }
+
+    /// Whether [`Self::last_dropped`] has changed for any session since the last call.
+    pub fn take_drops_changed(&mut self) -> bool {
+        self.drops.take_changed()
+    }
+
+    /// Confines the session at `index` to `scope`. With `None` it accepts no packets.
+    pub fn set_scope(&mut self, index: usize, scope: Option<Scope>) {
+        let path = &mut self.paths[index];
+        path.scope = scope;
+        if self.all[index].heard().is_none() {
+            // The interface of a lost neighbor may have been deleted.
+            path.interface = None;
+        }
+    }
+
+    /// The scope of the session at `index`. A link-local session without an interface uses the one its neighbor sends to.
+    pub fn scope(&self, index: usize) -> Option<Scope> {
+        let path = &self.paths[index];
+        path.scope.map(|scope| Scope { interface: scope.interface.or(path.interface), ..scope })
     }
 
     /// When something is due; [`Instant::MAX`] for never.
@@ -169,47 +219,98 @@ impl Sessions {
         }
     }
 
-    /// A packet came in. One that is no session's is counted and changes nothing.
+    /// Processes a received packet. A dropped packet is counted and changes no session; if it is from a configured
+    /// neighbor, the reason is logged.
     pub fn hear(&mut self, now: Instant, arrival: &Arrival, bytes: &[u8], out: &mut Vec<Ordered>) {
         match self.accept(arrival, bytes) {
-            Ok((place, packet)) => {
-                self.turn(place, out, |session, actions| session.hear(now, &packet, actions));
-                self.sources[place] = Some(arrival.source);
+            Ok((index, packet)) => {
+                self.turn(index, out, |session, actions| session.hear(now, &packet, actions));
+                let path = &mut self.paths[index];
+                path.source = Some(arrival.source);
+                path.interface =
+                    arrival.scope.interface.filter(|_| needs_interface(self.all[index].config()));
+                self.drops.clear(index);
             }
-            Err(fault) => *self.discarded.entry(fault).or_default() += 1,
+            Err((fault, index)) => {
+                *self.discarded.entry(fault).or_default() += 1;
+                if let Some((index, reason)) = self.explain(fault, index, arrival) {
+                    self.drops.record(
+                        index,
+                        &self.all[index],
+                        Dropped { at: now, from: arrival.source, reason },
+                    );
+                }
+            }
         }
     }
 
-    fn accept(&self, arrival: &Arrival, bytes: &[u8]) -> Result<(usize, Packet), Fault> {
-        let (packet, is_authenticated) = Packet::decode(bytes)?;
-        let place = if packet.yours == 0 {
+    /// Validates a packet and finds its session. An error includes the session if the packet's header identifies one.
+    fn accept(&self, arrival: &Arrival, bytes: &[u8]) -> Result<(usize, Packet), (Fault, Option<usize>)> {
+        let (packet, is_authenticated) = Packet::decode(bytes).map_err(|fault| (fault, None))?;
+        let index = if packet.yours == 0 {
             self.of_neighbor(arrival)
         } else {
-            self.by_discriminator.get(&packet.yours).copied().filter(|place| self.is_path_of(*place, arrival))
+            self.by_discriminator.get(&packet.yours).copied()
         };
-        let place = place.ok_or(Fault::NoSession)?;
-        if arrival.ttl < self.all[place].config().least_ttl {
-            return Err(Fault::TooFar);
-        }
-        if is_authenticated {
-            return Err(Fault::Authenticated);
-        }
-        Ok((place, packet))
+        let index = index.ok_or((Fault::NoSession, None))?;
+        let fault = if packet.yours != 0 && self.path_mismatch(index, arrival).is_some() {
+            Fault::NoSession
+        } else if arrival.ttl < self.all[index].config().least_ttl {
+            Fault::TooFar
+        } else if is_authenticated {
+            Fault::Authenticated
+        } else {
+            return Ok((index, packet));
+        };
+        Err((fault, Some(index)))
     }
 
-    /// A neighbour may answer from another of its addresses, but not change it while the session is up.
-    fn is_path_of(&self, place: usize, arrival: &Arrival) -> bool {
-        let session = &self.all[place];
-        let is_stranger = self.sources[place].is_some_and(|source| source != arrival.source);
-        session.config().multihop == arrival.multihop && !(is_stranger && session.state() == State::Up)
+    /// The session that a dropped packet was meant for and why it was dropped, or `None` for an unknown sender.
+    fn explain(&self, fault: Fault, index: Option<usize>, arrival: &Arrival) -> Option<(usize, DropReason)> {
+        let (index, mismatch) = match index.or_else(|| self.of_neighbor(arrival)) {
+            Some(index) if fault == Fault::NoSession => (index, self.path_mismatch(index, arrival)),
+            Some(index) => (index, None),
+            None => {
+                let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
+                let index = candidates.min_by_key(|index| self.all[*index].state() == State::Up)?;
+                (index, self.address_mismatch(index, arrival))
+            }
+        };
+        Some((index, mismatch.unwrap_or_else(|| DropReason::new(fault, self.all[index].config(), arrival))))
     }
 
+    /// Finds a session by the packet's addresses. One that is bound to the receiving interface takes precedence.
     fn of_neighbor(&self, arrival: &Arrival) -> Option<usize> {
-        let places = self.by_neighbor.get(&(arrival.source, arrival.multihop))?;
-        let is_ours = |place: &&usize| {
-            self.all[**place].config().source.is_none_or(|source| source == arrival.destination)
-        };
-        places.iter().find(is_ours).copied()
+        let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
+        candidates
+            .filter(|index| self.address_mismatch(*index, arrival).is_none())
+            .min_by_key(|index| self.paths[*index].scope.and_then(|scope| scope.interface).is_none())
+    }
+
+    /// Checks a packet that is matched by its source address.
+    fn address_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
+        let is_misaddressed = self.all[index].config().source.is_some_and(|own| own != arrival.destination);
+        self.socket_mismatch(index, arrival)
+            .or(is_misaddressed.then_some(DropReason::Destination(arrival.destination)))
+    }
+
+    /// Checks a packet that is matched by its discriminator. The neighbor may send from any of its addresses, but may not
+    /// change the address while the session is up.
+    fn path_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
+        let has_moved = self.all[index].state() == State::Up
+            && self.paths[index].source.is_some_and(|source| source != arrival.source);
+        self.socket_mismatch(index, arrival).or(has_moved.then_some(DropReason::Source))
+    }
+
+    /// Checks the port, VRF and interface that received a packet.
+    fn socket_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
+        let session = &self.all[index];
+        // While the session is up, a host with the same link-local address on another link must not take it over.
+        let scope = if session.state() == State::Up { self.scope(index) } else { self.paths[index].scope };
+        if !scope.is_some_and(|scope| scope.contains(arrival.scope)) {
+            return Some(DropReason::Interface);
+        }
+        (session.config().multihop != arrival.multihop).then(|| DropReason::port(arrival))
     }
 
     /// Whether a successor would have to know more than at the last call.

@@ -8,10 +8,11 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::packet::{Diagnostic, Fault, Packet, State};
+use super::scope::Scope;
 use super::session::{Action, Session};
 use super::sessions::{Arrival, Sessions};
 use crate::config::model::BfdInstance;
-use crate::units::{Instant, Weight};
+use crate::units::{IfIndex, Instant, Weight};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -232,12 +233,23 @@ fn bytes_are_those_of_keepalived_and_frr() {
 
 fn arrival(source: u8) -> Arrival {
     let address = |last| IpAddr::from(Ipv4Addr::new(10, 0, 0, last));
-    Arrival { source: address(source), destination: address(1), ttl: 255, multihop: false }
+    Arrival {
+        source: address(source),
+        destination: address(1),
+        ttl: 255,
+        multihop: false,
+        scope: Scope::default(),
+    }
 }
 
 fn two_sessions() -> Sessions {
+    sessions_of(vec![block("a", 2), block("b", 3)])
+}
+
+/// New sessions, the first with the discriminator 1.
+fn sessions_of(blocks: Vec<BfdInstance>) -> Sessions {
     let (mut sessions, mut chance) = (Sessions::default(), 0_u64);
-    sessions.reload(at(0), vec![block("a", 2), block("b", 3)], Vec::new(), || {
+    sessions.reload(at(0), blocks, Vec::new(), || {
         chance += 1 << 32;
         chance
     });
@@ -317,6 +329,110 @@ fn padding_and_unassigned_diagnostics_are_ignored() {
         bytes[0] |= diagnostic;
         assert_eq!(Packet::decode(&bytes), expected, "diagnostic {diagnostic}");
     }
+}
+
+/// The first packet of a neighbor that does not know our discriminator yet.
+fn first_packet() -> [u8; 24] {
+    Packet { yours: 0, ..packet(State::Down) }.encode()
+}
+
+fn receive(sessions: &mut Sessions, arrival: Arrival, bytes: &[u8]) {
+    sessions.hear(at(1), &arrival, bytes, &mut Vec::new());
+}
+
+fn drop_code(sessions: &Sessions, index: usize) -> Option<&'static str> {
+    sessions.last_dropped(index).map(|dropped| dropped.reason.code())
+}
+
+#[test]
+fn a_dropped_packet_is_attributed_to_the_neighbors_session_until_one_is_accepted() {
+    let good = arrival(3);
+    let with_source = BfdInstance { source: Some(good.destination), ..block("b", 3) };
+    let mut sessions = sessions_of(vec![block("a", 2), with_source]);
+    let first = first_packet();
+    let mut authenticated = first;
+    authenticated[1] |= 0x04;
+    let stale = Packet { yours: 99, ..packet(State::Up) }.encode();
+    let addressed = Packet { yours: sessions.all()[1].discriminator(), ..packet(State::Down) }.encode();
+    let in_vrf = Scope { vrf: IfIndex::new(5), interface: None };
+    let cases: [(&str, Arrival, &[u8]); 9] = [
+        ("ttl", Arrival { ttl: 64, ..good }, &first),
+        ("ttl", Arrival { ttl: 64, ..arrival(8) }, &addressed),
+        ("authentication", good, &authenticated),
+        ("malformed", good, &first[..20]),
+        ("unknown_discriminator", good, &stale),
+        ("wrong_port", Arrival { multihop: true, ..good }, &first),
+        ("wrong_port", Arrival { multihop: true, ..good }, &addressed),
+        ("wrong_destination", Arrival { destination: arrival(9).source, ..good }, &first),
+        ("wrong_interface", Arrival { scope: in_vrf, ..good }, &first),
+    ];
+    for (code, arrival, bytes) in cases {
+        receive(&mut sessions, arrival, bytes);
+        assert_eq!([drop_code(&sessions, 0), drop_code(&sessions, 1)], [None, Some(code)]);
+        assert!(sessions.take_drops_changed());
+        receive(&mut sessions, good, &first);
+        assert_eq!(drop_code(&sessions, 1), None, "{code}");
+        assert!(sessions.take_drops_changed());
+    }
+    receive(&mut sessions, Arrival { ttl: 1, ..arrival(7) }, &first);
+    assert!(!sessions.take_drops_changed(), "10.0.0.7 is not a configured neighbor");
+}
+
+#[test]
+fn a_stray_packet_is_not_reported_as_a_problem_of_a_session_that_is_up() {
+    let mut sessions = two_up();
+    receive(&mut sessions, Arrival { ttl: 3, ..arrival(2) }, &first_packet());
+    assert_eq!((sessions.discarded()[&Fault::TooFar], drop_code(&sessions, 0)), (1, None));
+}
+
+#[test]
+fn a_low_ttl_is_reported_with_the_max_hops_that_would_accept_it() {
+    let mut sessions = sessions_of(vec![BfdInstance { max_hops: 5, least_ttl: 250, ..block("a", 2) }]);
+    receive(&mut sessions, Arrival { ttl: 62, ..arrival(2) }, &first_packet());
+    let text = sessions.last_dropped(0).unwrap().to_string();
+    assert!(text.contains("is 62, below the minimum of 250") && text.ends_with("at least 193"), "{text}");
+}
+
+fn states(sessions: &Sessions) -> Vec<State> {
+    sessions.all().iter().map(Session::state).collect()
+}
+
+#[test]
+fn sessions_with_the_same_neighbor_address_are_separated_by_interface_and_vrf() {
+    let scope = |vrf, interface| Scope { vrf: IfIndex::new(vrf), interface: IfIndex::new(interface) };
+    // The scope of each session, and where its neighbor's packets arrive.
+    let paths = [(scope(0, 0), scope(0, 2)), (scope(0, 3), scope(0, 3)), (scope(9, 0), scope(9, 4))];
+    for (receiver, (_, arrives_in)) in paths.into_iter().enumerate() {
+        let mut sessions = sessions_of(["any", "port", "vrf", "missing"].map(|name| block(name, 2)).into());
+        for (index, (scope, _)) in paths.into_iter().enumerate() {
+            sessions.set_scope(index, Some(scope));
+        }
+        sessions.set_scope(3, None);
+        let arrival = Arrival { scope: arrives_in, ..arrival(2) };
+        receive(&mut sessions, arrival, &first_packet());
+        let yours = sessions.all()[3].discriminator();
+        receive(&mut sessions, arrival, &Packet { yours, ..packet(State::Init) }.encode());
+        let mut expected = [State::Down; 4];
+        expected[receiver] = State::Init;
+        assert_eq!(states(&sessions), expected);
+    }
+}
+
+#[test]
+fn a_link_local_session_stays_on_the_interface_where_it_came_up() {
+    let neighbor: IpAddr = "fe80::2".parse().unwrap();
+    let blocks = vec![BfdInstance { neighbor, ..block("a", 2) }];
+    let mut sessions = sessions_of(blocks.clone());
+    let on = |index| Scope { vrf: None, interface: IfIndex::new(index) };
+    let from = |index| Arrival { source: neighbor, scope: on(index), ..arrival(2) };
+    receive(&mut sessions, from(3), &Packet { yours: 1, ..packet(State::Init) }.encode());
+    sessions.reload(at(1), blocks, Vec::new(), || 0);
+    receive(&mut sessions, from(4), &first_packet());
+    assert_eq!((states(&sessions), sessions.scope(0)), (vec![State::Up], Some(on(3))));
+
+    sessions.due(at(10_000), &mut Vec::new());
+    receive(&mut sessions, from(4), &first_packet());
+    assert_eq!((states(&sessions), sessions.scope(0)), (vec![State::Init], Some(on(4))));
 }
 
 #[test]

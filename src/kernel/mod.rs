@@ -37,7 +37,7 @@ mod timer;
 mod vrrp_socket;
 
 pub use address::{AddressError, Addresses, OwnRemovals};
-pub use bfd_socket::{BfdReceiver, BfdSender};
+pub use bfd_socket::{BfdEndpoint, BfdReceiver, BfdSender, ScopeError, ScopeResolver};
 pub use clock::{now, time_asleep, unix_time};
 pub use connections::Connections;
 pub use file_watch::{FileFact, FileWatch, write_initial_contents};

@@ -176,6 +176,8 @@ pub(super) struct Message {
     pub(super) length: usize,
     pub(super) source: Option<IpAddr>,
     pub(super) destination: Option<IpAddr>,
+    /// Index of the receiving interface, or 0 if it was not reported.
+    pub(super) interface: u32,
     /// TTL or hop limit.
     pub(super) hop_limit: Option<u8>,
     /// When it came in, by the wall clock.
@@ -214,11 +216,16 @@ pub(super) fn receive(socket: &Socket, buffer: &mut [u8]) -> nix::Result<Message
                         at.map(|at| Duration::new(at.tv_sec.cast_unsigned() as _, at.tv_nsec as _));
                 }
                 (libc::IPPROTO_IP, libc::IP_PKTINFO) => {
-                    message.destination = contents(next).map(|info: libc::in_pktinfo| ipv4(info.ipi_addr));
+                    if let Some(info) = contents::<libc::in_pktinfo>(next) {
+                        message.destination = Some(ipv4(info.ipi_addr));
+                        message.interface = info.ipi_ifindex.cast_unsigned();
+                    }
                 }
                 (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO) => {
-                    message.destination =
-                        contents(next).map(|info: libc::in6_pktinfo| info.ipi6_addr.s6_addr.into());
+                    if let Some(info) = contents::<libc::in6_pktinfo>(next) {
+                        message.destination = Some(info.ipi6_addr.s6_addr.into());
+                        message.interface = info.ipi6_ifindex;
+                    }
                 }
                 (libc::IPPROTO_IP, libc::IP_TTL) | (libc::IPPROTO_IPV6, libc::IPV6_HOPLIMIT) => {
                     message.hop_limit = contents(next).and_then(|left: libc::c_int| u8::try_from(left).ok());

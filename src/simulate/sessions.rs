@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::faults::Done;
 use super::lan::Coming;
 use super::{Cause, Error, Host, Lan, Life, Witness};
-use crate::bfd::{Action, Arrival, LENGTH, News, Ordered, Packet, Sessions};
+use crate::bfd::{Action, Arrival, LENGTH, News, Ordered, Packet, Scope, Sessions};
 use crate::config::model::{BfdInstance, Model};
 use crate::engine::Event;
-use crate::units::Instant;
 use crate::units::ordered::map_of;
+use crate::units::{IfIndex, Instant};
 
 /// What one socket holds before the kernel drops packets.
 const SOCKET: usize = 256;
@@ -61,6 +61,11 @@ fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
     !watches && other.source.is_none_or(|source| source == one.neighbor)
 }
 
+/// Each session gets an interface of its own, because several sessions may have the same neighbor address.
+fn scope_of(index: usize) -> Scope {
+    Scope { vrf: None, interface: u32::try_from(index + 1).ok().and_then(IfIndex::new) }
+}
+
 impl Host {
     /// When a session of it is due; none is while it stands still.
     pub(super) fn session_deadline(&self) -> Option<Instant> {
@@ -107,6 +112,9 @@ impl<W: Witness> Lan<W> {
         let now = self.now - speaker.asleep;
         if let Some(sessions) = &mut speaker.sessions {
             sessions.reload(now, blocks, Vec::new(), || random.draw());
+            for index in 0..sessions.all().len() {
+                sessions.set_scope(index, Some(scope_of(index)));
+            }
         }
     }
 
@@ -200,13 +208,17 @@ impl<W: Witness> Lan<W> {
     }
 
     pub(super) fn hear_session(&mut self, host: usize, carried: &Carried) {
-        let blocks = &self.hosts[host].model.bfd_instances;
-        let Some(session) = blocks.iter().find(|session| session.name == carried.session) else { return };
+        let sessions = self.hosts[host].sessions.iter().flat_map(|sessions| sessions.all());
+        let mut blocks = sessions.map(|session| session.config()).enumerate();
+        let Some((index, session)) = blocks.find(|(_, session)| session.name == carried.session) else {
+            return;
+        };
         let arrival = Arrival {
             source: session.neighbor,
             destination: session.source.unwrap_or(session.neighbor),
             ttl: UNTOUCHED,
             multihop: session.multihop,
+            scope: scope_of(index),
         };
         self.order_sessions(host, |sessions, now, out| sessions.hear(now, &arrival, &carried.bytes, out));
     }

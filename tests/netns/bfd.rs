@@ -1,6 +1,8 @@
 //! BFD sessions with keepalived and FRR at the other end: over IPv4 and IPv6, one hop and several; through reloads and deaths
 //! of the process that speaks; among packets that are wrong.
 
+mod scopes;
+
 use std::fs;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -211,6 +213,12 @@ fn packets_that_are_wrong_or_forged_are_dropped_and_counted() {
     }
     lab.holds(SLACK, "the session stays", || is_up(&ours, "a") && is_up(&theirs, "a"));
     assert_eq!(ours.said("Entering Down"), 0, "after {sent} packets");
+    for reason in
+        ["it is malformed", "it uses BFD authentication", "its TTL", "it is addressed to an unknown"]
+    {
+        assert_eq!(ours.said(&format!("(a) dropped a BFD packet from 10.0.0.2: {reason}")), 1, "{reason}");
+    }
+    assert_eq!(ours.said("10.0.0.7"), 0, "an unknown sender is not logged");
     ours.signal(Signal::SIGUSR1);
     let dump = ours.directory().join("keepalived_bfd.data");
     lab.wait(SLACK, "a dump", || dump.exists());

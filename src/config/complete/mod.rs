@@ -102,6 +102,7 @@ pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> Model {
         takeovers,
         statics,
         bfd_instances,
+        bfd_interfaces: draft.bfd_interfaces,
         virtual_server_groups,
         virtual_servers,
     }

@@ -1,5 +1,7 @@
 //! What all blocks of a configuration said.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
 
 use super::global_defs::GlobalDraft;
@@ -37,6 +39,7 @@ pub(in crate::config) struct Draft {
     pub(in crate::config) statics: StaticsDraft,
     pub(in crate::config) garp_groups: Vec<GarpGroup>,
     pub(in crate::config) bfd_instances: Vec<BfdInstance>,
+    pub(in crate::config) bfd_interfaces: BTreeMap<String, IfName>,
     pub(in crate::config) virtual_server_groups: Vec<Located<VirtualServerGroup>>,
     pub(in crate::config) virtual_servers: Vec<ServerDraft>,
     /// The last `SSL` block.

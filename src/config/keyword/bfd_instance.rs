@@ -13,7 +13,7 @@ use crate::config::fault::Fault;
 use crate::config::model::BfdInstance;
 use crate::config::text::Position;
 use crate::config::tree::Statement;
-use crate::units::{Family, Weight};
+use crate::units::{Family, IfName, Weight};
 
 type Row = Keyword<BfdDraft>;
 
@@ -26,8 +26,8 @@ const KEEPALIVED_HOP_LIMIT: u8 = 64;
 pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
     "bfd_instance",
     &[
-        Row::words("neighbor_ip", "<address>", neighbor),
-        Row::words("neighbour_ip", "<address>", neighbor),
+        Row::words("neighbor_ip", "<address>[%<interface>]", neighbor),
+        Row::words("neighbour_ip", "<address>[%<interface>]", neighbor),
         Row::words("source_ip", "<address>", |d, l| {
             let word = l.first()?;
             d.source = Some(Located::new(plain_address(word)?, word.place));
@@ -70,6 +70,8 @@ pub(super) struct BfdDraft {
     neighbor: Option<IpAddr>,
     /// A neighbour was named, if only wrongly, which has been reported.
     neighbor_given: bool,
+    /// The interface or VRF after the `%` in `neighbor_ip`.
+    interface: Option<IfName>,
     source: Option<Located<IpAddr>>,
     min_rx: Option<Duration>,
     min_tx: Option<Duration>,
@@ -104,11 +106,16 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
     let statements = statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default();
     BFD_INSTANCE.apply(statements, &mut block, &mut Seen::new(), context);
     context.defined.bfd_instances.insert(name.to_string(), block.known());
+    let interface = block.interface.take();
     let Some(made) = block.finish(name.to_string(), name.place, context) else { return };
-    if let Some(twin) = draft.bfd_instances.iter().find(|known| same_session(known, &made)) {
+    let is_twin = |known: &&BfdInstance| {
+        same_session(known, &made) && draft.bfd_interfaces.get(&known.name) == interface.as_ref()
+    };
+    if let Some(twin) = draft.bfd_instances.iter().find(is_twin) {
         let what = format!("`{}` watches what `{}` watches and is left out", made.name, twin.name);
         return context.problems.add(name.place, Fault::Adjusted { keyword: "bfd_instance", what });
     }
+    draft.bfd_interfaces.extend(interface.map(|interface| (made.name.clone(), interface)));
     draft.bfd_instances.push(made);
 }
 
@@ -182,7 +189,18 @@ fn same_family(one: IpAddr, two: IpAddr) -> bool {
 fn neighbor(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
     draft.neighbor_given = true;
     draft.neighbor = None;
-    draft.neighbor = Some(plain_address(line.first()?)?);
+    draft.interface = None;
+    let word = line.first()?;
+    let Some((address, interface)) = word.split_once('%') else {
+        draft.neighbor = Some(plain_address(word)?);
+        return Ok(());
+    };
+    // The interface need not exist yet: the BFD process waits for it.
+    let parsed = address.parse().ok().zip(IfName::new(interface));
+    let (address, interface) =
+        parsed.ok_or_else(|| expected(word, "an IP address, `%` and an interface name"))?;
+    draft.neighbor = Some(address);
+    draft.interface = Some(interface);
     Ok(())
 }
 
@@ -210,4 +228,35 @@ fn weight(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
     draft.weight = Weight::new(value).unwrap_or_default();
     draft.reverse |= line.reverse()?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::tests::reading;
+
+    /// The interfaces of the sessions that remain of one block per entry, and the reported problems.
+    fn interfaces(neighbors: &[&str]) -> (Vec<Option<String>>, String) {
+        let block = |(index, neighbor)| format!("bfd_instance s{index} {{\nneighbor_ip {neighbor}\n}}\n");
+        let text: String = neighbors.iter().enumerate().map(block).collect();
+        let (reading, problems) = reading(&[("keepalived.conf", &text)]);
+        let model = reading.model.unwrap();
+        let interface = |name| model.bfd_interfaces.get(name).map(ToString::to_string);
+        (model.bfd_instances.iter().map(|session| interface(&session.name)).collect(), problems)
+    }
+
+    #[test]
+    fn a_neighbor_may_be_watched_once_on_each_interface() {
+        let (found, problems) = interfaces(&["fe80::1%eth0", "fe80::1%vrf-blue", "fe80::1", "fe80::1%eth0"]);
+        assert_eq!(found, [Some("eth0".to_owned()), Some("vrf-blue".to_owned()), None]);
+        assert!(problems.contains("`s3` watches what `s0` watches"), "{problems}");
+    }
+
+    #[test]
+    fn an_invalid_interface_suffix_drops_the_session() {
+        for neighbor in ["fe80::1%", "%eth0", "fe80::1%eth0/64", "192.0.2.1%a-name-that-is-too-long"] {
+            let (found, problems) = interfaces(&["192.0.2.9", neighbor]);
+            assert_eq!(found, [None], "{neighbor}");
+            assert!(problems.contains("`%` and an interface name"), "{problems}");
+        }
+    }
 }

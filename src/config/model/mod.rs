@@ -33,7 +33,7 @@ pub mod virtual_server;
 mod vrrp_instance;
 mod vrrp_script;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -105,6 +105,9 @@ pub struct Model {
     pub statics: Statics,
     /// `bfd_instance` blocks, in file order; names are unique.
     pub bfd_instances: Vec<BfdInstance>,
+    /// The interface or VRF of each session with `neighbor_ip ADDRESS%INTERFACE`, by session name. It is not a field of
+    /// [`BfdInstance`], whose layout the BFD session store fixes.
+    pub bfd_interfaces: BTreeMap<String, IfName>,
     /// `virtual_server_group` blocks, in file order.
     pub virtual_server_groups: Vec<VirtualServerGroup>,
     /// `virtual_server` blocks, in file order.

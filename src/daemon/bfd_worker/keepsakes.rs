@@ -20,6 +20,8 @@ const HALF: u64 = 1 << 30;
 const HEAD: usize = 24;
 /// Number of the form of a copy: the reader may be another version. Whoever changes a field of a session takes the next.
 const FORM: u64 = 1;
+/// The most descriptors that [`os::take_descriptors`] of any version reads from one message.
+const SOCKETS_PER_MESSAGE: usize = 8;
 
 /// How one session was.
 #[derive(Debug, Serialize, Deserialize)]
@@ -99,7 +101,9 @@ impl Deposit {
     pub(super) fn replace<'s>(&self, sockets: impl Iterator<Item = BorrowedFd<'s>>) -> io::Result<()> {
         drop(self.take());
         let sockets: Vec<_> = sockets.collect();
-        if sockets.is_empty() { Ok(()) } else { os::put_descriptors(self.inlet.as_fd(), &sockets) }
+        sockets
+            .chunks(SOCKETS_PER_MESSAGE)
+            .try_for_each(|batch| os::put_descriptors(self.inlet.as_fd(), batch))
     }
 }
 
@@ -141,5 +145,8 @@ mod tests {
         drop(socket);
         let found: Vec<_> = deposit.take().into_iter().map(std::net::UdpSocket::from).collect();
         assert_eq!(found.iter().map(|socket| socket.local_addr().unwrap()).collect::<Vec<_>>(), [address]);
+        // Sessions in many VRFs need more receivers than fit in one message.
+        deposit.replace([found[0].as_fd(); 20].into_iter()).unwrap();
+        assert_eq!(deposit.take().len(), 20);
     }
 }

@@ -1,16 +1,20 @@
 //! What the supervisor says to the process that speaks BFD, which has nothing to answer.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::config::model::{BfdInstance, GlobalDefs, Model};
 use crate::report::Dump;
-use crate::units::Instant;
+use crate::units::{IfName, Instant};
 
 /// What it runs by.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::daemon) struct Config {
     /// The sessions, in file order.
     pub(in crate::daemon) sessions: Vec<BfdInstance>,
+    /// See [`Model::bfd_interfaces`].
+    pub(in crate::daemon) interfaces: BTreeMap<String, IfName>,
     /// How it is run, and what its dump begins with.
     pub(in crate::daemon) global: GlobalDefs,
 }
@@ -18,8 +22,12 @@ pub(in crate::daemon) struct Config {
 impl Config {
     /// What matters to it; nothing without sessions.
     pub(in crate::daemon) fn of(model: &Model) -> Option<Self> {
-        let Model { bfd_instances: sessions, global, .. } = model;
-        (!sessions.is_empty()).then(|| Self { sessions: sessions.clone(), global: global.clone() })
+        let Model { bfd_instances: sessions, bfd_interfaces: interfaces, global, .. } = model;
+        (!sessions.is_empty()).then(|| Self {
+            sessions: sessions.clone(),
+            interfaces: interfaces.clone(),
+            global: global.clone(),
+        })
     }
 }
 

@@ -1,14 +1,15 @@
 //! The sockets of the sessions: which are needed, and which are there.
 
+use std::collections::HashSet;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use tracing::{error, warn};
 
 use super::keepsakes::Deposit;
-use crate::bfd::{Arrival, Packet, Session};
+use crate::bfd::{Arrival, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT, Scope, Session, Sessions};
 use crate::config::model::BfdInstance;
-use crate::kernel::{BfdReceiver, BfdSender};
-use crate::units::Family;
+use crate::kernel::{BfdEndpoint, BfdReceiver, BfdSender};
+use crate::units::{Family, IfIndex};
 
 /// One for each session, and those on which all are heard.
 pub(super) struct Sockets {
@@ -24,6 +25,8 @@ pub(super) struct Sockets {
 struct Sender {
     of: BfdInstance,
     socket: Option<BfdSender>,
+    /// The interface or VRF that the socket is bound to.
+    device: Option<IfIndex>,
     port: u16,
     /// The log has why nothing leaves.
     is_known: bool,
@@ -37,7 +40,7 @@ impl Sockets {
         Self { receivers, senders: Vec::new(), deposit, is_deposited: false, is_deaf: false }
     }
 
-    /// Has what these sessions need; `port` is where packets of one came from.
+    /// Prepares a sender for each session. `port` returns the preferred source port of a new sender.
     pub(super) fn arrange(&mut self, sessions: &[Session], port: impl Fn(&Session) -> u16) {
         let mut known = std::mem::take(&mut self.senders);
         for session in sessions {
@@ -45,27 +48,33 @@ impl Sockets {
             let same = known.iter().position(|sender| sender.is_for(block));
             self.senders.push(match same {
                 Some(place) => Sender { of: block.clone(), ..known.swap_remove(place) },
-                None => Sender { of: block.clone(), socket: None, port: port(session), is_known: false },
+                None => Sender {
+                    of: block.clone(),
+                    socket: None,
+                    device: None,
+                    port: port(session),
+                    is_known: false,
+                },
             });
         }
-        self.listen();
     }
 
-    /// Opens what is not there to hear all sessions.
-    pub(super) fn listen(&mut self) {
-        let mut needed: Vec<(bool, Family)> = self.senders.iter().map(|sender| kind(&sender.of)).collect();
-        needed.sort_unstable_by_key(|(multihop, family)| (*multihop, *family == Family::V6));
-        needed.dedup();
+    /// Opens the receivers that the sessions need, and closes the others.
+    pub(super) fn listen(&mut self, sessions: &Sessions) {
+        let all = sessions.all().iter().enumerate();
+        let needed: HashSet<BfdEndpoint> = all
+            .filter_map(|(index, session)| Some(endpoint(session.config(), sessions.scope(index)?)))
+            .collect();
         let before = self.receivers.len();
-        self.receivers.retain(|receiver| needed.contains(&receiver.hears()));
+        self.receivers.retain(|receiver| needed.contains(&receiver.endpoint()));
         // Those of a predecessor were taken out.
         let mut changed = self.receivers.len() != before || !self.is_deposited;
         let was_deaf = std::mem::take(&mut self.is_deaf);
-        for (multihop, family) in needed {
-            if self.receivers.iter().any(|receiver| receiver.hears() == (multihop, family)) {
+        for endpoint in needed {
+            if self.receivers.iter().any(|receiver| receiver.endpoint() == endpoint) {
                 continue;
             }
-            match BfdReceiver::open(multihop, family) {
+            match BfdReceiver::open(endpoint, &self.receivers) {
                 Ok(receiver) => {
                     self.receivers.push(receiver);
                     changed = true;
@@ -73,8 +82,10 @@ impl Sockets {
                 Err(error) => {
                     self.is_deaf = true;
                     if !was_deaf {
-                        let hops = if multihop { "several hops" } else { "one hop" };
-                        error!("BFD over {hops} hears nobody by {family:?}: {error}; trying again");
+                        let BfdEndpoint { port, family, .. } = endpoint;
+                        error!(
+                            "cannot receive BFD packets on UDP port {port} ({family:?}): {error}; retrying"
+                        );
                     }
                 }
             }
@@ -108,10 +119,10 @@ impl Sockets {
         true
     }
 
-    /// Sends a packet of the session at this place.
-    pub(super) fn send(&mut self, place: usize, packet: &Packet) {
+    /// Sends a packet of the session at `place` within `scope`.
+    pub(super) fn send(&mut self, place: usize, scope: Scope, packet: &Packet) {
         let sender = &mut self.senders[place];
-        if let Err(error) = sender.send(packet) {
+        if let Err(error) = sender.send(scope.interface.or(scope.vrf), packet) {
             if !std::mem::replace(&mut sender.is_known, true) {
                 warn!("({}) cannot send: {error}", sender.of.name);
             }
@@ -133,11 +144,15 @@ impl Sender {
         self.of.name == block.name && about(&self.of) == about(block)
     }
 
-    fn send(&mut self, packet: &Packet) -> std::io::Result<()> {
+    fn send(&mut self, device: Option<IfIndex>, packet: &Packet) -> std::io::Result<()> {
+        if self.device != device {
+            self.device = device;
+            self.socket = None;
+        }
         let socket = match &self.socket {
             Some(socket) => socket,
             None => {
-                let socket = BfdSender::open(&self.of, self.port)?;
+                let socket = BfdSender::open(&self.of, device, self.port)?;
                 self.port = socket.port();
                 self.socket.insert(socket)
             }
@@ -146,6 +161,7 @@ impl Sender {
     }
 }
 
-fn kind(block: &BfdInstance) -> (bool, Family) {
-    (block.multihop, Family::of(block.neighbor))
+fn endpoint(session: &BfdInstance, scope: Scope) -> BfdEndpoint {
+    let port = if session.multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT };
+    BfdEndpoint { port, family: Family::of(session.neighbor), vrf: scope.vrf }
 }

@@ -15,6 +15,7 @@ use tracing::{info, warn};
 
 use super::keepsakes::{Deposit, Left, Memory};
 use super::protocol::{Config, ENCLOSED, Order, WAITS};
+use super::scopes::Scopes;
 use super::sockets::Sockets;
 use super::teller::Teller;
 use super::waiting::wait;
@@ -68,7 +69,7 @@ pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
 
 /// What was ordered while this process waited for its turn; nothing when there is no turn any more.
 fn newest(mut config: Config, orders: &mut UnixStream) -> io::Result<Option<Config>> {
-    while wait(std::iter::once((orders.as_fd(), PollFlags::POLLIN)), Duration::ZERO)? != 0 {
+    while wait(std::iter::once((orders.as_fd(), PollFlags::POLLIN)), Duration::ZERO)?[0] {
         match channel::read(orders) {
             Ok(Order::Run(newer)) => config = *newer,
             Ok(Order::Dump(_)) => {}
@@ -80,6 +81,7 @@ fn newest(mut config: Config, orders: &mut UnixStream) -> io::Result<Option<Conf
 
 struct Worker {
     sessions: Sessions,
+    scopes: Scopes,
     sockets: Sockets,
     memory: Memory,
     tellers: [Teller; 2],
@@ -108,6 +110,7 @@ impl Worker {
         let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK);
         let mut worker = Self {
             sessions: Sessions::default(),
+            scopes: Scopes::default(),
             sockets: Sockets::new(deposit),
             memory,
             tellers,
@@ -138,15 +141,18 @@ impl Worker {
                 .map(|teller| (teller.as_fd(), if teller.is_behind { both } else { read }));
             let receivers = self.sockets.receivers().map(|socket| (socket, read));
             let ready = wait(others.into_iter().chain(tellers).chain(receivers), next.since(now))?;
-            self.hear(ready >> 4);
+            self.hear(|nth| ready[4 + nth]);
             self.turn();
-            if ready & 0b1100 != 0 {
+            if self.scopes.refresh(now, &mut self.sessions) {
+                self.listen(now);
+            }
+            if ready[2] || ready[3] {
                 self.answer_trackers();
             }
-            if ready & 0b10 != 0 {
+            if ready[1] {
                 self.hear_signals();
             }
-            if ready & 1 != 0 && !self.obey() {
+            if ready[0] && !self.obey() {
                 self.take_leave();
                 return Ok(());
             }
@@ -154,10 +160,10 @@ impl Worker {
     }
 
     /// Everything that has arrived, before anything is judged by the time; answers whether there may be more.
-    fn hear(&mut self, ready: u32) -> bool {
+    fn hear(&mut self, is_ready: impl Fn(usize) -> bool) -> bool {
         let Self { sessions, sockets, ordered, .. } = self;
         let (count, mut has_more) = (sockets.receivers().count(), false);
-        for nth in (0..count).filter(|nth| ready >> nth & 1 != 0) {
+        for nth in (0..count).filter(|nth| is_ready(*nth)) {
             let now = kernel::now();
             has_more |= sockets.receive(nth, PACKETS_A_TURN, |arrival, bytes| {
                 sessions.hear(now, arrival, bytes, ordered);
@@ -170,7 +176,7 @@ impl Worker {
         let now = kernel::now();
         if self.sessions.loses_some(now) {
             // This process may have been kept from running: what has come meanwhile counts.
-            while self.hear(u32::MAX) && kernel::now().since(now) < LAST_LOOK {}
+            while self.hear(|_| true) && kernel::now().since(now) < LAST_LOOK {}
         }
         let stood_still = self.sessions.due(now, &mut self.ordered);
         self.perform(now);
@@ -183,9 +189,13 @@ impl Worker {
             self.remember();
         }
         if self.listen_at <= now {
-            self.sockets.listen();
-            self.listen_at = if self.sockets.is_deaf { now + RETRY } else { Instant::MAX };
+            self.listen(now);
         }
+    }
+
+    fn listen(&mut self, now: Instant) {
+        self.sockets.listen(&self.sessions);
+        self.listen_at = if self.sockets.is_deaf { now + RETRY } else { Instant::MAX };
     }
 
     fn perform(&mut self, now: Instant) {
@@ -195,8 +205,10 @@ impl Worker {
         let turned = turned.map(|(place, _)| &sessions[*place]);
         self.tellers.iter_mut().for_each(|teller| teller.tell(now, turned.clone()));
         for (place, action) in self.ordered.drain(..) {
-            if let Action::Send(packet) = action {
-                self.sockets.send(place, &packet);
+            if let Action::Send(packet) = action
+                && let Some(scope) = self.sessions.scope(place)
+            {
+                self.sockets.send(place, scope, &packet);
             }
         }
     }
@@ -244,14 +256,15 @@ impl Worker {
     }
 
     fn reload(&mut self, config: Config, past: Vec<Session>, port: impl Fn(&Session) -> Option<u16>) {
-        let Config { sessions, global } = config;
+        let Config { sessions, interfaces, global } = config;
         let now = kernel::now();
         self.sessions.end_others(now, &sessions, &mut self.ordered);
         self.perform(now);
         self.sessions.reload(now, sessions, past, chance);
         let any = |session: &Session| port(session).unwrap_or_else(|| (chance() >> 48) as u16);
         self.sockets.arrange(self.sessions.all(), any);
-        self.listen_at = if self.sockets.is_deaf { now + RETRY } else { Instant::MAX };
+        self.scopes.reload(now, interfaces, &mut self.sessions);
+        self.listen(now);
         self.global = global;
         // Neighbours first.
         self.turn();

@@ -94,7 +94,15 @@ fn remove_lvs(global: &mut GlobalDefs) {
 
 /// `-C`: removes the blocks and global settings that belong to a `-P` daemon, which may read the same file.
 fn remove_vrrp(model: Model) -> Model {
-    let Model { mut global, track_files, bfd_instances, virtual_server_groups, virtual_servers, .. } = model;
+    let Model {
+        mut global,
+        track_files,
+        bfd_instances,
+        bfd_interfaces,
+        virtual_server_groups,
+        virtual_servers,
+        ..
+    } = model;
     global.balancing.sync_daemon.take_if(|daemon| daemon.instance.is_some());
     global.fifos.retain(|fifo| !fifo.instances_only);
     global.snmp.vrrp = false;
@@ -103,7 +111,15 @@ fn remove_vrrp(model: Model) -> Model {
     global.message_bus.enabled = false;
     global.process.without_vrrp = true;
     // `FILE_CHECK` refers to `track_file` blocks.
-    Model { global, track_files, bfd_instances, virtual_server_groups, virtual_servers, ..Model::default() }
+    Model {
+        global,
+        track_files,
+        bfd_instances,
+        bfd_interfaces,
+        virtual_server_groups,
+        virtual_servers,
+        ..Model::default()
+    }
 }
 
 #[cfg(test)]

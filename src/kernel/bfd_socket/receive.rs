@@ -1,4 +1,4 @@
-//! The socket on which control packets of one port and family are heard.
+//! The socket that receives the control packets of one port, address family and VRF.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -8,29 +8,41 @@ use nix::errno::Errno;
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Protocol, Socket, Type};
 
-use crate::bfd::{Arrival, MULTIHOP_PORT, SINGLE_HOP_PORT};
+use super::device;
+use crate::bfd::{Arrival, MULTIHOP_PORT, SINGLE_HOP_PORT, Scope};
 use crate::kernel::sys::{Message, receive};
-use crate::units::Family;
+use crate::units::{Family, IfIndex};
 
 /// Room for what waits while this process does not run: some seconds of a hundred fast sessions.
 const BUFFER: usize = 4 << 20;
-/// More than any packet that is one.
+/// Larger than any Length field. The kernel discards padding beyond it.
 const LONGEST: usize = 256;
 
-/// A socket that hears all neighbours.
+/// What a receiver listens on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct BfdEndpoint {
+    /// The UDP port.
+    pub port: u16,
+    /// The address family.
+    pub family: Family,
+    /// As in [`Scope::vrf`].
+    pub vrf: Option<IfIndex>,
+}
+
+/// A socket that receives from all neighbors of one endpoint.
 pub struct BfdReceiver {
     socket: Socket,
-    multihop: bool,
-    family: Family,
+    endpoint: BfdEndpoint,
     buffer: [u8; LONGEST],
 }
 
 impl BfdReceiver {
-    /// Opens it.
+    /// Opens a receiver next to the `others` that this process already has.
     ///
     /// # Errors
-    /// The kernel's refusal: another program may have the port.
-    pub fn open(multihop: bool, family: Family) -> io::Result<Self> {
+    /// The kernel rejects the socket, for example because another program uses the port.
+    pub fn open(endpoint: BfdEndpoint, others: &[Self]) -> io::Result<Self> {
+        let BfdEndpoint { port, family, vrf } = endpoint;
         let (domain, any): (_, IpAddr) = match family {
             Family::V4 => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
             Family::V6 => (Domain::IPV6, Ipv6Addr::UNSPECIFIED.into()),
@@ -52,33 +64,41 @@ impl BfdReceiver {
         if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
             socket.set_recv_buffer_size(BUFFER)?;
         }
-        let port = if multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT };
-        socket.bind(&SocketAddr::new(any, port).into())?;
-        Ok(Self::with(socket, multihop, family))
+        device::bind(&socket, vrf)?;
+        // A socket in a VRF conflicts with an unbound one unless both have SO_REUSEADDR. The option is set only during the
+        // bind, so that another program cannot take over the port later.
+        let conflicts = |other: &&Self| {
+            let other = other.endpoint;
+            (other.port, other.family) == (port, family) && (other.vrf.is_none() || vrf.is_none())
+        };
+        let shared: Vec<&Socket> = others.iter().filter(conflicts).map(|other| &other.socket).collect();
+        let set_reuse =
+            |reuse| shared.iter().chain([&&socket]).try_for_each(|one| one.set_reuse_address(reuse));
+        set_reuse(!shared.is_empty())?;
+        let bound = socket.bind(&SocketAddr::new(any, port).into());
+        set_reuse(false)?;
+        bound?;
+        Ok(Self { socket, endpoint, buffer: [0; LONGEST] })
     }
 
-    /// One that a process had open which has died.
+    /// Adopts a receiver of the previous BFD process.
     ///
     /// # Errors
-    /// It is no such socket.
+    /// The socket is not a BFD receiver, or its VRF has been deleted.
     pub fn left(socket: OwnedFd) -> io::Result<Self> {
         let socket = Socket::from(socket);
-        let address = socket.local_addr()?.as_socket().ok_or(io::ErrorKind::InvalidData)?;
-        let multihop = match address.port() {
-            SINGLE_HOP_PORT => false,
-            MULTIHOP_PORT => true,
-            _ => return Err(io::ErrorKind::InvalidData.into()),
-        };
-        Ok(Self::with(socket, multihop, Family::of(address.ip())))
+        let address = socket.local_addr()?.as_socket();
+        let address = address.filter(|address| [SINGLE_HOP_PORT, MULTIHOP_PORT].contains(&address.port()));
+        let address = address.ok_or(io::ErrorKind::InvalidData)?;
+        let process_vrf = device::process_vrf()?;
+        let vrf = device::of(&socket)?.filter(|vrf| Some(*vrf) != process_vrf);
+        let endpoint = BfdEndpoint { port: address.port(), family: Family::of(address.ip()), vrf };
+        Ok(Self { socket, endpoint, buffer: [0; LONGEST] })
     }
 
-    fn with(socket: Socket, multihop: bool, family: Family) -> Self {
-        Self { socket, multihop, family, buffer: [0; LONGEST] }
-    }
-
-    /// What it hears.
-    pub fn hears(&self) -> (bool, Family) {
-        (self.multihop, self.family)
+    /// What this receiver listens on.
+    pub fn endpoint(&self) -> BfdEndpoint {
+        self.endpoint
     }
 
     /// One packet, if there is one.
@@ -96,12 +116,16 @@ impl BfdReceiver {
                 source: Some(source),
                 destination: Some(destination),
                 hop_limit: Some(ttl),
+                interface,
                 ..
             } = message
             else {
                 continue;
             };
-            let arrival = Arrival { source, destination, ttl, multihop: self.multihop };
+            let BfdEndpoint { port, vrf, .. } = self.endpoint;
+            // Some kernels report the VRF instead of the interface.
+            let scope = Scope { vrf, interface: IfIndex::new(interface).filter(|index| Some(*index) != vrf) };
+            let arrival = Arrival { source, destination, ttl, multihop: port == MULTIHOP_PORT, scope };
             return Some((arrival, &self.buffer[..length]));
         }
     }

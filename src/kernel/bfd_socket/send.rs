@@ -5,8 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
+use super::device;
 use crate::bfd::{MULTIHOP_PORT, SINGLE_HOP_PORT};
 use crate::config::model::BfdInstance;
+use crate::units::IfIndex;
 
 /// Ports from which packets may come (RFC 5881 §4).
 const FIRST: u16 = 49_152;
@@ -22,17 +24,18 @@ pub struct BfdSender {
 }
 
 impl BfdSender {
-    /// Opens it at `port` if that is free, else at one near it.
+    /// Opens the socket on `port`, or on the next free port, and binds it to the interface or VRF `device`.
     ///
     /// # Errors
     /// The kernel's refusal.
-    pub fn open(session: &BfdInstance, port: u16) -> io::Result<Self> {
+    pub fn open(session: &BfdInstance, device: Option<IfIndex>, port: u16) -> io::Result<Self> {
         let (domain, any): (_, IpAddr) = match session.neighbor {
             IpAddr::V4(_) => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
             IpAddr::V6(_) => (Domain::IPV6, Ipv6Addr::UNSPECIFIED.into()),
         };
         let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
         socket.set_nonblocking(true)?;
+        device::bind(&socket, device)?;
         let ttl = session.ttl.get().into();
         // The address may be one that comes later.
         if session.neighbor.is_ipv4() {

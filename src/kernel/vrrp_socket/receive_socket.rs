@@ -101,7 +101,7 @@ impl ReceiveSocket {
     /// One packet, if there is one.
     #[inline]
     pub(super) fn receive(&self, buffer: &mut [u8]) -> nix::Result<Arrival> {
-        let Message { length, source, destination, hop_limit, came_at } = receive(&self.socket, buffer)?;
+        let Message { length, source, destination, hop_limit, came_at, .. } = receive(&self.socket, buffer)?;
         let waited = came_at.map_or(Duration::ZERO, |came| clock::unix_time().saturating_sub(came));
         let ipv6 = |address| match address {
             Some(IpAddr::V6(address)) => address,
