@@ -7,9 +7,10 @@ use std::time::Duration;
 use chrono::DateTime;
 use serde::{Deserialize, Serialize};
 
+use super::bfd::{self, BfdProblem};
 use super::description::{DescribedInstance, Description};
 use super::identity::Identity;
-use super::pool_view::{Explained, VirtualServer};
+use super::pool_view::{Explained, VirtualServer, WhyServer};
 use super::pools::{self, Pools};
 use super::snmp::{Links, Objects, Oid};
 use super::standing::Standing;
@@ -65,6 +66,7 @@ pub struct Board {
     changes: HashMap<Arc<str>, VecDeque<Change>>,
     /// Virtual servers.
     pub pools: Pools,
+    bfd_problems: Vec<BfdProblem>,
     /// Interfaces of this host, for SNMP.
     pub(super) links: Links,
     /// How often each instance got into each state, and by which reason.
@@ -175,6 +177,11 @@ impl Board {
         self.overall = overall;
     }
 
+    /// Replaces the problems of all BFD sessions.
+    pub fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
+        self.bfd_problems = problems;
+    }
+
     /// The wall clock of now, by which everything is told.
     pub fn set_clock(&mut self, unix_at_zero: Duration) {
         self.unix_at_zero = unix_at_zero;
@@ -268,7 +275,11 @@ impl Board {
     /// # Errors
     /// There is none of this name.
     pub fn explained(&self, name: &str) -> Result<Explained, Refusal> {
-        let server = || self.pools.why(name, |at| self.time(at));
+        let server = || {
+            let why = self.pools.why(name, |at| self.time(at))?;
+            let bfd_problems = self.bfd_problems(|session| bfd::is_checked_by(&why.virtual_server, session));
+            Some(WhyServer { bfd_problems, ..why })
+        };
         self.why(name)
             .map(Explained::Instance)
             .or_else(|refusal| server().map(Explained::Server).ok_or(refusal))
@@ -295,7 +306,14 @@ impl Board {
             }
         })?;
         let changes = self.changes.get(name).into_iter().flatten().rev().cloned().collect();
-        Ok(Why { schema: SCHEMA, instance, changes })
+        let tracked = described.map_or(&[][..], |one| &one.bfd_sessions);
+        let bfd_problems = self.bfd_problems(|session| tracked.iter().any(|name| name == session));
+        Ok(Why { schema: SCHEMA, instance, changes, bfd_problems })
+    }
+
+    fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem<Timestamp>> {
+        let tracked = self.bfd_problems.iter().filter(|problem| is_tracked(&problem.session));
+        tracked.map(|problem| problem.shown_at(self.time(problem.at))).collect()
     }
 
     fn unknown(&self, name: &str) -> Refusal {

@@ -73,6 +73,8 @@ pub(super) struct DescribedInstance {
     /// Those that the daemon makes for it, each with the one below; the first is the one that it speaks on, if it has one.
     pub(super) own_interfaces: Vec<(String, String)>,
     pub(super) speaks_on_own: bool,
+    /// The BFD sessions that the instance or its sync group tracks.
+    pub(super) bfd_sessions: Vec<String>,
 }
 
 impl Description {
@@ -136,6 +138,7 @@ impl DescribedInstance {
             garp_delay: instance.announce.delay.as_secs(),
             own_interfaces: instance.own_interfaces().map(own).collect(),
             speaks_on_own: instance.own_interface.is_some(),
+            bfd_sessions: instance.track_bfds.iter().map(|tracked| tracked.name.clone()).collect(),
         }
     }
 

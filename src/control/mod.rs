@@ -4,6 +4,7 @@
 //! for Prometheus, and the same as text for a terminal.
 //! Never here: what an instance does, secrets of the configuration, privileges.
 
+mod bfd;
 mod board;
 mod client;
 mod dbus;
@@ -35,6 +36,7 @@ mod verb;
 mod view;
 mod visitors;
 
+pub use bfd::BfdProblem;
 pub use board::Changed;
 pub use dbus::{BusAsks, BusOrder, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use description::Description;

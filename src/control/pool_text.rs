@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use chrono::{DateTime, Utc};
 
+use super::bfd;
 use super::pool_view::{CheckResult, Explained, Ordered, RealServer, VirtualServer, WhyServer};
 use super::text::{self, clock, columns, plain, span};
 use super::view::Node;
@@ -134,6 +135,7 @@ fn why(why: &WhyServer, now: DateTime<Utc>) -> String {
             if real.state == "missing" { "not in the IPVS table".to_owned() } else { checks.join("; ") };
         let _ = writeln!(text, "{} is {state}: {cause}", plain(&real.address));
     }
+    text.push_str(&bfd::sentences(&why.bfd_problems));
     changes.iter().for_each(|change| {
         let _ = writeln!(text, "  {}", text::change(change));
     });

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::bfd::BfdProblem;
 use super::view::{Change, Timestamp, Why};
 
 /// A virtual server.
@@ -117,6 +118,9 @@ pub struct WhyServer {
     pub virtual_server: VirtualServer,
     /// How it came to be so.
     pub changes: Vec<Change>,
+    /// Why BFD sessions that its real servers check are not up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bfd_problems: Vec<BfdProblem<Timestamp>>,
 }
 
 /// What is said of one name.

@@ -96,7 +96,12 @@ impl Pools {
     pub(super) fn why(&self, name: &str, time: impl Fn(Instant) -> Timestamp) -> Option<WhyServer> {
         let pool = self.called(Some(name)).next()?;
         let changes = pool.turns.iter().rev().map(|turn| change(turn, &time)).collect();
-        Some(WhyServer { schema: SCHEMA, virtual_server: pool.shown(&time), changes })
+        Some(WhyServer {
+            schema: SCHEMA,
+            virtual_server: pool.shown(&time),
+            changes,
+            bfd_problems: Vec::new(),
+        })
     }
 
     fn called<'p>(&'p self, name: Option<&'p str>) -> impl Iterator<Item = &'p Pool> {

@@ -200,3 +200,26 @@ fn entries_that_the_kernel_lacks_are_warnings() {
     let check = pool_text::check(&node(&pools(vec![Piece::Server(up), Piece::Real(missing)]), None));
     assert_eq!((check.worst, check.troubles), (1, vec!["10.0.0.5:80 of fwmark:3 is missing".to_owned()]));
 }
+
+#[test]
+fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
+    let Piece::Real(mut checked) = real("10.0.0.1:80", false, "the session is down") else { unreachable!() };
+    checked.checks[0].keyword = "BFD_CHECK".to_owned();
+    checked.checks[0].target = "backend".to_owned();
+    let mut board = crate::control::board::Board::default();
+    board.pools = pools(vec![server("fwmark:3", false), Piece::Real(checked)]);
+    let problem = |session: &str| crate::control::BfdProblem {
+        session: session.to_owned(),
+        reason: "ttl".to_owned(),
+        detail: "the TTL is too low".to_owned(),
+        at: at(1000),
+    };
+    board.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
+    let why = board.explained("fwmark:3").unwrap();
+    let text = pool_text::explained(&why, now());
+    assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
+    let expected = serde_json::json!([
+        { "session": "backend", "reason": "ttl", "detail": "the TTL is too low", "at": "1970-01-01T00:16:40.000Z" }
+    ]);
+    assert_eq!(serde_json::to_value(&why).unwrap()["bfd_problems"], expected);
+}

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use chrono::{DateTime, Local, TimeDelta, Utc};
 
+use super::bfd;
 use super::pool_text;
 use super::standing;
 use super::view::{Change, Conflict, FenceRemark, Instance, NoLease, Node, Service, Why};
@@ -134,6 +135,7 @@ pub(super) fn why(why: &Why) -> String {
     if !instance.faults.is_empty() {
         let _ = writeln!(text, "What keeps it from serving: {}.", remark(instance));
     }
+    text.push_str(&bfd::sentences(&why.bfd_problems));
     text.push_str(&standing::sentences(instance));
     if let Some(remark) = instance.waits_for_fence.as_deref() {
         let _ = writeln!(text, "Its services wait since {} for {}.", clock(&remark.since.0), fence(remark));

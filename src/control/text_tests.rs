@@ -57,7 +57,7 @@ fn storeless() -> Instance {
 #[test]
 fn a_store_that_does_not_answer_is_told_before_it_is_needed() {
     assert_eq!(remark(&storeless()), "the store of its lease does not answer: TLS");
-    let why = why(&Why { schema: 1, instance: storeless(), changes: Vec::new() });
+    let why = why(&Why { schema: 1, instance: storeless(), changes: Vec::new(), bfd_problems: Vec::new() });
     assert!(why.contains("It could not get its lease: since "), "{why}");
     assert!(why.contains(" the store of its lease does not answer: TLS.\n"), "{why}");
 }

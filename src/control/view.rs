@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
 
+use super::bfd::BfdProblem;
 use super::pool_view::VirtualServer;
 use super::standing::Standing;
 use crate::engine::Tracked;
@@ -218,6 +219,9 @@ pub struct Why {
     pub instance: Instance,
     /// How it came to be so.
     pub changes: Vec<Change>,
+    /// Why BFD sessions that the instance tracks are not up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bfd_problems: Vec<BfdProblem<Timestamp>>,
 }
 
 /// What went wrong with a request.

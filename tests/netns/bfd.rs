@@ -1,6 +1,7 @@
 //! BFD sessions with keepalived and FRR at the other end: over IPv4 and IPv6, one hop and several; through reloads and deaths
 //! of the process that speaks; among packets that are wrong.
 
+mod drops;
 mod scopes;
 
 use std::fs;

@@ -11,6 +11,7 @@
 mod keepsakes;
 mod listener;
 pub(super) mod protocol;
+mod reporter;
 mod scopes;
 mod sockets;
 mod teller;

@@ -1,10 +1,11 @@
-//! What the supervisor says to the process that speaks BFD, which has nothing to answer.
+//! Messages between the supervisor and the BFD process.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::config::model::{BfdInstance, GlobalDefs, Model};
+use crate::control::BfdProblem;
 use crate::report::Dump;
 use crate::units::{IfName, Instant};
 
@@ -41,6 +42,9 @@ pub(in crate::daemon) enum Order {
     /// Take leave of all neighbours and end.
     Stop,
 }
+
+/// From the BFD process: the current problems of all sessions.
+pub(in crate::daemon) type Problems = Vec<BfdProblem>;
 
 /// The sign of life of a process that waits for the end of the one that speaks.
 pub(in crate::daemon) const WAITS: Instant = Instant::from_nanos(1);

@@ -15,6 +15,7 @@ use tracing::{info, warn};
 
 use super::keepsakes::{Deposit, Left, Memory};
 use super::protocol::{Config, ENCLOSED, Order, WAITS};
+use super::reporter::Reporter;
 use super::scopes::Scopes;
 use super::sockets::Sockets;
 use super::teller::Teller;
@@ -85,6 +86,7 @@ struct Worker {
     sockets: Sockets,
     memory: Memory,
     tellers: [Teller; 2],
+    reporter: Reporter,
     orders: UnixStream,
     signals: SignalFd,
     /// By which the supervisor sees that this process does not hang.
@@ -114,6 +116,7 @@ impl Worker {
             sockets: Sockets::new(deposit),
             memory,
             tellers,
+            reporter: Reporter::default(),
             orders,
             signals: signals.map_err(io::Error::from).doing("receive signals")?,
             sign,
@@ -132,7 +135,9 @@ impl Worker {
         loop {
             let now = kernel::now();
             self.sign.alive(now);
-            let next = self.sessions.deadline().min(self.listen_at).min(now + heartbeat::INTERVAL);
+            self.reporter.report(now, &self.orders, &self.sessions, &self.scopes);
+            let next = self.sessions.deadline().min(self.listen_at).min(self.reporter.deadline());
+            let next = next.min(now + heartbeat::INTERVAL);
             let (read, both) = (PollFlags::POLLIN, PollFlags::POLLIN | PollFlags::POLLOUT);
             let others = [(self.orders.as_fd(), read), (self.signals.as_fd(), read)];
             let tellers = self
@@ -145,6 +150,7 @@ impl Worker {
             self.turn();
             if self.scopes.refresh(now, &mut self.sessions) {
                 self.listen(now);
+                self.reporter.invalidate();
             }
             if ready[2] || ready[3] {
                 self.answer_trackers();
@@ -187,6 +193,10 @@ impl Worker {
         }
         if self.sessions.take_changed() {
             self.remember();
+            self.reporter.invalidate();
+        }
+        if self.sessions.take_drops_changed() {
+            self.reporter.invalidate();
         }
         if self.listen_at <= now {
             self.listen(now);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::control::{BusOrder, Changed, Daemon, Description, History, Slice};
+use crate::control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
 use crate::virtual_server::{Part, Place, Turn};
 use crate::vrrp::Rejection;
 
@@ -17,6 +17,8 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) history: History,
     /// How the daemon fares.
     pub(in crate::daemon) daemon: Daemon,
+    /// The current problems of all BFD sessions.
+    pub(in crate::daemon) bfd_problems: Vec<BfdProblem>,
 }
 
 /// A program that is served over a connection which only root can make. For another one: a variant here, its place in
@@ -48,6 +50,8 @@ pub(in crate::daemon) enum News {
     Servers(Part),
     /// Real servers and quorums that have turned.
     Turns(Vec<Turn>),
+    /// The current problems of all BFD sessions.
+    BfdProblems(Vec<BfdProblem>),
     /// What came of [`Question::Connect`]: a socket that can be taken out of the standard output, or why there is none.
     Connection(Peer, Result<(), String>),
     /// The shutdown has removed the virtual servers, which had this status.

@@ -90,13 +90,14 @@ async fn work() -> io::Result<()> {
 }
 
 fn begin(service: &Service, start: Start) {
-    let Start { description, history, daemon, .. } = start;
+    let Start { description, history, daemon, bfd_problems, .. } = start;
     set_clock(service);
     service.describe(description);
     service.update(|board| {
         history.forgotten().for_each(|(change, times)| board.count(&change, times));
         history.changes().for_each(|change| drop(board.change(&change)));
         board.note_daemon(daemon);
+        board.set_bfd_problems(bfd_problems);
     });
     drop(history);
     os::give_memory_back();
@@ -156,6 +157,7 @@ async fn follow(
             Some(News::Servers(part)) => {
                 pools.note(part, service).iter().for_each(|question| ask(questions, question));
             }
+            Some(News::BfdProblems(problems)) => service.update(|board| board.set_bfd_problems(problems)),
             Some(News::Turns(turns)) => turns.iter().for_each(|turn| service.turned(turn)),
             Some(News::Connection(peer, made)) => {
                 let socket = made.and_then(|()| socket_from_supervisor().map_err(|error| error.to_string()));

@@ -33,7 +33,8 @@ pub(in crate::daemon) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -
     postcard::from_bytes(&body).map_err(io::Error::other)
 }
 
-fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
+/// The bytes of one message, for a process that writes them itself.
+pub(in crate::daemon) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     // `to_extend` would take each byte by itself.
     let mut room = AllocVec::new();
     let framed = room.try_extend(&[0; HEAD]).and_then(|()| serialize_with_flavor(message, room));

@@ -20,7 +20,7 @@ use super::bus_orders::BusOrders;
 use super::connections::Connections;
 use super::doors::Doors;
 use crate::config::model::{Model, Snmp};
-use crate::control::{BusOrder, Changed, Daemon, Description, History, Slice};
+use crate::control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
 use crate::daemon::control_worker::protocol::{News, Peer, Question, Start};
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::os;
@@ -48,6 +48,7 @@ pub(in crate::daemon) struct Control {
     restarts: Restarts,
     history: History,
     daemon: Daemon,
+    bfd_problems: Vec<BfdProblem>,
 }
 
 /// What those who ask want of the supervisor.
@@ -77,6 +78,7 @@ impl Control {
             restarts: Restarts::default(),
             history: History::default(),
             daemon,
+            bfd_problems: Vec::new(),
         }
     }
 
@@ -111,7 +113,8 @@ impl Control {
             Ok((mut child, is_local)) => {
                 let description = Description::of(model, node);
                 let (history, daemon) = (self.history.clone(), self.daemon);
-                child.order(&News::Start(Start { is_local, description, history, daemon }));
+                let bfd_problems = self.bfd_problems.clone();
+                child.order(&News::Start(Start { is_local, description, history, daemon, bfd_problems }));
                 self.child = Some(child);
             }
             Err(error) => {
@@ -160,6 +163,12 @@ impl Control {
     /// Packets were dropped that managers are told of.
     pub(in crate::daemon) fn rejected(&mut self, rejections: Vec<Rejection>) {
         self.tell(&News::Rejections(rejections));
+    }
+
+    /// Replaces the problems of BFD sessions that `vrrpd why` shows.
+    pub(in crate::daemon) fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
+        self.bfd_problems.clone_from(&problems);
+        self.tell(&News::BfdProblems(problems));
     }
 
     /// A reload has ended; `applied` when the new file runs.
