@@ -85,3 +85,7 @@ eventually "managers are told of the real server" told \
 eventually "and of the quorum" told ".3.5.0.2$service	.3.3.1.23 2	.3.3.1.22 4	.3.3.1.21 1	.3.3.1.20 2	.1.2.0 \"node1\""
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone
+eventually "the shutdown ends the quorum" told ".3.5.0.2$service	.3.3.1.23 3	.3.3.1.22 4	.3.3.1.21 1	.3.3.1.20 2"
+marked="	.3.3.1.2 1	.3.3.1.4 5	.3.3.1.8 [0-9]"
+eventually "it takes real servers down" told ".3.5.0.1	.3.4.1.3 1	.3.4.1.4 0A 01 01 02 	.3.4.1.5 0	.3.4.1.6 2$marked	.3.3.1.21 0"
+eventually "and then their virtual server" told ".3.5.0.2$marked	.3.3.1.23 3	.3.3.1.22 1	.3.3.1.21 0	.3.3.1.20 1"

@@ -74,6 +74,8 @@ pub(in crate::daemon) enum Report {
     CannotBalance(String),
     /// How some virtual servers are.
     Servers(Part),
+    /// The status of all virtual servers just before they are removed. Sent only when SNMP traps need it.
+    LastStatus(Part),
     /// How a real server is, as [`Order::Tell`] asked.
     Told(u32, Option<String>),
     /// Real servers and quorums that have turned.

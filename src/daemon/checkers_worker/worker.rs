@@ -285,7 +285,10 @@ impl Worker {
                 // A signal, or the supervisor is gone.
                 Wake::Order(None) if self.leaves_table => self.stopped = true,
                 // Nobody sends a second first message.
-                Wake::Order(Some(Order::Stop | Order::Run(_)) | None) => self.stop(),
+                Wake::Order(Some(Order::Stop | Order::Run(_)) | None) => {
+                    self.report_last_status();
+                    self.stop();
+                }
                 Wake::Order(Some(Order::RemoveAll)) => {
                     let global = self.dumps.config().unpack().model.global;
                     self.handle(Event::Reload(Box::new(Model { global, ..Model::default() })));
@@ -295,6 +298,14 @@ impl Worker {
             }
         }
         Ok(())
+    }
+
+    /// Reports the status that the shutdown traps are made from.
+    fn report_last_status(&mut self) {
+        let snmp = self.dumps.config().unpack().model.global.snmp;
+        if snmp.checkers && snmp.traps {
+            self.report(&Report::LastStatus(self.balancer.part(Place::default(), usize::MAX)));
+        }
     }
 
     async fn wake(&mut self, orders: &mut Receiver<Order>) -> io::Result<Wake> {

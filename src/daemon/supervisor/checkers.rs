@@ -82,6 +82,8 @@ pub(in crate::daemon) struct Checkers {
     asked: Vec<u32>,
     /// Those that it died over.
     lost: Vec<u32>,
+    /// The most recent [`Report::LastStatus`].
+    last_status: Option<Part>,
 }
 
 /// What somebody orders for a real server.
@@ -143,6 +145,7 @@ impl Checkers {
             orders: ServerOrders::left_in(orders),
             asked: Vec::new(),
             lost: Vec::new(),
+            last_status: None,
         };
         let is_left = checkers.traces != Traces::default();
         checkers.set(config);
@@ -366,6 +369,8 @@ impl Checkers {
                 }
                 ChildEvent::Report(Report::Mail(alert)) => return Wanted::Mail(alert),
                 ChildEvent::Report(Report::Servers(part)) => return Wanted::Answer(part),
+                // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
+                ChildEvent::Report(Report::LastStatus(part)) => self.last_status = Some(part),
                 ChildEvent::Report(Report::Told(number, told)) => {
                     self.asked.retain(|asked| *asked != number);
                     let told = told.unwrap_or_else(|| LATER.to_owned());
@@ -440,6 +445,11 @@ impl Checkers {
         mails
     }
 
+    /// After [`Self::end`], returns the status that the virtual servers had before their removal, if SNMP traps need it.
+    pub(in crate::daemon) fn take_last_status(&mut self) -> Option<Part> {
+        self.last_status.take()
+    }
+
     /// Whether it gives everything up in time, if there is one.
     async fn has_ended(&mut self, mails: &mut Vec<Alert>) -> bool {
         let Some(mut child) = self.child.take() else { return true };
@@ -448,6 +458,7 @@ impl Checkers {
                 match child.next().await {
                     ChildEvent::Ended(status) => return status.success(),
                     ChildEvent::Report(Report::Mail(alert)) => mails.push(alert),
+                    ChildEvent::Report(Report::LastStatus(part)) => self.last_status = Some(part),
                     ChildEvent::Report(
                         Report::Runs(_)
                         | Report::Refused(_)

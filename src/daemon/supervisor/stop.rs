@@ -34,6 +34,9 @@ impl Supervisor<'_> {
         for alert in self.checkers.end().await {
             self.mailer.alert(&alert);
         }
+        if let Some(last_status) = self.checkers.take_last_status() {
+            self.control.servers_removed(last_status);
+        }
         Ok(())
     }
 
