@@ -150,7 +150,7 @@ impl Engine {
             Step::End(router) => self.end_router(now, *router, out),
             Step::KeepInterfaces => self.own_interfaces.keep_all(now, &self.interfaces, out),
             Step::Retire(slot) => self.retire(slot, out),
-            Step::KeepStatics => self.keep_statics(out),
+            Step::KeepStatics => self.reload_statics(out),
             Step::Stay(slot) => self.stay(slot, out, |engine, out| engine.reassess(now, slot, out)),
             Step::Reconfigure(slot) => {
                 // It may have become MASTER since, by what it was told before.
@@ -172,10 +172,19 @@ impl Engine {
         self.order_alone(slot, out, |instance, orders| instance.retire(&later, orders));
     }
 
-    /// Does what `act` says, and tells the state again when that did not change it and the configuration asks for it.
+    /// Runs `act` for an instance that the reload keeps, restores its missing routes, and repeats an unchanged state to the
+    /// FIFOs if the configuration asks for that.
+    ///
+    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to another host.
     fn stay(&mut self, slot: usize, out: &mut Vec<Action>, act: impl FnOnce(&mut Self, &mut Vec<Action>)) {
         let before = self.routers[slot].instance.state();
+        let held = self.routers[slot].instance.held_routing().iter();
+        let routes: Vec<_> = held.filter(|routing| routing.is_route()).cloned().collect();
         act(self, out);
+        if !routes.is_empty() {
+            // After `act`: a new address may be what makes a gateway reachable.
+            self.order_alone(slot, out, |instance, orders| instance.restore_routes(&routes.into(), orders));
+        }
         if self.model.global.fifo_states_on_reload && self.routers[slot].instance.state() == before {
             self.order_alone(slot, out, Instance::tell_kept_state);
         }

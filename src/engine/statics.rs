@@ -36,6 +36,18 @@ impl Engine {
         }
     }
 
+    /// Adds the entries that a reload introduces, and restores missing routes, including `no_track` ones.
+    pub(super) fn reload_statics(&mut self, out: &mut Vec<Action>) {
+        let wanted = place(&self.model.statics, &self.interfaces);
+        let (_, mut to_add) = split(&wanted, &self.statics);
+        let is_due = |routing: &&Routing| routing.is_route() || to_add.routing.contains(routing);
+        to_add.routing = wanted.routing.iter().filter(is_due).cloned().collect();
+        self.statics = wanted;
+        if !is_empty(&to_add) {
+            out.push(Action::KeepStatics(to_add));
+        }
+    }
+
     /// At the end of everything.
     pub(super) fn end_statics(&mut self, out: &mut Vec<Action>) {
         let all = std::mem::take(&mut self.statics);

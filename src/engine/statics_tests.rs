@@ -105,9 +105,10 @@ fn a_new_interface_of_the_name_gets_everything_anew() {
 }
 
 #[test]
-fn a_reload_touches_only_what_changed_and_a_stop_takes_everything() {
+fn a_reload_applies_changes_and_restores_routes_and_a_stop_removes_everything() {
     let mut engine = started();
-    assert_eq!(tell(&mut engine, Event::Reload(Box::new(model(statics())))), Vec::<String>::new());
+    let unchanged = tell(&mut engine, Event::Reload(Box::new(model(statics()))));
+    assert_eq!(unchanged, ["+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16"]);
     let later = Statics {
         addresses: vec![address("10.0.0.1/24", false)],
         routes: vec![route("10.1.0.0/16", None), route("10.2.0.0/16", None)],
@@ -116,7 +117,13 @@ fn a_reload_touches_only_what_changed_and_a_stop_takes_everything() {
     let changed = tell(&mut engine, Event::Reload(Box::new(model(later))));
     assert_eq!(
         changed,
-        ["-10.0.0.2", "-route 10.1.0.0/16 dev eth1", "-rule 5: from all", "+route 10.1.0.0/16"]
+        [
+            "-10.0.0.2",
+            "-route 10.1.0.0/16 dev eth1",
+            "-rule 5: from all",
+            "+route 10.1.0.0/16",
+            "+route 10.2.0.0/16"
+        ]
     );
     assert_eq!(tell(&mut engine, Event::Stop), ["-10.0.0.1", "-route 10.1.0.0/16", "-route 10.2.0.0/16"]);
 }

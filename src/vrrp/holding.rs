@@ -42,6 +42,13 @@ impl Instance {
         hold_routing(&lost.cloned().collect(), out);
     }
 
+    /// Adds `routes` again unless the instance has released its routes meanwhile; those that exist are left alone.
+    pub fn restore_routes(&self, routes: &Arc<[Routing]>, out: &mut Vec<Action>) {
+        if !self.held_routing().is_empty() {
+            hold_routing(routes, out);
+        }
+    }
+
     /// The kernel removed an address with another one: it is put back. Answers whether it is held.
     pub fn restore_address(&self, interface: IfIndex, address: IpAddr, out: &mut Vec<Action>) -> bool {
         let lost = |held: &&InterfaceAddress| {

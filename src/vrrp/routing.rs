@@ -15,6 +15,11 @@ pub enum Routing {
 }
 
 impl Routing {
+    /// Whether this is a route rather than a rule.
+    pub fn is_route(&self) -> bool {
+        matches!(self, Self::Route(_))
+    }
+
     /// Whether somebody wants to know when it is lost.
     pub fn is_tracked(&self) -> bool {
         match self {

@@ -380,3 +380,36 @@ fn a_route_that_a_reload_changes_is_never_missing() {
         }
     });
 }
+
+#[test]
+fn a_reload_restores_missing_routes_but_no_deleted_no_track_address_or_rule() {
+    let (lab, place) = lab();
+    let statics = "static_ipaddress {\n198.51.100.7/32 dev eth1 no_track\n}\n\
+                   static_routes {\n10.3.0.0/16 via 198.51.100.9 dev eth1 no_track\n}";
+    let routes =
+        ["10.1.0.0/16 via 192.0.2.9 no_track protocol static", "2001:db8:1::/48 dev eth1 metric 7 no_track"];
+    let text = configuration(statics, &routes, &["from 10.0.0.0/8 table 5 preference 5 no_track"]);
+    let excluded = "virtual_ipaddress_excluded {\n192.0.2.7/32 no_track\n}\nvirtual_routes";
+    let text = text.replacen("virtual_routes", excluded, 1);
+    let node = serving(&lab, &place, &text);
+    let destinations = ["10.1.0.0/16", "10.3.0.0/16", "2001:db8:1::/48"];
+    let has_routes = || destinations.iter().all(|destination| has_routing(&place, destination));
+    let has_rule = || has_routing(&place, "from 10.0.0.0/8");
+    lab.wait(SOON, "routes and rule are added", || has_routes() && has_rule());
+    place.ip("rule del preference 5");
+    place.ip("address del 192.0.2.7/32 dev eth0");
+    place.ip("address del 198.51.100.7/32 dev eth1");
+    // Removing an address also triggers a route check, which must be over before the routes are deleted.
+    lab.holds(SPAN, "the routes stay", has_routes);
+
+    for text in [text.clone(), text.replace("priority 200", "priority 201")] {
+        for destination in destinations {
+            place.ip(&format!("route del {destination}"));
+        }
+        node.rewrite(&text);
+        node.signal(Signal::SIGHUP);
+        lab.wait(Duration::from_secs(10), "the reload restores the routes", has_routes);
+    }
+    assert!(!node.has("192.0.2.7/32") && !node.has("198.51.100.7/32") && !has_rule());
+    assert_eq!(node.said("Entering MASTER STATE"), 1);
+}

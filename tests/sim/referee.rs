@@ -213,7 +213,8 @@ impl Record {
             }
             Cause::Reload => {
                 let sent = orders.iter().filter(|did| matches!(did, Did::Send(_))).count();
-                let kept = orders.is_empty() || sent == 1;
+                // Every reload adds the routes again, in case some are missing.
+                let kept = matches!(orders[..], [] | [Did::AddRouting(_)]) || sent == 1;
                 rule(kept && !orders.contains(&Did::Send(0)), "a changed master says so once")
             }
             Cause::Start | Cause::Resume | Cause::Stop => Err("cannot go on as MASTER".to_owned()),
