@@ -269,7 +269,15 @@ pub enum Fault {
         /// What happens and why.
         what: String,
     },
-    /// The same, where keepalived only logs.
+    /// The same, where the ignored part makes no difference. `-t` still fails, as keepalived's does.
+    #[error("`{keyword}` {what}")]
+    Redundant {
+        /// The keyword.
+        keyword: &'static str,
+        /// What is ignored and why.
+        what: String,
+    },
+    /// A changed or dropped value that keepalived only logs.
     #[error("`{keyword}` {what}")]
     Remark {
         /// The keyword.
@@ -433,7 +441,7 @@ impl Fault {
             }
             Self::MissingWord { early, .. } => Consequence::MissingWord { early: *early },
             Self::Expected { .. } => Consequence::Reported(Class::InvalidNumber),
-            Self::Doubtful { .. } => Consequence::Reported(Class::Warning),
+            Self::Doubtful { .. } | Self::Redundant { .. } => Consequence::Reported(Class::Warning),
             Self::Deprecated { .. } => Consequence::Reported(Class::Deprecated),
             Self::Unusable { .. } => Consequence::EndsDaemon(Class::General),
             Self::NoInterface { ends: true, .. } => Consequence::EndsDaemon(Class::General),

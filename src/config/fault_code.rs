@@ -90,7 +90,7 @@ impl Fault {
             Self::Redefined { .. } => "redefined",
             Self::ListedTwice { .. } => "listed-twice",
             Self::Undefined { .. } => "undefined",
-            Self::Adjusted { .. } => "adjusted",
+            Self::Adjusted { .. } | Self::Redundant { .. } => "adjusted",
             Self::Remark { .. } | Self::ExecutableMainFile => "remark",
             Self::UnknownUser { .. } => "unknown-user",
             Self::Doubtful { .. } => "doubtful",

@@ -245,3 +245,17 @@ vrrp_instance W {\ninterface eth0\nvirtual_router_id 6\nvirtual_ipaddress {\n10.
     assert_eq!(model.instances[0].track_interfaces, [tracked("eth1"), tracked("eth2")]);
     assert_eq!(model.instances[1].track_interfaces, []);
 }
+
+#[test]
+fn an_openstack_neutron_router_has_warnings_only_and_keeps_keepaliveds_test_status() {
+    // Neutron passes `ha_vrrp_auth_password` on at any length.
+    let authentication = "nopreempt\nauthentication {\nauth_type PASS\nauth_pass more-than-eight\n}";
+    for text in [
+        include_str!("../../tests/differential/files/field/neutron-l3.conf"),
+        include_str!("../../tests/differential/files/field/neutron-l3-new.conf"),
+    ] {
+        let (reading, problems) = reading_offline(&text.replace("nopreempt", authentication));
+        assert!(!problems.contains("error:"), "{problems}");
+        assert_eq!(reading.exit_status(), 5, "{problems}");
+    }
+}

@@ -1,6 +1,7 @@
 //! What an instance tracks, where its priority or its sync group leave no room for weights.
 
 use super::instance::Block;
+use crate::config::fault::Fault;
 use crate::config::text::Position;
 use crate::units::{Priority, Weight};
 
@@ -41,7 +42,12 @@ impl Block<'_, '_> {
                 _ if Some(&tracked.value.name) == own.as_ref() => {
                     let what =
                         "names the instance's own interface, which counts anyway; the line is left out";
-                    self.adjusted(tracked.place, "track_interface", what);
+                    if weighs {
+                        self.adjusted(tracked.place, "track_interface", what);
+                    } else {
+                        let fault = Fault::Redundant { keyword: "track_interface", what: what.to_owned() };
+                        self.context.problems.add(tracked.place, fault);
+                    }
                     continue;
                 }
                 Some(OWNER) => {

@@ -203,7 +203,8 @@ fn scope(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {
         return line.reject(expected(word, "global, site, link, host, nowhere or 0 to 255"));
     };
     if address.prefix.family() == Family::V6 {
-        return line.adjusted(word.place, "has no scope word for IPv6; it is left out");
+        return line
+            .redundant(word.place, "ignores `scope` on an IPv6 address: the address determines its scope");
     }
     address.scope = scope;
 }

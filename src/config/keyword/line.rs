@@ -76,6 +76,11 @@ impl<'l, 'c> Line<'l, 'c> {
         self.report(place, Fault::Adjusted { keyword: self.keyword, what: what.into() });
     }
 
+    /// Warns about a part of the line that is ignored without changing the behaviour.
+    pub(super) fn redundant(&mut self, place: Position, what: impl Into<String>) {
+        self.report(place, Fault::Redundant { keyword: self.keyword, what: what.into() });
+    }
+
     pub(super) fn unknown_option(&self, word: &Word) -> Rejected {
         let fault = Fault::UnknownOption { keyword: self.keyword.to_owned(), word: word.to_string() };
         Rejected { place: word.place, fault }

@@ -400,7 +400,7 @@ fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let secret = bytes_of(word);
     // The text of the secret must not show up in a problem.
     if secret.len() > LONGEST {
-        line.adjusted(word.place, format!("takes at most {LONGEST} characters; the others are left out"));
+        line.redundant(word.place, format!("takes at most {LONGEST} characters; the others are left out"));
     }
     draft.auth_pass = Password::new(&secret).map(|password| Located::new(password, word.place));
     Ok(())
