@@ -316,16 +316,32 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
         None => None,
     };
     let HeldResources { addresses, routing } = places(settings, interfaces);
+    let announcements = |include_untracked: bool| -> Arc<[Announcement]> {
+        on_links(settings, interfaces)
+            .filter(|(address, _)| include_untracked || !address.no_track)
+            .filter_map(|(address, link)| announcement(link, address.prefix.address()))
+            .collect()
+    };
+    let all = announcements(true);
+    let has_untracked = settings.all_addresses().any(|address| address.no_track);
+    // A configured source address may be on another interface, or not on this host at all.
+    let has_source = |link: &&Link| {
+        settings.source.is_none()
+            || interfaces.has_address(link.index, source)
+            || interfaces.holding(source).is_some()
+    };
+    let is_unicast = matches!(settings.transport, Transport::Unicast(_));
     Some(Path {
         interface: own.map(|link| link.index),
         source,
         addresses,
         routing,
-        announcements: on_links(settings, interfaces)
-            .filter_map(|(address, link)| announcement(link, address.prefix.address()))
-            .collect(),
+        defended: if has_untracked { announcements(false) } else { all.clone() },
+        announcements: all,
         extra_announcements: extra_announcements(settings, interfaces),
-        own_announcement: own.and_then(|link| announcement(link, source)),
+        own_announcement: own
+            .filter(|link| is_unicast && has_source(link))
+            .and_then(|link| announcement(link, source)),
     })
 }
 

@@ -12,7 +12,7 @@ use crate::config::model::{
 use crate::engine::ListenTo;
 use crate::packet::Datagram;
 use crate::track::{Link, LinkAddress};
-use crate::units::{AdvertInterval, Centiseconds, Family, IfIndex, Priority, Vrid, Weight};
+use crate::units::{AdvertInterval, Centiseconds, Family, IfIndex, MacAddr, Priority, Vrid, Weight};
 use crate::vrrp::{Action as Order, State};
 
 fn ip(text: &str) -> IpAddr {
@@ -403,5 +403,20 @@ fn masters_that_began_together_advertise_in_groups_and_none_of_them_late() {
         let gaps: Vec<Duration> = times.windows(2).map(|pair| pair[1].since(pair[0])).collect();
         assert!((interval * 9 / 10..=interval).contains(&gaps[0]), "{gaps:?}");
         assert_eq!(gaps[1..], [interval; 8]);
+    }
+}
+
+#[test]
+fn after_a_fault_the_unicast_source_is_announced_only_if_this_host_has_it() {
+    let eth0 = |up| Event::Link(Link { mac: Some(MacAddr([2, 0, 0, 0, 0, 1])), ..link(2, "eth0", up) });
+    for (source, is_announced) in [("10.0.0.1", true), ("10.0.1.1", true), ("10.0.0.55", false)] {
+        let settings = VrrpInstance { source: Some(ip(source)), ..unicast(51, "10.0.0.2", "10.0.0.100") };
+        let mut engine = started([settings]);
+        let on_eth1 = LinkAddress { interface: IfIndex::new(3).unwrap(), ..on_eth0("10.0.1.1") };
+        tell(&mut engine, 1, Event::Address(on_eth1));
+        tell(&mut engine, 2, eth0(false));
+        let actions = tell(&mut engine, 3, eth0(true));
+        let announces = |action: &Action| matches!(action, Action::Vrrp(_, Order::Announce { .. }));
+        assert_eq!(actions.iter().any(announces), is_announced, "{source}");
     }
 }

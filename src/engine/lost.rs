@@ -10,13 +10,19 @@ use tracing::info;
 use super::Action;
 use super::engine::Engine;
 use crate::track::LinkAddress;
-use crate::units::{IfName, Instant};
+use crate::units::{IfIndex, IfName, Instant};
 use crate::vrrp::{Routing, StepDown};
 
 /// Between two log lines for an interface: whoever exchanges its address may do so often.
 pub(super) const SWEPT_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Engine {
+    /// Whether `address` is a configured virtual IP that `interface` does not have with any prefix length.
+    pub fn lacks_virtual_address(&self, interface: IfIndex, address: IpAddr) -> bool {
+        self.index.virtual_addresses.contains_key(&address)
+            && !self.interfaces.has_address(interface, address)
+    }
+
     pub(super) fn address_swept(&mut self, now: Instant, swept: &LinkAddress, out: &mut Vec<Action>) {
         let Some(name) = self.interfaces.remove_address(swept) else { return };
         let (interface, address) = (swept.interface, swept.address);

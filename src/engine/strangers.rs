@@ -52,10 +52,14 @@ impl Strangers {
 }
 
 impl Engine {
-    /// What its instances tell their links now; who claims one of these addresses is to be told as an
-    /// [`super::Event::Claimed`].
+    /// The addresses that masters currently announce.
     pub fn announced(&self) -> impl Iterator<Item = &Announcement> {
         self.instances().flat_map(|instance| instance.announced())
+    }
+
+    /// The addresses for which another host's announcement must be reported as [`super::Event::Claimed`].
+    pub fn defended(&self) -> impl Iterator<Item = &Announcement> {
+        self.instances().flat_map(|instance| instance.defended())
     }
 
     /// An advert that nobody here may hear; common, and no matter unless it has our addresses.
@@ -164,7 +168,11 @@ mod tests {
 
     /// MASTER of 10.0.0.100 and 10.0.0.101 on `eth0`, with another interface beside it.
     fn master() -> Engine {
-        let instances = vec![multicast(51, &["10.0.0.100", "10.0.0.101"]).into()];
+        master_with(multicast(51, &["10.0.0.100", "10.0.0.101"]))
+    }
+
+    fn master_with(settings: VrrpInstance) -> Engine {
+        let instances = vec![settings.into()];
         let mut engine = Engine::new(Model { instances, ..Model::default() }, at(0));
         for (index, name, mac) in [(2, "eth0", OWN), (3, "eth1", OTHER_OWN)] {
             let link = Link::plain(IfIndex::new(index).unwrap(), IfName::new(name).unwrap());
@@ -202,6 +210,26 @@ mod tests {
             let claim = Event::Claimed(IfIndex::new(interface).unwrap(), Claim { address: ip(address), mac });
             assert_eq!(announced(&tell(&mut master(), 1, claim)), expected, "{who}");
         }
+    }
+
+    #[test]
+    fn a_no_track_address_is_not_defended_even_along_with_a_tracked_one() {
+        let mut settings = multicast(51, &["10.0.0.100", "10.0.0.101"]);
+        settings.addresses[1].no_track = true;
+        let mut engine = master_with(settings);
+        let claim =
+            |address| Event::Claimed(IfIndex::new(2).unwrap(), Claim { address: ip(address), mac: STRANGER });
+        assert_eq!(tell(&mut engine, 0, claim("10.0.0.101")), []);
+
+        // The second claim is rate-limited and answered when the timer expires.
+        let mut actions = tell(&mut engine, 0, claim("10.0.0.100"));
+        actions.extend(tell(&mut engine, 0, claim("10.0.0.100")));
+        actions.extend(tell(&mut engine, 1, Event::Due));
+        let addresses = actions.iter().flat_map(|action| match action {
+            Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) => &addresses[..],
+            _ => &[],
+        });
+        assert_eq!(addresses.map(|one| one.address).collect::<Vec<_>>(), [ip("10.0.0.100"); 2]);
     }
 
     #[test]

@@ -18,7 +18,10 @@ pub(super) struct Bursts {
     after_lower: Option<Instant>,
     /// `garp_extra_if`.
     extra: Option<Instant>,
+    /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
     pub(super) defence: Defence,
+    /// Rate limit for announcing the defended addresses after another host claimed one.
+    pub(super) claims: Defence,
 }
 
 impl Bursts {
@@ -31,13 +34,14 @@ impl Bursts {
             after_lower: None,
             extra: schedule.extra.map(|extra| now + schedule.delay + extra.every),
             defence: Defence::new(),
+            claims: Defence::new(),
         }
     }
 
     /// Another schedule counts from `now` on; what follows an earlier burst is still to come.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
-        let Self { second, after_lower, defence, .. } = self;
-        Self { second, after_lower, defence, ..Self::after_first(now, schedule) }
+        let Self { second, after_lower, defence, claims, .. } = self;
+        Self { second, after_lower, defence, claims, ..Self::after_first(now, schedule) }
     }
 
     /// After the burst that answered a losing advert at `now`.
@@ -48,8 +52,8 @@ impl Bursts {
     /// When the next one is due.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let defence = self.defence.deadline();
-        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence])
+        let (defence, claims) = (self.defence.deadline(), self.claims.deadline());
+        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims])
     }
 
     /// Whether the announcements on other interfaces are due; counts to the next ones if so.
@@ -112,7 +116,9 @@ impl Instance {
         if !master.listening {
             let (rounds, extra) =
                 (master.bursts.due(now, &schedule), master.bursts.extra_due(now, &schedule));
+            let defence_rounds = master.bursts.claims.due(now);
             self.announce(rounds, out);
+            self.defend(defence_rounds, out);
             if extra {
                 self.announce_extra(out);
             }

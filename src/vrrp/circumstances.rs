@@ -46,9 +46,11 @@ pub struct Path {
     pub routing: Arc<[Routing]>,
     /// Those addresses that can be announced, in the same order.
     pub announcements: Arc<[Announcement]>,
+    /// The announcements that answer another host's claim: those of addresses without `no_track`.
+    pub defended: Arc<[Announcement]>,
     /// What `garp_extra_if` announces, one address for each interface.
     pub extra_announcements: Arc<[Announcement]>,
-    /// The source address as an announcement, for peers that lost sight of us.
+    /// Announces the source address to unicast peers after a fault; `None` if this host does not have that address.
     pub own_announcement: Option<Announcement>,
 }
 

@@ -1,4 +1,7 @@
-//! What a master does when somebody else says that one of its addresses is his: hosts may believe him.
+//! How a master responds when another host announces one of its virtual IPs, which may redirect neighbours to that host.
+//!
+//! Addresses with `no_track` are never defended: an external manager such as OpenStack Neutron moves them between hosts
+//! before it updates the configuration.
 
 use tracing::{info, warn};
 
@@ -18,20 +21,28 @@ impl Instance {
         }
     }
 
-    /// Whether somebody who says this speaks against it.
-    pub fn is_contradicted_by(&self, interface: IfIndex, claim: &Claim) -> bool {
-        let is_it = |own: &Announcement| own.interface == interface && own.address == claim.address;
-        self.announced().iter().any(|own| is_it(own) && own.mac != claim.mac)
+    /// The announced addresses that are defended against other hosts.
+    pub fn defended(&self) -> &[Announcement] {
+        match (&self.phase, &self.conditions.path) {
+            (Phase::Master(_), Some(path)) if !self.is_withheld => &path.defended,
+            _ => &[],
+        }
     }
 
-    /// Somebody on that interface said so: announces its addresses again, soon and then ever more seldom.
+    /// Whether `claim` maps a defended address on `interface` to another MAC address.
+    pub fn is_contradicted_by(&self, interface: IfIndex, claim: &Claim) -> bool {
+        let is_it = |own: &Announcement| own.interface == interface && own.address == claim.address;
+        self.defended().iter().any(|own| is_it(own) && own.mac != claim.mac)
+    }
+
+    /// Answers `claim` by announcing the defended addresses, with exponential backoff.
     pub fn claimed(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
         if self.keeps_silent(now) {
             return;
         }
         let Phase::Master(master) = &mut self.phase else { return };
-        let rounds = master.bursts.defence.provoked(now, 1);
-        let is_a_fight = master.bursts.defence.is_a_fight();
+        let rounds = master.bursts.claims.provoked(now, 1);
+        let is_a_fight = master.bursts.claims.is_a_fight();
         let Claim { address, mac } = claim;
         if is_a_fight && self.remarks.is_new(now, Remark::Contested) {
             warn!(
@@ -42,7 +53,14 @@ impl Instance {
         } else if !is_a_fight && self.remarks.is_new(now, Remark::Claimed) {
             info!(instance = %self.name(), "{mac} on {interface} claims {address} as well; announcing our addresses again");
         }
-        self.announce(rounds, out);
+        self.defend(rounds, out);
         self.is_claimed(now, Conflict::Claimed(*address, *mac), is_a_fight, out);
+    }
+
+    /// Announces each defended address `repeat` times.
+    pub(super) fn defend(&self, repeat: u32, out: &mut Vec<Action>) {
+        if repeat > 0 && !self.defended().is_empty() {
+            out.push(Action::Announce { addresses: self.defended().into(), repeat });
+        }
     }
 }

@@ -41,6 +41,7 @@ pub(in crate::vrrp) fn well(settings: &VrrpInstance) -> Circumstances {
             addresses: settings.all_addresses().map(place).collect(),
             routing: Arc::new([]),
             announcements: settings.all_addresses().map(|one| announcement(one.prefix.address())).collect(),
+            defended: Arc::default(),
             extra_announcements: Arc::default(),
             own_announcement: Some(announcement(OWN.into())),
         }),

@@ -220,8 +220,7 @@ fn an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_a
         lab.wait(LIMIT, "that is said", || node.said("2001:db8::100/64 on interface 2 is in place now") == 1);
         let announced =
             capture.frames().announcements.into_iter().filter(|one| one.address == "2001:db8::100").count();
-        // Five when it became MASTER.
-        assert_eq!(announced, 6);
+        assert_eq!(announced, 1, "the address is not announced while the kernel rejects it");
 
         switch_off("1");
         lab.wait(LIMIT, "it is refused again", || refused() == 3 && node.has("10.0.0.100/24"));

@@ -2,9 +2,14 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
+
 use crate::capture::{Announcement, Capture};
+use crate::frames::losing_advert;
 use crate::lab::Lab;
 use crate::node::Program;
+use crate::protocol::{HIGH, Protocol};
+use crate::wire::Wire;
 
 /// How late a frame may leave on a busy machine: the gap to the next one is shorter by it.
 const EARLY: Duration = Duration::from_millis(50);
@@ -123,5 +128,42 @@ fn refreshes_do_not_multiply_with_masterships() {
         let sent = capture.frames().announcements;
         let refreshes = sent.iter().filter(|sent| sent.address == "10.0.0.111").count();
         assert!((2..=4).contains(&refreshes), "{refreshes} in 6 s: {sent:?}");
+    });
+}
+
+#[test]
+fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
+    const LIMIT: Duration = Duration::from_secs(20);
+    crate::known_differences::differs("a_deleted_no_track_address_is_not_announced_until_it_returns", || {
+        let lab = Lab::new(1);
+        let lines = [
+            "garp_master_delay 1\ngarp_master_refresh 1\nvirtual_ipaddress_excluded {",
+            "10.0.0.111/32 no_track\n2001:db8::111/128 no_track\n10.0.0.112/32 no_track\n}",
+        ];
+        let text = Protocol::V3.configuration(1, HIGH, &lines);
+        let node = lab.place(1).start(Program::Subject, &text);
+        let reload = |text: &str, count| {
+            node.rewrite(text);
+            node.signal(Signal::SIGHUP);
+            lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == count);
+        };
+        lab.wait(LIMIT, "the addresses are added", || node.has("10.0.0.112/32"));
+        node.place().ip("address del 10.0.0.111/32 dev eth0");
+        node.place().ip("address del 2001:db8::111/128 dev eth0");
+        // A reload reads all pending notifications, so the worker has seen both deletions afterwards.
+        reload(&text, 1);
+
+        let capture = Capture::start(&lab);
+        let count = |address: &str| {
+            capture.frames().announcements.iter().filter(|sent| sent.address == address).count()
+        };
+        // Two bursts of five for the new address, two for the lower-priority advert, and refreshes.
+        reload(&text.replace("10.0.0.112/32", "10.0.0.113/32\n10.0.0.112/32"), 2);
+        Wire::new(&lab.bridge, "br0").send(&losing_advert(1));
+        lab.wait(LIMIT, "the remaining address is announced", || count("10.0.0.112") > 16);
+        assert_eq!((count("10.0.0.111"), count("2001:db8::111")), (0, 0));
+
+        node.place().ip("address add 10.0.0.111/32 dev eth0");
+        lab.wait(LIMIT, "refreshes include the address again", || count("10.0.0.111") > 0);
     });
 }

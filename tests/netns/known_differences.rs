@@ -13,6 +13,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "no_address_moves_because_a_process_that_knows_of_sessions_is_replaced",
         "its next process begins in FAULT until it is told of sessions",
     ),
+    ("a_deleted_no_track_address_is_not_announced_until_it_returns", "it announces every configured address"),
     ("both_nodes_say_who_serves_and_why", "nobody can ask it"),
     ("a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over", "it says so in the log at most"),
     (

@@ -136,7 +136,10 @@ impl Executor {
                 AddressChange::Gone
             }
             Fact::AddressGone(_) | Fact::AddressSwept(_) => AddressChange::Gone,
-            Fact::Address(_) => AddressChange::Came,
+            Fact::Address(added) => {
+                self.addresses.clear_missing(added.interface, added.address);
+                AddressChange::Came
+            }
             Fact::Link(_) => return,
         };
         self.routing.addresses_changed(kernel::now(), change);
@@ -282,15 +285,15 @@ impl Executor {
         }
     }
 
-    /// Listens for whoever else claims what is served, once the work on addresses is done.
+    /// Listens for other hosts that claim a `defended` address, once the work on addresses is done.
     pub(in crate::daemon) fn listen_for_claims<'a>(
         &mut self,
-        announced: impl Iterator<Item = &'a Announcement>,
+        defended: impl Iterator<Item = &'a Announcement>,
     ) {
         if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
             return;
         }
-        let served = announced.map(|one| (one.interface, one.address)).collect();
+        let served = defended.map(|one| (one.interface, one.address)).collect();
         if let Err(error) = self.claims.listen_for(served) {
             warn!("others that claim our addresses will not be noticed: {error}");
         }
@@ -322,12 +325,19 @@ impl Executor {
                 let (routing, to_come) = (&routing[range], self.backlog.routing_to_come(holder));
                 complain_of(routing, &self.routing.give_way(holder, routing, to_come));
             }
-            Slice::Announce(addresses, range) => {
-                self.announcer.announce(&addresses[range], 1, kernel::now());
-            }
+            Slice::Announce(addresses, range) => self.announce(&addresses[range], kernel::now()),
             Slice::RemoveInterface(own) => self.remove_interface(&own),
             Slice::Notify(id, notice) => self.tell(id, &notice),
         }
+    }
+
+    /// Announces each address once, unless the kernel lacks it: another host may own that one by now.
+    ///
+    /// The check is made here because an announcement can wait in the engine or the backlog while its address is removed.
+    fn announce(&mut self, announcements: &[Announcement], now: Instant) {
+        let is_present = |one: &&Announcement| !self.addresses.is_missing(one.interface, one.address);
+        let present: Vec<_> = announcements.iter().filter(is_present).copied().collect();
+        self.announcer.announce(&present, 1, now);
     }
 
     fn make_interface(&mut self, make: &Make) {
@@ -466,7 +476,7 @@ impl Executor {
             })
         };
         let news: Vec<_> = engine.announced().filter(has_come).copied().collect();
-        self.announcer.announce(&news, 1, now);
+        self.announce(&news, now);
     }
 }
 

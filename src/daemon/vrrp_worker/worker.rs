@@ -227,8 +227,17 @@ impl Worker {
             self.executor.own_interfaces.promote_secondaries(&link.name);
         }
         self.executor.seen(&fact);
+        let removed = match &fact {
+            Fact::AddressGone(gone) | Fact::AddressSwept(gone) => Some(*gone),
+            Fact::Link(_) | Fact::LinkGone(_) | Fact::Address(_) => None,
+        };
         let event = self.watches.seen(fact);
         self.handle(event);
+        if let Some(gone) = removed
+            && self.engine.lacks_virtual_address(gone.interface, gone.address)
+        {
+            self.executor.addresses.mark_missing(gone.interface, gone.address);
+        }
     }
 
     /// Each address that we add or remove is told of: the link that goes down must not wait behind thousands of them.
@@ -311,7 +320,7 @@ impl Worker {
                 self.executor.stores.addresses_are_gone();
             }
         }
-        self.executor.listen_for_claims(self.engine.announced());
+        self.executor.listen_for_claims(self.engine.defended());
         if self.executor.deadline().is_some_and(|deadline| deadline <= now) {
             self.executor.due(now, &self.engine);
         }

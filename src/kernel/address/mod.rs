@@ -13,7 +13,7 @@ mod spared;
 
 use std::collections::HashSet;
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
 
 use nix::errno::Errno;
@@ -56,6 +56,8 @@ pub struct Addresses {
     held: Held,
     refused: Refused<InterfaceAddress>,
     expiries: Expiries,
+    /// Wanted addresses that the kernel rejected or that another process removed.
+    missing: HashSet<(IfIndex, IpAddr)>,
 }
 
 impl Addresses {
@@ -71,6 +73,7 @@ impl Addresses {
             held: Held::default(),
             refused: Refused::default(),
             expiries: Expiries::default(),
+            missing: HashSet::new(),
         })
     }
 
@@ -116,8 +119,12 @@ impl Addresses {
             match answer {
                 Ok(()) => self.own.note_added(placed.interface, placed.address.prefix),
                 Err(refusal) if refusal.is(Errno::EEXIST) => {}
-                Err(refusal) => failed.push((place, AddressError::Add(refusal))),
+                Err(refusal) => {
+                    failed.push((place, AddressError::Add(refusal)));
+                    continue;
+                }
             }
+            self.clear_missing(placed.interface, placed.address.prefix.address());
         }
         failed
     }
@@ -133,8 +140,27 @@ impl Addresses {
         addresses.iter().for_each(|placed| self.held.insert(holder, placed));
         self.expiries.added(holder, addresses);
         let failed = self.add_for(addresses, self.expiries.left(now, holder));
-        failed.iter().for_each(|(place, _)| self.refused.push(now, addresses[*place].clone()));
+        for (place, _) in &failed {
+            let placed = &addresses[*place];
+            self.mark_missing(placed.interface, placed.address.prefix.address());
+            self.refused.push(now, placed.clone());
+        }
         failed
+    }
+
+    /// Whether the kernel is known to lack this wanted address, which must then not be announced.
+    pub fn is_missing(&self, interface: IfIndex, address: IpAddr) -> bool {
+        self.missing.contains(&(interface, address))
+    }
+
+    /// Records that the kernel lacks a wanted address, until it is added again or released.
+    pub fn mark_missing(&mut self, interface: IfIndex, address: IpAddr) {
+        self.missing.insert((interface, address));
+    }
+
+    /// Reverts [`Self::mark_missing`].
+    pub fn clear_missing(&mut self, interface: IfIndex, address: IpAddr) {
+        self.missing.remove(&(interface, address));
     }
 
     /// When [`Self::retry`] wants to be called.
@@ -184,6 +210,7 @@ impl Addresses {
     /// An interface is gone, and with it its addresses.
     pub fn forget_interface(&mut self, gone: IfIndex) {
         self.held.forget_interface(gone);
+        self.missing.retain(|(interface, _)| *interface != gone);
     }
 
     /// Takes addresses off, in order; one that is absent, or whose interface is, counts as taken off.
@@ -201,6 +228,7 @@ impl Addresses {
     fn take_off(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         for placed in addresses {
             self.refused.forget(placed);
+            self.clear_missing(placed.interface, placed.address.prefix.address());
             self.departed.push(placed);
         }
         let messages =
