@@ -48,6 +48,8 @@ pub(in crate::config) struct Defined {
     pub(in crate::config) track_groups: FxHashMap<String, Position>,
     /// Interfaces that are in a `garp_group`.
     pub(in crate::config) grouped_interfaces: FxHashMap<IfName, Position>,
+    /// Deleted interfaces that have already been reported.
+    vanished_interfaces: FxHashSet<IfName>,
     /// Names that `use_vmac` and `use_ipvlan` give.
     pub(in crate::config) own_interfaces: FxHashSet<IfName>,
     /// That of the main file, from which relative folders are looked up.
@@ -101,9 +103,24 @@ impl Context<'_> {
         self.host.number_of(&self.defined.iproute, file, name)
     }
 
-    /// Reports an interface that this host does not have.
+    /// Whether the configuration may name this interface: it exists, existed earlier, or may be created later.
+    pub(in crate::config) fn accepts_interface(&mut self, name: &IfName, place: Position) -> bool {
+        self.dynamic_interfaces || self.host.link(name).is_some() || self.accepts_vanished(name, place)
+    }
+
+    /// Whether an interface that does not exist was there earlier in the daemon's lifetime; warns once if so.
+    pub(in crate::config) fn accepts_vanished(&mut self, name: &IfName, place: Position) -> bool {
+        let has_vanished = self.host.had_link(name);
+        if has_vanished && self.defined.vanished_interfaces.insert(name.clone()) {
+            let what = format!("{name} no longer exists; settings that use it take effect when it returns");
+            self.problems.add(place, Fault::Remark { keyword: "interface", what });
+        }
+        has_vanished
+    }
+
+    /// Reports an interface that the configuration may not name.
     pub(in crate::config) fn check_interface(&mut self, name: &IfName, place: Position) {
-        if !self.dynamic_interfaces && self.host.link(name).is_none() {
+        if !self.accepts_interface(name, place) {
             self.interface_missing = true;
             self.problems.add(place, Fault::NoInterface { name: name.to_string(), ends: true });
         }

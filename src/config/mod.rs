@@ -53,6 +53,8 @@ mod tree;
 mod unchanged;
 #[cfg(test)]
 mod unchanged_tests;
+#[cfg(test)]
+mod vanished_tests;
 mod verdict;
 mod visible;
 #[cfg(test)]
@@ -81,6 +83,7 @@ pub use self::visible::{visible, visible_path};
 use rustc_hash::FxHashMap;
 
 use crate::host::{Host, Offline, ThisHost};
+use crate::units::IfName;
 
 /// Reads a configuration; all problems of all files are found in one run.
 pub fn read(request: &Request<'_>) -> Reading {
@@ -90,9 +93,18 @@ pub fn read(request: &Request<'_>) -> Reading {
 /// The same when it was read before; `before` says by what its virtual servers are known, each at its place. Those that
 /// are still the same are not read again: the answer says which.
 pub fn read_again(request: &Request<'_>, before: &[Option<Fingerprint>]) -> Reading {
+    read_for_daemon(request, before, &[])
+}
+
+/// Like [`read_again`], but an interface in `known_interfaces` that no longer exists is a warning rather than an error.
+pub(crate) fn read_for_daemon(
+    request: &Request<'_>,
+    before: &[Option<Fingerprint>],
+    known_interfaces: &[IfName],
+) -> Reading {
     match request.level {
         Level::Offline => read_from(&Disk, request, &Offline, before),
-        Level::Host => read_from(&Disk, request, &ThisHost::default(), before),
+        Level::Host => read_from(&Disk, request, &ThisHost::with_known_links(known_interfaces), before),
     }
 }
 

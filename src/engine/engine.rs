@@ -200,6 +200,11 @@ impl Engine {
         self.routers.iter().map(|router| router.id)
     }
 
+    /// Whether an interface of this name exists.
+    pub fn has_interface(&self, name: &IfName) -> bool {
+        self.interfaces.named(name).is_some()
+    }
+
     /// Whether a master holds this address at this moment, or it is a static one.
     pub fn holds(&self, placed: &InterfaceAddress) -> bool {
         self.instances().any(|instance| instance.held().contains(placed))

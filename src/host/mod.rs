@@ -35,6 +35,10 @@ use crate::units::IfName;
 pub(crate) trait Host {
     /// `None` when there is no such interface.
     fn link(&self, name: &IfName) -> Option<Link>;
+    /// Whether the running daemon has seen an interface of this name, which may have been deleted since.
+    fn had_link(&self, _name: &IfName) -> bool {
+        false
+    }
     /// Whether the account exists, by name; numbers are no names to keepalived either.
     fn account(&self, user: &str, group: Option<&str>) -> bool;
     /// Whether there is a program that somebody could run. Who may change it (`secure`) depends on who runs it: see

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::iproute_names::names_of;
 use super::links::{self, Links};
@@ -25,6 +25,8 @@ type Found = Result<Identity, AccountError>;
 pub(crate) struct ThisHost {
     /// All interfaces, asked for once; `None` when their namespace cannot be entered, so that all may exist.
     links: OnceCell<Option<Links>>,
+    /// See [`Host::had_link`].
+    known_links: FxHashSet<IfName>,
     /// It is about another namespace than that of this process.
     elsewhere: Cell<bool>,
     addresses: OnceCell<Option<OwnAddresses>>,
@@ -43,6 +45,10 @@ impl Host for ThisHost {
             Some(links) => links.get(name.as_str()).cloned(),
             None => Some(Link::unseen(name)),
         }
+    }
+
+    fn had_link(&self, name: &IfName) -> bool {
+        self.known_links.contains(name)
     }
 
     fn own_addresses(&self) -> Option<&OwnAddresses> {
@@ -169,6 +175,11 @@ impl Host for ThisHost {
 }
 
 impl ThisHost {
+    /// The host of a running daemon that has seen interfaces with these names.
+    pub(crate) fn with_known_links(names: &[IfName]) -> Self {
+        Self { known_links: names.iter().cloned().collect(), ..Self::default() }
+    }
+
     /// That of this user and group, else of whoever runs scripts when nobody is named.
     fn identity(&self, account: Option<(&str, Option<&str>)>) -> Found {
         let Some((user, group)) = account else {

@@ -14,6 +14,10 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "its next process begins in FAULT until it is told of sessions",
     ),
     ("a_deleted_no_track_address_is_not_announced_until_it_returns", "it announces every configured address"),
+    (
+        "a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns",
+        "it has no `upgrade` command",
+    ),
     ("both_nodes_say_who_serves_and_why", "nobody can ask it"),
     ("a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over", "it says so in the log at most"),
     (

@@ -4,7 +4,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
+use crate::asked::ask;
 use crate::known_differences::differs;
+use crate::lab::Lab;
 use crate::node::Node;
 use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, Protocol};
@@ -73,6 +75,59 @@ fn a_file_that_names_no_virtual_router_id_changes_nothing() {
         pair.master.rewrite(&good.replace("virtual_router_id 51", "virtual_router_id"));
         reload_quietly(&pair, &pair.master);
         assert_eq!(pair.judged_frames().of(2).count(), 0);
+    });
+}
+
+#[test]
+fn a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns() {
+    const LIMIT: Duration = Duration::from_secs(20);
+    differs("a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns", || {
+        let lab = Lab::new(1);
+        let place = lab.place(1);
+        let create = |name: &str| {
+            place.ip(&format!("link add {name} up type veth peer name {name}p"));
+            place.ip(&format!("link set {name}p up"));
+        };
+        let configuration = |excluded: &str| {
+            let first = Protocol::V3.configuration(1, HIGH, &["virtual_ipaddress_excluded {", excluded, "}"]);
+            format!(
+                "{first}static_ipaddress {{\n192.0.2.1/24 dev port0\n}}\n\
+                 vrrp_instance VI_2 {{\ninterface port0\nvirtual_router_id 52\npriority 255\n\
+                 virtual_ipaddress {{\n192.0.2.100/32\n}}\n}}\n"
+            )
+        };
+        create("port0");
+        let node = place.start_copy(&configuration("10.0.0.101/32"), &[]);
+        lab.wait(LIMIT, "both instances are MASTER", || {
+            node.has("10.0.0.101/32") && node.has("192.0.2.100/32")
+        });
+        let reload = |excluded: &str| {
+            node.rewrite(&configuration(excluded));
+            ask(&node, &["reload"])
+        };
+        // No running configuration has named port1 by the time it is deleted.
+        create("port1");
+        place.ip("link del port1");
+        place.ip("link del port0");
+        lab.wait(LIMIT, "both deletions are seen", || node.said("Interface port0 deleted") == 1);
+
+        let (status, output) = reload("10.0.0.102/32\n198.51.100.1/32 dev port1 no_track");
+        assert_eq!(status, Some(0), "{output}");
+        assert!(node.has("10.0.0.102/32"));
+        let (status, output) = ask(&node, &["upgrade"]);
+        assert_eq!(status, Some(0), "{output}");
+        let (status, output) = reload("10.0.0.103/32 dev typo0 no_track");
+        assert!(status == Some(1) && output.contains("`typo0` does not exist"), "{output}");
+        let (status, output) = reload("10.0.0.103/32\n198.51.100.1/32 dev port1 no_track");
+        assert_eq!(status, Some(0), "{output}");
+
+        create("port0");
+        create("port1");
+        let addresses = ["10.0.0.103/32", "192.0.2.1/24", "192.0.2.100/32", "198.51.100.1/32"];
+        lab.wait(LIMIT, "the interfaces are used again", || {
+            addresses.iter().all(|address| node.has(address))
+        });
+        assert_eq!(place.times_removed("10.0.0.100/24"), 0);
     });
 }
 

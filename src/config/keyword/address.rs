@@ -62,7 +62,7 @@ pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set 
     if address.dev.is_none() {
         let name = line.context.defined.default_interface.clone().or_else(|| IfName::new(DEFAULT));
         let name = name.ok_or_else(|| line.missing("an interface"))?;
-        if !line.context.dynamic_interfaces && line.context.host.link(&name).is_none() {
+        if !line.context.accepts_interface(&name, line.place()) {
             line.context.interface_missing = true;
             let fault = Fault::NoInterface { name: name.to_string(), ends: false };
             return Err(Rejected { place: line.place(), fault });

@@ -341,9 +341,9 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
 }
 
 /// An interface that is missing here ends nothing.
-fn link_that_exists(line: &Line<'_, '_>) -> Result<IfName, Rejected> {
+fn link_that_exists(line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
-    let there = |name: &IfName| line.context.dynamic_interfaces || line.context.host.link(name).is_some();
+    let there = |name: &IfName| line.context.accepts_interface(name, first.place);
     let fault = Fault::NoInterface { name: first.to_string(), ends: false };
     IfName::new(first).filter(there).ok_or(Rejected { place: first.place, fault })
 }

@@ -260,11 +260,12 @@ fn preference(word: &Word) -> Result<u8, Rejected> {
 }
 
 /// A VRF that does not exist, or something else of its name, costs the line only.
-fn vrf(word: &Word, line: &Line<'_, '_>) -> Result<IfName, Rejected> {
+fn vrf(word: &Word, line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let name = IfName::new(word).ok_or_else(|| expected(word, "the name of a VRF"))?;
     let host = line.context.host;
     match host.link(&name) {
         Some(link) if link.kind == Kind::Vrf || !host.is_real() => Ok(name),
+        None if line.context.accepts_vanished(&name, word.place) => Ok(name),
         _ => Err(expected(word, "an existing VRF")),
     }
 }

@@ -10,6 +10,7 @@ use super::control::Control;
 use super::doors::Doors;
 use super::duties::Duties;
 use super::heritage::Heritage;
+use super::known_interfaces::KnownInterfaces;
 use super::orders::Waiting;
 use super::predecessor::Predecessor;
 use super::reload::{Reload, Requests};
@@ -118,6 +119,7 @@ impl<'a> Supervisor<'a> {
             scheduled_reload: ScheduledReload::new(&config.model.global.reload),
             checkers,
             bfd,
+            known_interfaces: KnownInterfaces::new(&config.model, before),
             current: StoredConfig::new(config),
             reload: Reload::Idle,
             requests: before.map_or_else(Requests::default, |before| Requests::after(before.readings + 1)),

@@ -223,7 +223,8 @@ fn find(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<(
     if asked.action != Action::Run {
         return Err("it would not run as a daemon by this command line".to_owned());
     }
-    let wanted = Wanted::for_reload(&asked.options, &GlobalDefs::default(), before.readings + 1);
+    let wanted = Wanted::for_reload(&asked.options, &GlobalDefs::default(), before.readings + 1)
+        .with_known_interfaces(before.known_interfaces());
     wanted.settle();
     let findings = wanted.read(|| {});
     let (remarks, place) = (findings.lines(), before.place);

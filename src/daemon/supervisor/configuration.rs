@@ -18,12 +18,13 @@ use tracing::{error, warn};
 use super::command_line::CommandLine;
 use crate::cli::{MessageFormat, Options, told};
 use crate::config::model::{GlobalDefs, InstanceKey, Model, VirtualServer, VrrpInstance};
-use crate::config::{Fingerprint, Origin, Problem, Reading, read_again};
+use crate::config::{Fingerprint, Origin, Problem, Reading, read_for_daemon};
 use crate::daemon::process::os;
 use crate::daemon::vrrp_worker::instances::Instances;
 use crate::daemon::vrrp_worker::protocol::{Pool, Pools, StoredConfig};
 use crate::notify::Envelope;
 use crate::script::ScriptPermissions;
+use crate::units::IfName;
 use crate::units::any_bytes::bytes_of;
 
 /// How long a file must have been left alone.
@@ -38,13 +39,19 @@ const PATIENCE: Duration = Duration::from_secs(1);
 pub(in crate::daemon) struct Wanted {
     given: CommandLine,
     purpose: Purpose,
-    /// They go by themselves, since there may be many.
+    /// Sent separately, because it can exceed the socket buffer.
     #[serde(skip)]
-    texts: Texts,
+    prior: Prior,
 }
 
-/// By what the virtual servers of the configuration that runs are known, each at its place.
-pub(in crate::daemon) type Texts = Vec<Option<Fingerprint>>;
+/// What the reader needs to know about the running daemon.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(in crate::daemon) struct Prior {
+    /// Fingerprints of the running virtual servers, in file order.
+    texts: Vec<Option<Fingerprint>>,
+    /// Interfaces that the configuration may name even if they have been deleted.
+    interfaces: Vec<IfName>,
+}
 
 /// What for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -111,22 +118,29 @@ impl Wanted {
     }
 
     /// What is still as it is in `current` need not be read.
-    pub(in crate::daemon) fn after(self, current: &StoredConfig) -> Self {
+    pub(in crate::daemon) fn after(mut self, current: &StoredConfig) -> Self {
         // A copy has everything.
         let known = current.pools().iter().filter(|_| current.global.reload.copies.is_none());
-        self.with_texts(known.map(|pool| pool.text).collect())
+        self.prior.texts = known.map(|pool| pool.text).collect();
+        self
+    }
+
+    /// Accepts these interface names even if the interfaces no longer exist.
+    pub(in crate::daemon) fn with_known_interfaces(mut self, names: Vec<IfName>) -> Self {
+        self.prior.interfaces = names;
+        self
     }
 
     fn new(options: &Options, purpose: Purpose) -> Self {
-        Self { given: CommandLine::of(options), purpose, texts: Texts::new() }
+        Self { given: CommandLine::of(options), purpose, prior: Prior::default() }
     }
 
-    pub(in crate::daemon) fn take_texts(&mut self) -> Texts {
-        std::mem::take(&mut self.texts)
+    pub(in crate::daemon) fn take_prior(&mut self) -> Prior {
+        std::mem::take(&mut self.prior)
     }
 
-    pub(in crate::daemon) fn with_texts(self, texts: Texts) -> Self {
-        Self { texts, ..self }
+    pub(in crate::daemon) fn with_prior(self, prior: Prior) -> Self {
+        Self { prior, ..self }
     }
 
     pub(in crate::daemon) fn is_for_start(&self) -> bool {
@@ -148,7 +162,7 @@ impl Wanted {
 
     /// Reads it. `then` is called between that and the look-ups.
     pub(in crate::daemon) fn read(self, then: impl FnOnce()) -> Findings {
-        let mut reading = read_again(&self.given.request(), &self.texts);
+        let mut reading = read_for_daemon(&self.given.request(), &self.prior.texts, &self.prior.interfaces);
         let origins = std::mem::take(&mut reading.origins);
         let global = reading.model.as_ref().map(|model| model.global.clone()).unwrap_or_default();
         let mut remarks: Vec<(String, bool)> =

@@ -10,12 +10,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::bare::{self, bare};
+use super::known_interfaces::interface_names;
 use crate::cli::ProgramName;
 use crate::config::model::{Fifo, InstanceKey, Model, Place, Test};
 use crate::daemon::checkers_worker::protocol::Traces;
 use crate::daemon::process::pid_paths::PidPaths;
 use crate::daemon::vrrp_worker::state_file::MAGIC;
 use crate::kernel::{ChangedSetting, LocalIgmp};
+use crate::units::IfName;
 use crate::vrrp::Memory;
 
 /// Number of the form.
@@ -54,6 +56,9 @@ pub(in crate::daemon) struct Handover {
     /// The last changes of instances, each for itself: one of a kind that the next version does not know is left out.
     #[serde(default)]
     pub(super) changes: Vec<Value>,
+    /// Interfaces that the configuration may name even if they have been deleted.
+    #[serde(default)]
+    pub(super) interfaces: Vec<IfName>,
 }
 
 /// Numbers of descriptors and of processes.
@@ -183,6 +188,16 @@ impl Handover {
             },
             balancing: Balancing::default(),
             changes: Vec::new(),
+            interfaces: Vec::new(),
+        }
+    }
+
+    /// [`Self::interfaces`], or those of the model if an older version handed over no list.
+    pub(super) fn known_interfaces(&self) -> Vec<IfName> {
+        if self.interfaces.is_empty() {
+            interface_names(&self.model).cloned().collect()
+        } else {
+            self.interfaces.clone()
         }
     }
 

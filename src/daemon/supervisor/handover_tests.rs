@@ -46,6 +46,7 @@ fn what_earlier_versions_hand_over_can_be_read() {
     assert_eq!(handover.instances.len(), 3);
     assert_eq!(handover.model.instances.len(), 3);
     assert_eq!(handover.model.virtual_servers.len(), 2);
+    assert!(handover.known_interfaces().iter().any(|name| name.as_str() == "eth0"));
     assert_eq!((handover.balancing.marks.len(), handover.fifos.len()), (1, 1));
 }
 

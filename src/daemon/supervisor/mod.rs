@@ -23,6 +23,7 @@ mod handover;
 pub(super) mod heritage;
 pub(super) mod inventory;
 pub(super) mod json;
+mod known_interfaces;
 mod leftovers;
 mod moment;
 mod orders;

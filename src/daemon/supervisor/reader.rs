@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Child;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::configuration::{Findings, Texts, Wanted};
+use super::configuration::{Findings, Prior, Wanted};
 use crate::cli::exit;
 use crate::daemon::process::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::{self, Role};
@@ -61,7 +61,7 @@ pub(in crate::daemon) struct Reader {
     child: Child,
     words: Receiver<Word>,
     /// What it is told of the reading before may be more than a socket holds.
-    before: Sender<Texts>,
+    before: Sender<Prior>,
     patience: Duration,
     until: Instant,
     /// The next reading waits for this one.
@@ -73,12 +73,12 @@ pub(in crate::daemon) struct Reader {
 impl Reader {
     /// Needs the runtime. The process is killed when this is dropped.
     pub(in crate::daemon) fn start(mut wanted: Wanted) -> Result<Self, ReadError> {
-        let texts = wanted.take_texts();
+        let prior = wanted.take_prior();
         let patience = patience_for(&wanted);
         let (child, socket) = Role::Reader(wanted)
             .start(|mut command, _| command.stdout(Stdio::null()).kill_on_drop(true).spawn())?;
         let (words, mut before) = channel::open(socket)?;
-        before.send(&texts)?;
+        before.send(&prior)?;
         systemd::extend(patience);
         let until = Instant::now() + patience;
         let doing = "reading the configuration";
@@ -145,7 +145,7 @@ pub(in crate::daemon) fn run(wanted: Wanted) -> u8 {
 }
 
 fn answer(wanted: Wanted, supervisor: &mut UnixStream) -> io::Result<()> {
-    let wanted = wanted.with_texts(channel::read(supervisor)?);
+    let wanted = wanted.with_prior(channel::read(supervisor)?);
     wanted.settle();
     channel::write(supervisor, &Word::Reads)?;
     let mut told = Ok(());

@@ -9,6 +9,7 @@ use super::reload_marker::ReloadMarker;
 use crate::cli::Options;
 use crate::daemon::vrrp_worker::protocol::StoredConfig;
 use crate::notify::FifoFiles;
+use crate::units::IfName;
 
 /// How far a reload has come, with what that state needs.
 #[derive(Default)]
@@ -84,10 +85,16 @@ impl Requests {
     }
 
     /// Begins a reload of a daemon that runs by `current`.
-    pub(in crate::daemon) fn begin(&mut self, options: &Options, current: &StoredConfig) -> Reload {
+    pub(in crate::daemon) fn begin(
+        &mut self,
+        options: &Options,
+        current: &StoredConfig,
+        known_interfaces: Vec<IfName>,
+    ) -> Reload {
         let marker = ReloadMarker::make(&current.global);
         self.readings = self.readings.wrapping_add(1);
-        match Reader::start(Wanted::for_reload(options, &current.global, self.readings).after(current)) {
+        let wanted = Wanted::for_reload(options, &current.global, self.readings).after(current);
+        match Reader::start(wanted.with_known_interfaces(known_interfaces)) {
             Ok(reader) => Reload::Reading(Box::new(reader), marker),
             Err(error) => Reload::Read(Box::new(Err(error)), marker),
         }

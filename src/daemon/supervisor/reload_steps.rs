@@ -32,7 +32,7 @@ impl Supervisor<'_> {
         info!("Reloading ...");
         systemd::reloading();
         self.waiting.reload_begins();
-        self.reload = self.requests.begin(self.options, &self.current);
+        self.reload = self.requests.begin(self.options, &self.current, self.known_interfaces.names());
     }
 
     /// An unusable file changes nothing.
@@ -129,6 +129,7 @@ impl Supervisor<'_> {
         self.scheduled_reload.follow(&self.current.global.reload);
         self.fifos.settle(&mut config.permissions);
         self.vrrp.forget_others(&config.model);
+        self.known_interfaces.set_configuration(&config.model);
         self.balance(&config);
         self.control.follow(&config.shown(), &self.options.config_id);
         self.steering.follow(&config.model.global);

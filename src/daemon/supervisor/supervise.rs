@@ -17,6 +17,7 @@ use super::duties::{Duties, Then};
 use super::global_script;
 use super::heritage::Heritage;
 use super::inventory::Inventory;
+use super::known_interfaces::KnownInterfaces;
 use super::orders::Waiting;
 use super::reload::{Reload, Requests};
 use super::scheduled_reload::ScheduledReload;
@@ -52,6 +53,7 @@ pub(in crate::daemon) struct Supervisor<'a> {
     pub(super) current: StoredConfig,
     pub(super) reload: Reload,
     pub(super) requests: Requests,
+    pub(super) known_interfaces: KnownInterfaces,
     /// The next reload that nobody needs to ask for.
     pub(super) scheduled_reload: ScheduledReload,
     pub(super) vrrp: VrrpProcess,
@@ -355,6 +357,7 @@ impl Supervisor<'_> {
             Some(Report::Instances(slice)) => self.control.answer(slice),
             Some(Report::Duties(duties)) => self.duties.note(duties),
             Some(Report::Steered(answers)) => self.steered(answers),
+            Some(Report::Interfaces(names)) => self.known_interfaces.record(names),
             Some(Report::ReloadWanted) => self.begin_reload(),
             Some(Report::Memories(_) | Report::Settings(_) | Report::Proven(_)) => {}
         }

@@ -156,6 +156,7 @@ impl Supervisor<'_> {
             fifos: self.fifos.held().map(fifo).collect(),
             balancing: self.checkers.left(),
             changes: self.control.changes().filter_map(|change| serde_json::to_value(change).ok()).collect(),
+            interfaces: self.known_interfaces.names(),
             ..Handover::of(&config.model, self.pid_files.paths())
         }
     }

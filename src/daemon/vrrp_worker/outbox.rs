@@ -3,11 +3,12 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use super::protocol::Report;
+use super::protocol::{MAX_SEEN_INTERFACES, Report};
 use crate::config::model::{InstanceKey, Test};
 use crate::control::{Changed, Slice};
 use crate::engine::{InstanceId, Ordered, Steered};
 use crate::kernel::ChangedSetting;
+use crate::units::IfName;
 use crate::vrrp::{Memory, Notice, Rejection};
 
 /// Notices that may wait, and rejections; of more the oldest are lost.
@@ -32,6 +33,7 @@ pub(in crate::daemon) struct Outbox {
     duties: Option<Vec<(InstanceKey, Ordered)>>,
     steered: Vec<(u32, Steered)>,
     instances: VecDeque<Slice>,
+    interfaces: VecDeque<IfName>,
 }
 
 impl Outbox {
@@ -52,6 +54,11 @@ impl Outbox {
             Report::Instances(slice) => {
                 self.instances.retain(|waits| waits.first != slice.first);
                 self.instances.push_back(slice);
+            }
+            Report::Interfaces(names) => {
+                self.interfaces.extend(names);
+                let excess = self.interfaces.len().saturating_sub(MAX_SEEN_INTERFACES);
+                self.interfaces.drain(..excess);
             }
             Report::Changes(changes) => {
                 self.changes.extend(changes);
@@ -90,6 +97,9 @@ impl Outbox {
         }
         if !self.rejections.is_empty() {
             return Some(Report::Rejections(std::mem::take(&mut self.rejections).into()));
+        }
+        if !self.interfaces.is_empty() {
+            return Some(Report::Interfaces(std::mem::take(&mut self.interfaces).into()));
         }
         if let Some(duties) = self.duties.take() {
             return Some(Report::Duties(duties));

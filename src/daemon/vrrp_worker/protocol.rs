@@ -18,7 +18,11 @@ use crate::kernel::{self, ChangedSetting};
 use crate::notify::FifoFiles;
 use crate::report::Dump;
 use crate::script::ScriptPermissions;
+use crate::units::IfName;
 use crate::vrrp::{Memory, Notice, Past, Rejection};
+
+/// How many names from [`Report::Interfaces`] are kept. A container host creates new ones without end.
+pub(in crate::daemon) const MAX_SEEN_INTERFACES: usize = 4096;
 
 /// Each virtual server with its real servers. There may be tens of thousands, and only the process that balances looks at
 /// them, where they differ from those before.
@@ -271,6 +275,8 @@ pub(in crate::daemon) enum Report {
     Duties(Vec<(InstanceKey, Ordered)>),
     /// What came of [`Order::Steer`]s, with their numbers.
     Steered(Vec<(u32, Steered)>),
+    /// Names of interfaces that have appeared, including all that existed when the worker started.
+    Interfaces(Vec<IfName>),
     /// What an [`Order::Look`] asked.
     Instances(Slice),
     /// Somebody sent the reload signal to the worker instead of the supervisor.

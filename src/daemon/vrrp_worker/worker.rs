@@ -226,6 +226,11 @@ impl Worker {
             // It may be new.
             self.executor.own_interfaces.promote_secondaries(&link.name);
         }
+        if let Fact::Link(link) = &fact
+            && !self.engine.has_interface(&link.name)
+        {
+            self.report(Report::Interfaces(vec![link.name.clone()]));
+        }
         self.executor.seen(&fact);
         let removed = match &fact {
             Fact::AddressGone(gone) | Fact::AddressSwept(gone) => Some(*gone),
