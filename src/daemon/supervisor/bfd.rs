@@ -20,7 +20,7 @@ use tracing::error;
 use super::handover::OpenBfd;
 use super::heritage::has_hung_up;
 use crate::config::model::Model;
-use crate::daemon::bfd_worker::protocol::{Config, ENCLOSED, Order, WAITS};
+use crate::daemon::bfd_worker::protocol::{Config, ENCLOSED, Order, Problems, WAITS};
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::exec::{self, LeftOpen};
 use crate::daemon::process::respawn::Restarts;
@@ -36,7 +36,7 @@ const RELIEF: Duration = Duration::from_millis(5);
 
 /// A process, and by what it shows that it does not hang.
 struct Member {
-    child: Child<Order, ()>,
+    child: Child<Order, Problems>,
     sign: StateFile,
 }
 
@@ -72,12 +72,20 @@ pub(in crate::daemon) struct Before {
     pub(super) speaker: Option<(Pid, OwnedFd)>,
 }
 
-/// Which of them has ended.
-enum Ended {
-    Speaker(ExitStatus),
-    Successor(ExitStatus),
-    /// The time has come to look after them.
-    None,
+/// What the supervisor has to act on.
+pub(in crate::daemon) enum BfdEvent {
+    /// Another BFD process is active, or none.
+    Replaced,
+    /// The active process reported the problems of its sessions.
+    Problems(Problems),
+}
+
+/// Why [`Bfd::wake`] returned.
+enum Wake {
+    Speaker(ChildEvent<Problems>),
+    SuccessorEnded(ExitStatus),
+    /// A timer expired.
+    Timer,
 }
 
 impl Bfd {
@@ -163,16 +171,17 @@ impl Bfd {
         self.speaker.as_ref().and_then(|member| member.child.pid())
     }
 
-    /// Waits until another one speaks, or none does. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) {
+    /// Waits until the active process is replaced or sends a report. Cancel-safe.
+    pub(in crate::daemon) async fn next(&mut self) -> BfdEvent {
         while self.told == self.pid() {
-            match self.ended().await {
-                Ended::None => {}
-                Ended::Successor(status) => {
+            match self.wake().await {
+                Wake::Timer => {}
+                Wake::Speaker(ChildEvent::Report(problems)) => return BfdEvent::Problems(problems),
+                Wake::SuccessorEnded(status) => {
                     let lived = lived(self.successor.take());
                     self.died(&status, lived);
                 }
-                Ended::Speaker(status) => {
+                Wake::Speaker(ChildEvent::Ended(status)) => {
                     let lived = lived(self.speaker.take());
                     self.speaker = self.successor.take();
                     self.died(&status, lived);
@@ -180,6 +189,7 @@ impl Bfd {
             }
         }
         self.told = self.pid();
+        BfdEvent::Replaced
     }
 
     fn died(&mut self, status: &ExitStatus, lived: Duration) {
@@ -192,13 +202,13 @@ impl Bfd {
         }
     }
 
-    async fn ended(&mut self) -> Ended {
+    async fn wake(&mut self) -> Wake {
         let now = kernel::now();
         if let Some(at) = self.restarts.at()
             && at <= now
         {
             self.start();
-            return Ended::None;
+            return Wake::Timer;
         }
         self.relieve();
         let speaks = self.speaker.as_ref().and_then(|member| member.sign.last_sign()) > Some(WAITS);
@@ -210,8 +220,8 @@ impl Bfd {
         let look = [heartbeat, self.restarts.at(), relief].into_iter().flatten().min();
         tokio::select! {
             biased;
-            status = end_of(&mut self.speaker) => return Ended::Speaker(status),
-            status = end_of(&mut self.successor) => return Ended::Successor(status),
+            event = event_of(&mut self.speaker) => return Wake::Speaker(event),
+            status = end_of(&mut self.successor) => return Wake::SuccessorEnded(status),
             () = tokio::time::sleep(look.map_or(Duration::ZERO, |at| at.since(now))), if look.is_some() => {}
         }
         if let Some(Member { child, sign }) = &mut self.speaker
@@ -221,7 +231,7 @@ impl Bfd {
             error!("the BFD process hangs; killing it");
             child.kill();
         }
-        Ended::None
+        Wake::Timer
     }
 
     /// Ends the process of the program before this one when ours waits for that: neighbours notice nothing. Without
@@ -289,10 +299,14 @@ impl Bfd {
     }
 }
 
-async fn end_of(member: &mut Option<Member>) -> ExitStatus {
+async fn event_of(member: &mut Option<Member>) -> ChildEvent<Problems> {
     let Some(member) = member else { return pending().await };
+    member.child.next().await
+}
+
+async fn end_of(member: &mut Option<Member>) -> ExitStatus {
     loop {
-        if let ChildEvent::Ended(status) = member.child.next().await {
+        if let ChildEvent::Ended(status) = event_of(member).await {
             return status;
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tracing::{debug, error, info};
 
-use super::bfd::Bfd;
+use super::bfd::{Bfd, BfdEvent};
 use super::candidate::Tried;
 use super::checkers::{Checkers, Wanted};
 use super::control::{Asked, Control};
@@ -109,8 +109,7 @@ pub(in crate::daemon) struct Supervisor<'a> {
 enum Wake {
     Vrrp(ChildEvent<Report>),
     Checkers(Wanted),
-    /// Another process speaks BFD, or none.
-    Bfd,
+    Bfd(BfdEvent),
     Asked(Asked),
     /// Somebody who may steer wants something.
     Ordered(Ordered),
@@ -175,7 +174,8 @@ impl Supervisor<'_> {
                     self.worker_ended(status)?;
                 }
                 Wake::Checkers(wanted) => self.serve(wanted),
-                Wake::Bfd => self.pid_files.note_bfd(self.bfd.pid()),
+                Wake::Bfd(BfdEvent::Replaced) => self.pid_files.note_bfd(self.bfd.pid()),
+                Wake::Bfd(BfdEvent::Problems(problems)) => self.control.set_bfd_problems(problems),
                 Wake::Asked(Asked::Instances(first)) => self.vrrp.child.order(&Order::Look(first)),
                 Wake::Asked(Asked::Somebody) => self.let_answer(),
                 Wake::Asked(Asked::Orders(orders)) => self.obey_bus(orders),
@@ -207,7 +207,7 @@ impl Supervisor<'_> {
             // First: a storm of signals must not hide that it is dead.
             event = self.vrrp.child.next(), if pause.is_none() => Wake::Vrrp(event),
             // Its neighbours wait for milliseconds.
-            () = self.bfd.next() => Wake::Bfd,
+            event = self.bfd.next() => Wake::Bfd(event),
             wanted = self.checkers.next() => Wake::Checkers(wanted),
             asked = self.control.next() => Wake::Asked(asked),
             (then, result) = self.duties.written() => Wake::Written(then, result),
