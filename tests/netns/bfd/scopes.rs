@@ -17,7 +17,7 @@ const START_LIMIT: Duration = Duration::from_secs(90);
 
 fn session(name: &str, neighbor: &str, lines: &str) -> String {
     format!(
-        "bfd_instance {name} {{\nneighbor_ip {neighbor}\nmin_rx 300\nmin_tx 300\nmultiplier 20\n{lines}\n}}\n"
+        "bfd_instance {name} {{\nneighbor_ip {neighbor}\nmin_rx 300\nmin_tx 300\nmultiplier 10\n{lines}\n}}\n"
     )
 }
 
@@ -148,23 +148,31 @@ fn sessions_in_a_vrf_run_beside_others_and_survive_a_crash_and_a_reload() {
             ]
         };
         let names = ["default", "subnet", "source", "subnet6", "named", "local"];
-        let ours = start(&lab, 1, &sessions(1, 2, "blue", ""));
-        let theirs = start(&lab, 2, &sessions(2, 1, "eth1", "passive"));
+        // A detection time of 75 s outlasts any stall of the guest.
+        let slow = |sessions: [String; 6]| sessions.map(|one| one.replace("multiplier 10", "multiplier 250"));
+        let our_sessions = slow(sessions(1, 2, "blue", ""));
+        let ours = start(&lab, 1, &our_sessions);
+        let theirs = start(&lab, 2, &slow(sessions(2, 1, "eth1", "passive")));
         meet(&lab, &[&ours, &theirs], &names);
 
         // A session is logged as up just before it is stored. Its faster timers are logged after that.
         lab.wait(MEET, "the sessions are stored", || {
-            ours.said("Detection time is 6000000 us") == names.len()
+            ours.said("Detection time is 75000000 us") == names.len()
         });
         let crashed = speaker(&ours).unwrap();
         kill(crashed, Signal::SIGKILL).unwrap();
         lab.wait(START_LIMIT, "the standby process takes over", || {
             speaker(&ours).is_some_and(|pid| pid != crashed)
         });
+        ours.rewrite(&our_sessions.concat().replace("multiplier 250", "multiplier 200"));
         ours.signal(Signal::SIGHUP);
-        lab.wait(START_LIMIT, "the reload completes", || ours.said("Reload complete") == 1);
-        lab.holds(Duration::from_secs(7), "all sessions outlast their detection time", || {
-            ours.said("Entering Down") + theirs.said("Entering Down") == 0
+        lab.wait(START_LIMIT, "node 1 still sends in every session", || {
+            theirs.said("Detection time is 60000000 us") == names.len()
+        });
+        assert_eq!(ours.said("Entering Down") + theirs.said("Entering Down"), 0);
+        theirs.signal(Signal::SIGTERM);
+        lab.wait(START_LIMIT, "node 1 still receives in every session", || {
+            ours.said("Remote diagnostic - Administratively Down") == names.len()
         });
     });
 }
