@@ -16,7 +16,7 @@ use super::table_watch::TableWatch;
 use super::traffic::TrafficWatch;
 use super::turns::Turns;
 use crate::bfd;
-use crate::checker::Means;
+use crate::checker::{Means, Vips};
 use crate::cli::ProgramName;
 use crate::config::model::{GlobalDefs, Model};
 use crate::daemon::bfd_worker::Listener;
@@ -197,7 +197,8 @@ impl Worker {
             sign,
             looks: Looks::new().doing("look at real servers")?,
             scripts: Scripts::default(),
-            means: Means::new(permissions.clone(), model.global.balancing.tls.clone()),
+            means: Means::new(permissions.clone(), model.global.balancing.tls.clone())
+                .with_vips(Vips::of(&model)),
             fifos: FifoWriters::default(),
             dumps,
             files,
@@ -353,7 +354,8 @@ impl Worker {
         let config = if differ.is_some() { config } else { config.whole() };
         let WorkerConfig { model, permissions, fifos, .. } = config;
         self.traffic.follow(&model.global.snmp);
-        self.means = Means::new(permissions.clone(), model.global.balancing.tls.clone());
+        self.means =
+            Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(Vips::of(&model));
         self.scripts.set_permissions(permissions);
         self.fifos.reopen(&fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
