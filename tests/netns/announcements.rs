@@ -153,17 +153,20 @@ fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
         // A reload reads all pending notifications, so the worker has seen both deletions afterwards.
         reload(&text, 1);
 
-        let capture = Capture::start(&lab);
-        let count = |address: &str| {
-            capture.frames().announcements.iter().filter(|sent| sent.address == address).count()
+        // The addresses announced by `trigger` and by the delayed bursts and refreshes of the next three seconds.
+        let announced = |trigger: &dyn Fn()| {
+            let capture = Capture::start(&lab);
+            trigger();
+            lab.holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
+            let sent = capture.frames().announcements;
+            ["10.0.0.111", "2001:db8::111", "10.0.0.112"]
+                .map(|address| sent.iter().any(|one| one.address == address))
         };
-        // Two bursts of five for the new address, two for the lower-priority advert, and refreshes.
-        reload(&text.replace("10.0.0.112/32", "10.0.0.113/32\n10.0.0.112/32"), 2);
-        Wire::new(&lab.bridge, "br0").send(&losing_advert(1));
-        lab.wait(LIMIT, "the remaining address is announced", || count("10.0.0.112") > 16);
-        assert_eq!((count("10.0.0.111"), count("2001:db8::111")), (0, 0));
-
-        node.place().ip("address add 10.0.0.111/32 dev eth0");
-        lab.wait(LIMIT, "refreshes include the address again", || count("10.0.0.111") > 0);
+        let add_address_and_send_advert = || {
+            reload(&text.replace("10.0.0.112/32", "10.0.0.113/32\n10.0.0.112/32"), 2);
+            Wire::new(&lab.bridge, "br0").send(&losing_advert(1));
+        };
+        assert_eq!(announced(&add_address_and_send_advert), [false, false, true]);
+        assert_eq!(announced(&|| node.place().ip("address add 10.0.0.111/32 dev eth0")), [true, false, true]);
     });
 }
