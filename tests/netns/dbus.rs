@@ -175,29 +175,31 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
 
 #[test]
 fn every_call_that_the_bus_policy_allows_is_executed() {
-    let (lab, mut bus) = (Lab::new(1), Bus::new());
-    bus.begin(&lab);
-    let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
-    lab.wait(LIMIT, "MASTER is signalled", || bus.told().0.last().is_some_and(|state| state == "2"));
-    assert_eq!(bus.told().1, words(&["Started"]));
-    let reload = "org.keepalived.Vrrp1.Vrrp.ReloadConfig";
-    let refusal = bus.call(DENIED_USER, DAEMON, reload, &[]);
-    assert!(refusal.contains("org.freedesktop.DBus.Error.AccessDenied"), "{refusal}");
-    for (path, member, line) in [
-        (INSTANCE, "org.keepalived.Vrrp1.Instance.SendGarp", "announcements asked for on D-Bus"),
-        (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintData", "Printing VRRP data on DBus request"),
-        (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintStats", "Printing VRRP stats on DBus request"),
-        (DAEMON, reload, "Reload complete"),
-    ] {
-        assert_eq!(node.said(line), 0, "{line}");
-        assert_eq!(bus.call(NOBODY, path, member, &[]), "", "{member}");
-        lab.wait(LIMIT, line, || node.said(line) == 1);
-        // While the supervisor is stopped it relays nothing, so the caller is gone before its call is read.
-        node.signal(Signal::SIGSTOP);
-        bus.call_and_disconnect(path, member);
-        node.signal(Signal::SIGCONT);
-        lab.wait(LIMIT, line, || node.said(line) == 2);
-    }
+    differs("every_call_that_the_bus_policy_allows_is_executed", || {
+        let (lab, mut bus) = (Lab::new(1), Bus::new());
+        bus.begin(&lab);
+        let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
+        lab.wait(LIMIT, "MASTER is signalled", || bus.told().0.last().is_some_and(|state| state == "2"));
+        assert_eq!(bus.told().1, words(&["Started"]));
+        let reload = "org.keepalived.Vrrp1.Vrrp.ReloadConfig";
+        let refusal = bus.call(DENIED_USER, DAEMON, reload, &[]);
+        assert!(refusal.contains("org.freedesktop.DBus.Error.AccessDenied"), "{refusal}");
+        for (path, member, line) in [
+            (INSTANCE, "org.keepalived.Vrrp1.Instance.SendGarp", "announcements asked for on D-Bus"),
+            (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintData", "Printing VRRP data on DBus request"),
+            (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintStats", "Printing VRRP stats on DBus request"),
+            (DAEMON, reload, "Reload complete"),
+        ] {
+            assert_eq!(node.said(line), 0, "{line}");
+            assert_eq!(bus.call(NOBODY, path, member, &[]), "", "{member}");
+            lab.wait(LIMIT, line, || node.said(line) == 1);
+            // While the supervisor is stopped it relays nothing, so the caller is gone before its call is read.
+            node.signal(Signal::SIGSTOP);
+            bus.call_and_disconnect(path, member);
+            node.signal(Signal::SIGCONT);
+            lab.wait(LIMIT, line, || node.said(line) == 2);
+        }
+    });
 }
 
 #[test]
@@ -222,44 +224,54 @@ fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
 
 #[test]
 fn state_follows_the_instance_when_a_reload_changes_names() {
-    let configuration = |instances: &[(&str, u8, &str)]| {
-        let blocks = instances.iter().map(|(name, vrid, more)| {
+    differs("state_follows_the_instance_when_a_reload_changes_names", || {
+        let configuration = |instances: &[(&str, u8, &str)]| {
+            let blocks = instances.iter().map(|(name, vrid, more)| {
             format!(
                 "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\nadvert_int 0.1\n{more}\n\
-                 virtual_ipaddress {{\n10.0.0.{vrid}/24\n}}\n}}\n"
+                     virtual_ipaddress {{\n10.0.0.{vrid}/24\n}}\n}}\n"
             )
         });
-        format!("global_defs {{\nvrrp_version 3\nenable_dbus\n}}\n{}", blocks.collect::<Vec<_>>().concat())
-    };
-    let faulty = "track_interface {\nlo weight 0 reverse\n}";
-    let (lab, mut bus) = (Lab::new(1), Bus::new());
-    bus.begin(&lab);
-    let before = [("a", 51, ""), ("b", 52, faulty), ("c", 53, ""), ("d", 54, "notify_deleted")];
-    let node = bus.start(&lab, 1, &configuration(&before));
-    let last_status_is = |vrid, status: &str| bus.statuses(vrid).last().is_some_and(|last| last == status);
-    lab.wait(LIMIT, "all have settled", || {
-        [(51, "2"), (52, "3"), (53, "2"), (54, "2")]
-            .iter()
-            .all(|(vrid, status)| last_status_is(*vrid, status))
+            format!(
+                "global_defs {{\nvrrp_version 3\nenable_dbus\n}}\n{}",
+                blocks.collect::<Vec<_>>().concat()
+            )
+        };
+        let faulty = "track_interface {\nlo weight 0 reverse\n}";
+        let (lab, mut bus) = (Lab::new(1), Bus::new());
+        bus.begin(&lab);
+        let before = [("a", 51, ""), ("b", 52, faulty), ("c", 53, ""), ("d", 54, "notify_deleted")];
+        let node = bus.start(&lab, 1, &configuration(&before));
+        let last_status_is =
+            |vrid, status: &str| bus.statuses(vrid).last().is_some_and(|last| last == status);
+        lab.wait(LIMIT, "all have settled", || {
+            [(51, "2"), (52, "3"), (53, "2"), (54, "2")]
+                .iter()
+                .all(|(vrid, status)| last_status_is(*vrid, status))
+        });
+        let signalled = [51, 52].map(|vrid| bus.statuses(vrid));
+
+        node.rewrite(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("c", 55, "")]));
+        node.signal(Signal::SIGHUP);
+        lab.wait(LIMIT, "the new instance is MASTER", || bus.statuses(55) == words(&["1", "2"]));
+        assert!(last_status_is(53, "3") && last_status_is(54, "97"), "{}", bus.said());
+        assert_eq!([51, 52].map(|vrid| bus.statuses(vrid)), signalled);
+        let assert_states = || {
+            assert_eq!(
+                [51, 52, 55].map(|vrid| bus.name_and_state(vrid)),
+                ["b Master", "a Fault", "c Master"]
+            );
+            let [b, a] = ["b", "a"].map(|name| ask(&node, &["why", name]).1);
+            assert!(b.contains("BACKUP -> MASTER") && !a.contains("BACKUP -> MASTER"), "{b}\n{a}");
+        };
+        assert_states();
+
+        // A new control process learns the states from the supervisor's history.
+        let log = node.log();
+        let pid =
+            log.lines().find_map(|line| line.split_once("Starting Control child process, pid=")).unwrap().1;
+        kill(Pid::from_raw(pid.parse().unwrap()), Signal::SIGKILL).unwrap();
+        lab.wait(LIMIT, "it is back on the bus", || bus.told().1.ends_with(&words(&["Reloaded", "Started"])));
+        assert_states();
     });
-    let signalled = [51, 52].map(|vrid| bus.statuses(vrid));
-
-    node.rewrite(&configuration(&[("b", 51, ""), ("a", 52, faulty), ("c", 55, "")]));
-    node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the new instance is MASTER", || bus.statuses(55) == words(&["1", "2"]));
-    assert!(last_status_is(53, "3") && last_status_is(54, "97"), "{}", bus.said());
-    assert_eq!([51, 52].map(|vrid| bus.statuses(vrid)), signalled);
-    let assert_states = || {
-        assert_eq!([51, 52, 55].map(|vrid| bus.name_and_state(vrid)), ["b Master", "a Fault", "c Master"]);
-        let [b, a] = ["b", "a"].map(|name| ask(&node, &["why", name]).1);
-        assert!(b.contains("BACKUP -> MASTER") && !a.contains("BACKUP -> MASTER"), "{b}\n{a}");
-    };
-    assert_states();
-
-    // A new control process learns the states from the supervisor's history.
-    let log = node.log();
-    let pid = log.lines().find_map(|line| line.split_once("Starting Control child process, pid=")).unwrap().1;
-    kill(Pid::from_raw(pid.parse().unwrap()), Signal::SIGKILL).unwrap();
-    lab.wait(LIMIT, "it is back on the bus", || bus.told().1.ends_with(&words(&["Reloaded", "Started"])));
-    assert_states();
 }

@@ -52,6 +52,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("only_root_and_the_group_of_the_file_may_steer", "nobody can order anything but by signals"),
     ("a_dead_control_process_costs_nothing_and_has_a_successor", "nobody can ask it"),
     ("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", "it looks for a bus only once"),
+    ("every_call_that_the_bus_policy_allows_is_executed", "its log lines differ"),
+    ("state_follows_the_instance_when_a_reload_changes_names", "it has no `why` command"),
     ("of_two_daemons_the_second_gets_the_name_when_the_first_ends", "it has other words for it"),
     ("where_programs_hear_of_the_node_somebody_is_always_there_to_tell_them", "nobody can ask it"),
     (

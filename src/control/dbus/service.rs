@@ -217,7 +217,7 @@ impl<'s> Connection<'s> {
         }
     }
 
-    /// Forwards a method call to the supervisor. As in keepalived, the reply does not wait for the result.
+    /// Forwards a method call to the supervisor. The reply does not wait for the result.
     ///
     /// The bus has already applied its policy to the call. A second check of the sender would override that policy, and
     /// would fail for callers that disconnect without waiting for the reply.
