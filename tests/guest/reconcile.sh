@@ -56,6 +56,7 @@ eventually "one rejected service does not cost the virtual IP" "ip -br address s
 eventually "status --check warns with the cause" "status --check" "^WARNING - .*10.0.0.101:82/tcp: .*engine not found"
 configured=$(table)
 
+ipvsadm --stop-daemon master
 ipvsadm -D -t 10.0.0.101:81
 ipvsadm -E -t 10.0.0.101:80 -s wrr
 ipvsadm -e -t 10.0.0.101:80 -r 10.1.1.2:80 -m -w 5
@@ -63,6 +64,7 @@ eventually "status shows a deleted service" status "^10.0.0.101:81/tcp +DOWN .*m
 check "status shows a changed weight" "$(status)" "^  10.1.1.2:80 +UP .* 5 .1."
 kill -HUP $(cat /tmp/$name.p)
 eventually "a reload of the same file restores the table" table "^$configured$"
+check "and the stopped sync daemon" "$(ipvsadm -L --daemon)" "^master sync daemon"
 check "the rejection is logged once" "$(log | grep -c 'IPVS cmd')" "^1$"
 check "a supported tunnel causes no warning" "$(log | grep -c 'tunnel type')" "^0$"
 

@@ -60,10 +60,12 @@ impl Synchronisation {
         self.link.is_some_and(|link| link.index() == index)
     }
 
-    /// Lets it be as these settings say.
+    /// Sets the configuration for the next [`Self::settle`].
     pub(super) fn set(&mut self, settings: Option<model::SyncDaemon>) {
-        if settings.is_some() && self.running.as_ref().is_some_and(Vec::is_empty) {
-            // A daemon that was killed may have left one, which would be in the way.
+        // Ask the kernel again: a killed daemon may have left sync daemons running, or `ipvsadm` may have stopped ours.
+        // With changed settings they are restarted anyway.
+        let is_unchanged = settings == self.settings;
+        if settings.is_some() && (is_unchanged || self.running.as_ref().is_some_and(Vec::is_empty)) {
             self.running = None;
         }
         self.settings = settings;
