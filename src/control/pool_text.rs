@@ -96,7 +96,13 @@ pub(super) fn result(check: &CheckResult, now: DateTime<Utc>) -> String {
     };
     let ago =
         check.at.map_or_else(String::new, |at| format!(", {} s ago", (now - at.0).num_seconds().max(0)));
-    let forgiven = if check.up && check.result == "failed" { ", tried again before it counts" } else { "" };
+    let forgiven = if check.unproven {
+        ", takes effect only after its first success"
+    } else if check.up && check.result == "failed" {
+        ", tried again before it counts"
+    } else {
+        ""
+    };
     format!("{} {}: {found}{ago}{forgiven}", check.check, plain(&check.target))
 }
 

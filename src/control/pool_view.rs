@@ -100,6 +100,9 @@ pub struct CheckResult {
     pub target: String,
     /// Whether the real server may get traffic as far as it is concerned: first failures may be forgiven.
     pub up: bool,
+    /// It has never succeeded, and has no effect until it does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unproven: bool,
     /// `passed`, `failed`, `unknown` (something on this host went wrong) or `waiting` for the first look.
     pub result: String,
     /// When.

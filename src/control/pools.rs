@@ -194,6 +194,7 @@ fn shown_check(check: &CheckStatus, time: &impl Fn(Instant) -> Timestamp) -> Che
         check: check.keyword.clone(),
         target: check.target.clone(),
         up: check.is_up,
+        unproven: check.is_unproven,
         result: result.to_owned(),
         at: last.and_then(|last| last.at).map(time),
         detail: last.map_or_else(String::new, |last| last.words.clone()),

@@ -17,8 +17,13 @@ fn time(at: Instant) -> Timestamp {
 
 fn real(name: &str, is_up: bool, words: &str) -> Piece {
     let last = Finding { at: Some(at(1000)), passed: Some(is_up), words: words.to_owned() };
-    let check =
-        CheckStatus { keyword: "TCP_CHECK".to_owned(), target: name.to_owned(), is_up, last: Some(last) };
+    let check = CheckStatus {
+        keyword: "TCP_CHECK".to_owned(),
+        target: name.to_owned(),
+        is_up,
+        is_unproven: false,
+        last: Some(last),
+    };
     Piece::Real(RealStatus {
         name: name.to_owned(),
         serving: if is_up { Serving::Up } else { Serving::Down },

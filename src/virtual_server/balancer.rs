@@ -14,6 +14,7 @@ use super::mails::Mails;
 use super::orders::Orders;
 use super::plan::{Whole, plans, plans_of};
 use super::pool::{Pool, settle};
+use super::proven::Proven;
 use super::reconcile;
 use super::start::Start;
 use super::table::{Outage, Table};
@@ -36,6 +37,7 @@ pub struct Balancer {
     /// When each check runs next.
     due: BTreeSet<(Instant, CheckId)>,
     pub(super) facts: Facts,
+    proven: Proven,
     mails: Mails,
     next_id: u32,
     /// This is the daemon's first checker process, so nothing in the table has been reported yet.
@@ -97,6 +99,7 @@ impl Balancer {
             checks: FxHashMap::default(),
             due: BTreeSet::new(),
             facts: Facts::default(),
+            proven: Proven::default(),
             mails: Mails::default(),
             next_id: 0,
             is_daemon_start: false,
@@ -148,6 +151,11 @@ impl Balancer {
     /// Records the kernel's current table for status reports, without changing it.
     pub fn observe_table(&mut self, entries: &[TableEntry]) {
         reconcile::observe(&mut self.table, &self.pools, entries);
+    }
+
+    /// The `MISC_CHECK` commands that have taken effect by succeeding.
+    pub fn proven(&mut self) -> &mut Proven {
+        &mut self.proven
     }
 
     /// Hears of an event, and appends what is to be done.
@@ -245,7 +253,8 @@ impl Balancer {
 
     pub(super) fn new_check(&mut self, plan: CheckPlan, birth: Birth) -> Check {
         let id = CheckId(self.new_id());
-        let mut check = Check::new(id, plan, birth);
+        let is_unproven = self.proven.is_unproven(&plan);
+        let mut check = Check::new(id, plan, birth, is_unproven);
         match &check.plan.subject {
             Subject::Looks { .. } => {}
             Subject::File { path, .. } => {
@@ -392,6 +401,7 @@ impl Balancer {
         let member = &pool.reals[real];
         let Some(check) = member.checks.iter().find(|check| check.id == id) else { return };
         words::log(Names { real: &member.plan.member.name(), server: &pool.plan.name }, check, news);
+        self.proven.record(&check.plan, news);
         let mail = match news {
             News::Passed { was_up: false, .. } => Some(words::mail(check, None)),
             // keepalived tells of the first success of programs alone.
@@ -400,6 +410,7 @@ impl Balancer {
             News::Half(_)
             | News::Passed { .. }
             | News::Forgiven(_)
+            | News::Ignored { .. }
             | News::Failed { .. }
             | News::Unknown { .. } => None,
         };

@@ -32,6 +32,8 @@ pub(super) enum News {
     Passed { was_up: bool, is_first: bool },
     /// A failure that is forgiven for now.
     Forgiven(String),
+    /// A failure of a check that has never succeeded and has no effect until it does.
+    Ignored { why: String, is_first: bool },
     /// It has failed.
     Failed {
         why: String,
@@ -56,6 +58,8 @@ pub(super) struct Check {
     pub(super) is_up: bool,
     /// Its first failure counts.
     on_trial: bool,
+    /// It has never succeeded, and its failures are ignored until it does.
+    pub(super) is_unproven: bool,
     /// It has had a result.
     pub(super) is_judged: bool,
     /// Failures in a row.
@@ -95,13 +99,16 @@ enum Says {
 }
 
 impl Check {
-    pub(super) fn new(id: CheckId, plan: CheckPlan, birth: Birth) -> Self {
+    /// `is_unproven` makes it ignore failures until its first success.
+    pub(super) fn new(id: CheckId, plan: CheckPlan, birth: Birth, is_unproven: bool) -> Self {
         let alpha = plan.rhythm.alpha && birth != Birth::Trusted;
         let forgives = matches!(&plan.subject, Subject::Looks { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Smtp { .. }));
         Self {
             id,
-            is_up: birth != Birth::Fallen && !alpha,
+            // An unproven check cannot be why its server was down, and waiting for it to pass might take forever.
+            is_up: (birth != Birth::Fallen || is_unproven) && !alpha,
+            is_unproven,
             on_trial: birth == Birth::OnTrial && !forgives,
             is_judged: false,
             failures: 0,
@@ -169,6 +176,7 @@ impl Check {
         if self.failures == 0 && self.plan.rhythm.delay_loop != plan.rhythm.delay_loop {
             self.next = None;
         }
+        self.is_unproven &= plan.rhythm.unproven;
         self.plan = plan;
     }
 
@@ -180,7 +188,10 @@ impl Check {
         self.last = Some(Look { began: since, ended: now, step: self.step, outcome: outcome.clone() });
         let before = self.unknown.take();
         let (pause, news) = match outcome {
+            // `misc_dynamic` maps exit status 2 to weight 0, but shells and grep exit with 2 on a usage error.
+            Outcome::Passed { weight: Some(0) } if self.is_unproven => self.ignore("weight 0".to_owned()),
             Outcome::Passed { weight } => self.passed(weight),
+            Outcome::Failed(why) if self.is_unproven => self.ignore(why),
             Outcome::Failed(why) => self.failed(why),
             Outcome::Unknown(why) => {
                 let again = before.as_deref() == Some(&*why);
@@ -214,8 +225,14 @@ impl Check {
         (self.plan.rhythm.delay_loop, self.is_well())
     }
 
-    fn is_well(&mut self) -> News {
+    fn ignore(&mut self, why: String) -> (Duration, News) {
         let is_first = !std::mem::replace(&mut self.is_judged, true);
+        (self.plan.rhythm.delay_loop, News::Ignored { why, is_first })
+    }
+
+    fn is_well(&mut self) -> News {
+        let was_unproven = std::mem::take(&mut self.is_unproven);
+        let is_first = !std::mem::replace(&mut self.is_judged, true) || was_unproven;
         self.on_trial = false;
         News::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }

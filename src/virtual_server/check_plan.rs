@@ -29,6 +29,8 @@ pub(super) struct Rhythm {
     /// It fails until it has passed.
     pub(super) alpha: bool,
     pub(super) log_all_failures: bool,
+    /// Failures are ignored until the first success, because keepalived would disable the check.
+    pub(super) unproven: bool,
 }
 
 /// What decides.
@@ -60,6 +62,13 @@ impl Probes {
 
     pub(super) fn count(&self) -> usize {
         1 + self.others.len()
+    }
+}
+
+impl CheckPlan {
+    /// The command of a `MISC_CHECK` that takes effect only after its first success.
+    pub(super) fn unproven_command(&self) -> Option<&Command> {
+        self.subject.program().filter(|_| self.rhythm.unproven).map(|(command, _)| command)
     }
 }
 
@@ -128,7 +137,9 @@ impl Origin<'_> {
             }
             Checker::Misc(check) => {
                 let kind = self.misc(check);
-                one(&check.schedule, MISC, &Connection::default(), kind)
+                let mut plan = one(&check.schedule, MISC, &Connection::default(), kind)?;
+                plan.rhythm.unproven = check.unproven;
+                Some(plan)
             }
             Checker::Http(check) => self.http(check),
             Checker::File(check) => {
@@ -156,6 +167,7 @@ impl Origin<'_> {
             log_all_failures: schedule
                 .log_all_failures
                 .unwrap_or(self.model.global.balancing.log_all_failures),
+            unproven: false,
         }
     }
 

@@ -22,6 +22,8 @@ pub struct CheckStatus {
     pub target: String,
     /// Whether the real server may get traffic as far as it is concerned.
     pub is_up: bool,
+    /// It has never succeeded, and has no effect until it does.
+    pub is_unproven: bool,
     /// What the last look found; `None` before the first one has ended.
     pub last: Option<Finding>,
 }
@@ -80,7 +82,13 @@ impl Check {
                 (keyword(&probe.kind), target(probe), self.last.as_ref().map(finding))
             }
         };
-        CheckStatus { keyword: keyword.to_owned(), target, is_up: self.is_up, last }
+        CheckStatus {
+            keyword: keyword.to_owned(),
+            target,
+            is_up: self.is_up,
+            is_unproven: self.is_unproven,
+            last,
+        }
     }
 }
 

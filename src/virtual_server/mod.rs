@@ -22,6 +22,7 @@ mod orders;
 mod plan;
 mod pool;
 mod probe;
+mod proven;
 mod receiving;
 mod reconcile;
 mod rejections;
@@ -51,6 +52,7 @@ pub use ipvs::{
 pub use names::titles;
 pub use orders::{ServerOrder, ServerTask};
 pub use probe::{CheckId, HttpProbe, Probe, ProbeKind, Target};
+pub use proven::Proven;
 pub use snapshot::{CheckStanding, RealStanding, ServerStanding, Standing};
 pub use status::{Part, Piece, Place, RealStatus, ServerStatus};
 pub use table::Outage;

@@ -1,6 +1,6 @@
 //! What the log and mails say of a check, in keepalived's words.
 
-use tracing::info;
+use tracing::{info, warn};
 
 use super::check::{Check, News};
 use super::check_plan::Subject;
@@ -50,7 +50,17 @@ pub(super) fn log(names: Names<'_>, check: &Check, news: &News) {
             log_try(names, check, probe, why);
             log_reason(names, probe, why);
         }
-        News::Half(_) | News::Passed { .. } | News::Forgiven(_) | News::Failed { .. } => {}
+        News::Ignored { why, is_first: true } => {
+            let Names { real, server } = names;
+            warn!(
+                "MISC_CHECK for [{real} VS {server}] failed ({why}); it takes effect only after its first success"
+            );
+        }
+        News::Half(_)
+        | News::Passed { .. }
+        | News::Forgiven(_)
+        | News::Ignored { .. }
+        | News::Failed { .. } => {}
         News::Unknown { again: true, .. } if !all => {}
         News::Unknown { why, .. } => info!("{} for {}: {why}. Rescheduling.", kind(probe), names.real),
     }

@@ -23,3 +23,4 @@ mod status;
 mod storm;
 mod successor;
 mod table;
+mod unproven;

@@ -82,14 +82,22 @@ fn left_out_by_keepalived(
     context: &mut Context<'_>,
 ) -> bool {
     let Test::Run(command) = &script.test else { return false };
-    let Some(program) = command.argv.first() else { return false };
-    let default = context.host.account(DEFAULT_USER, None).then_some(DEFAULT_USER);
-    let named = command.account.as_ref().or(global.model.script_user.as_ref());
-    let user = named.map(|account| account.user.as_str()).or(default);
-    let Some(why) = context.host.left_out(program, user) else { return false };
+    let Some(why) = disabled_by_keepalived(command, global, context) else { return false };
     let what = format!("`{}` counts from its first success on: keepalived {why}", script.name);
     context.problems.add(place, Fault::Remark { keyword: "vrrp_script", what });
     true
+}
+
+/// Why keepalived would disable a check with this command although vrrpd can run it, and what to write instead.
+pub(super) fn disabled_by_keepalived(
+    command: &Command,
+    global: &GlobalDraft,
+    context: &Context<'_>,
+) -> Option<String> {
+    let default = context.host.account(DEFAULT_USER, None).then_some(DEFAULT_USER);
+    let named = command.account.as_ref().or(global.model.script_user.as_ref());
+    let user = named.map(|account| account.user.as_str()).or(default);
+    context.host.left_out(command.argv.first()?, user)
 }
 
 pub(super) fn program(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::scripts::{self, is_tried};
 use crate::config::context::Context;
@@ -33,13 +33,19 @@ pub(super) fn complete(
         let mut places = std::mem::take(&mut draft.commands);
         let Some(mut server) = (Block { draft, entries: &[], context }).run(groups) else { continue };
         let mut missing = Vec::new();
+        let mut usable = FxHashMap::default();
         for command in server.commands() {
             let place = places.next(&command.argv).unwrap_or(place);
             let (is_tried, runs) = script(command, place, global, context);
             used = used.or(is_tried.then_some(place));
-            missing.extend((!runs).then(|| (command.clone(), place)));
+            if runs {
+                usable.entry(command.clone()).or_insert(place);
+            } else {
+                missing.push((command.clone(), place));
+            }
         }
         leave_out(&mut server, &missing, context);
+        mark_unproven(&mut server, usable, global, context);
         context.defined.virtual_servers.push((place, None));
         done.push(server);
     }
@@ -71,6 +77,30 @@ fn leave_out(server: &mut VirtualServer, commands: &[(Command, Position)], conte
             }
             _ => true,
         });
+    }
+}
+
+/// Marks each `MISC_CHECK` that keepalived would disable. It has never run, may always fail, and would then empty the pool
+/// on the day of the migration. `usable` has the commands that can run, with the position for one warning each.
+fn mark_unproven(
+    server: &mut VirtualServer,
+    mut usable: FxHashMap<Command, Position>,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) {
+    // Mutable access copies a list of checks that real servers share, so lists without a program are skipped.
+    let has_program =
+        |real: &&mut RealServer| real.checkers.iter().any(|checker| matches!(checker, Checker::Misc(_)));
+    for checker in
+        server.real_servers.iter_mut().filter(has_program).flat_map(|real| real.checkers.iter_mut())
+    {
+        let Checker::Misc(check) = checker else { continue };
+        let Some(why) = scripts::disabled_by_keepalived(&check.command, global, context) else { continue };
+        check.unproven = true;
+        if let Some(place) = usable.remove(&check.command) {
+            let what = format!("takes effect only after its first success: keepalived {why}");
+            context.problems.add(place, Fault::Remark { keyword: "MISC_CHECK", what });
+        }
     }
 }
 

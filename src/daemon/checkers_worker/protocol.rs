@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::model::Command;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::vrrp_worker::protocol::WorkerConfig;
 use crate::engine::Unserved;
@@ -25,6 +26,8 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) traces: Traces,
     /// What people have ordered for real servers.
     pub(in crate::daemon) orders: Vec<ServerOrder>,
+    /// The commands of every earlier [`Report::Proven`].
+    pub(in crate::daemon) proven: Vec<Command>,
 }
 
 /// What was done to the kernel beside its table, for a successor who has to put it back or does not want it.
@@ -84,4 +87,6 @@ pub(in crate::daemon) enum Report {
     Mail(Alert),
     /// It is about to change the timeouts of connections, which are these.
     Timeouts(Timeouts),
+    /// These `MISC_CHECK` commands, which keepalived would have disabled, have succeeded and now take effect.
+    Proven(Vec<Command>),
 }

@@ -18,7 +18,7 @@ use super::turns::Turns;
 use crate::bfd;
 use crate::checker::{Means, Vips};
 use crate::cli::ProgramName;
-use crate::config::model::{GlobalDefs, Model};
+use crate::config::model::{Command, GlobalDefs, Model};
 use crate::daemon::bfd_worker::Listener;
 use crate::daemon::process::channel::{self, Receiver, Sender};
 use crate::daemon::process::doing::Doing;
@@ -103,7 +103,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     let dumps = Dumps::new(start.config);
     let mut worker = Worker::start(
         (config, start.is_first),
-        start.orders,
+        (start.orders, start.proven),
         dumps,
         ipvs,
         surroundings,
@@ -175,7 +175,7 @@ enum Wake {
 impl Worker {
     async fn start(
         (config, is_first): (WorkerConfig, bool),
-        orders: Vec<ServerOrder>,
+        (orders, proven): (Vec<ServerOrder>, Vec<Command>),
         dumps: Dumps,
         (mut ipvs, table): (Ipvs, Vec<TableEntry>),
         mut surroundings: Surroundings,
@@ -222,6 +222,7 @@ impl Worker {
         if is_first {
             worker.balancer.mark_daemon_start();
         }
+        worker.balancer.proven().extend(proven);
         worker.handle(Event::Orders(orders));
         facts.into_iter().for_each(|fact| worker.see(fact));
         numbers.into_iter().for_each(|fact| worker.handle(of_file(fact)));
@@ -245,6 +246,7 @@ impl Worker {
             }
             self.turns.tell(&mut self.reports);
             self.tell_refusals();
+            self.report_proven();
             let deadlines = [
                 self.balancer.deadline().map(together),
                 self.looks.deadline(),
@@ -469,6 +471,13 @@ impl Worker {
     fn unserved(&self) -> Option<Unserved> {
         let Outage { reason, addresses } = self.balancer.outage()?;
         Some(Unserved { reason: reason.into(), addresses })
+    }
+
+    fn report_proven(&mut self) {
+        let commands = self.balancer.proven().take_unreported();
+        if !commands.is_empty() {
+            self.report(&Report::Proven(commands));
+        }
     }
 
     fn report(&mut self, report: &Report) {

@@ -4,6 +4,7 @@
 mod succession;
 mod trace_file;
 
+use std::collections::HashSet;
 use std::future::pending;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -16,7 +17,7 @@ use tracing::{error, info};
 
 use self::trace_file::TraceFile;
 use super::server_orders::{NotTaken, ServerOrders};
-use crate::config::model::{Balancing, FirewallMarks, GlobalDefs, InstanceKey, Model};
+use crate::config::model::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
 use crate::control::{ServerDuty, ServerWish};
 use crate::daemon::checkers_worker::protocol::{Order, Report, Start, Traces};
 use crate::daemon::process::child::{Child, ChildEvent};
@@ -78,6 +79,8 @@ pub(in crate::daemon) struct Checkers {
     fault: Option<String>,
     /// What people have ordered for real servers.
     orders: ServerOrders,
+    /// `MISC_CHECK` commands that have taken effect by succeeding, for the next checker process.
+    proven: HashSet<Command>,
     /// Numbers of orders whose outcome it is to tell.
     asked: Vec<u32>,
     /// Those that it died over.
@@ -143,6 +146,7 @@ impl Checkers {
             is_master: false,
             fault: None,
             orders: ServerOrders::left_in(orders),
+            proven: HashSet::new(),
             asked: Vec::new(),
             lost: Vec::new(),
             last_status: None,
@@ -174,6 +178,12 @@ impl Checkers {
         self.config = runs.then(|| part_of(config, &self.marks));
         if self.config.is_some() {
             self.write_traces();
+        }
+        if !self.proven.is_empty() {
+            let model = self.model();
+            let configured: HashSet<_> =
+                model.virtual_servers.iter().flat_map(|server| server.commands()).collect();
+            self.proven.retain(|command| configured.contains(command));
         }
         !self.orders.all().is_empty() && {
             let model = self.model();
@@ -280,7 +290,16 @@ impl Checkers {
                 let (is_first, is_master) = (!self.has_served, self.is_master);
                 let (orphan, traces) = (self.orphan.take(), self.traces.clone());
                 let orders = self.orders.all().to_vec();
-                child.order(&Order::Run(Start { config, is_first, orphan, is_master, traces, orders }));
+                let proven = self.proven.iter().cloned().collect();
+                child.order(&Order::Run(Start {
+                    config,
+                    is_first,
+                    orphan,
+                    is_master,
+                    traces,
+                    orders,
+                    proven,
+                }));
                 match (&self.config, &before) {
                     (None, _) => child.order(&Order::RemoveAll),
                     (Some(config), Some(before)) if !config.is(before) => {
@@ -368,6 +387,7 @@ impl Checkers {
                     return Wanted::Balanced(Balanced::Except(unserved));
                 }
                 ChildEvent::Report(Report::Mail(alert)) => return Wanted::Mail(alert),
+                ChildEvent::Report(Report::Proven(commands)) => self.proven.extend(commands),
                 ChildEvent::Report(Report::Servers(part)) => return Wanted::Answer(part),
                 // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
                 ChildEvent::Report(Report::LastStatus(part)) => self.last_status = Some(part),
@@ -464,6 +484,7 @@ impl Checkers {
                         | Report::Refused(_)
                         | Report::CannotBalance(_)
                         | Report::Timeouts(_)
+                        | Report::Proven(_)
                         | Report::Servers(_)
                         | Report::Told(..)
                         | Report::Turns(_),

@@ -156,6 +156,9 @@ pub(super) struct Balancing {
     pub(super) traces: Traces,
     /// Firewall marks of virtual servers.
     pub(super) marks: Vec<((String, crate::config::model::virtual_server::Protocol), u32)>,
+    /// `MISC_CHECK` commands that have taken effect by succeeding.
+    #[serde(default)]
+    pub(super) proven: Vec<crate::config::model::Command>,
 }
 
 impl Handover {

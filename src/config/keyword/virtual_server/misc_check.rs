@@ -12,6 +12,7 @@ use crate::config::keyword::script::{Lexed, command};
 use crate::config::keyword::table::{Keyword, Table};
 use crate::config::model::virtual_server::{Checker, MiscCheck, RealServer, Schedule};
 use crate::config::model::{Account, Command};
+use crate::config::source::LONGEST_OF_KEEPALIVED;
 use crate::config::tree::Statement;
 
 type Row = Keyword<MiscDraft>;
@@ -41,6 +42,8 @@ pub(super) struct MiscDraft {
     unknown_user: bool,
     timeout: Option<Duration>,
     dynamic: bool,
+    /// keepalived cannot read a `misc_path` line of this length, and drops the check.
+    is_too_long: bool,
 }
 
 impl Scheduled for MiscDraft {
@@ -52,14 +55,20 @@ impl Scheduled for MiscDraft {
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = MiscDraft::default();
     MISC_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
-    let MiscDraft { schedule, command, account, unknown_user, timeout, dynamic } = draft;
+    let MiscDraft { schedule, command, account, unknown_user, timeout, dynamic, is_too_long } = draft;
     let Some(command) = command else {
         let what = "has no `misc_path` and is left out".to_owned();
         return context.problems.add(statement.place(), Fault::Adjusted { keyword: "MISC_CHECK", what });
     };
     if !unknown_user {
         let command = Command { account, ..command };
-        server.checkers.push(Checker::Misc(MiscCheck { schedule, command, timeout, dynamic }));
+        server.checkers.push(Checker::Misc(MiscCheck {
+            schedule,
+            command,
+            timeout,
+            dynamic,
+            unproven: is_too_long,
+        }));
     }
 }
 
@@ -70,6 +79,7 @@ fn path(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> Set {
         return Err(expected(rest, "a command with its quotes closed"));
     };
     line.warn_of_shell_syntax("misc_path");
+    draft.is_too_long = line.rest().len() > LONGEST_OF_KEEPALIVED;
     draft.command = made.map(|command| Command { account: None, ..command });
     Ok(())
 }

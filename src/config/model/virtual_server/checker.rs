@@ -240,6 +240,9 @@ pub struct MiscCheck {
     pub timeout: Option<Duration>,
     /// `misc_dynamic`: status 2 to 255 sets the weight.
     pub dynamic: bool,
+    /// keepalived would disable this check, so its failures are ignored until its first success.
+    #[serde(default)]
+    pub unproven: bool,
 }
 
 /// A number in a file that becomes a weight.

@@ -24,12 +24,14 @@ impl Checkers {
             has_served: self.has_served,
             traces: self.traces.clone(),
             marks: self.marks.given.clone().into_iter().collect(),
+            proven: self.proven.iter().cloned().collect(),
         }
     }
 
     /// Goes on where that of the program before this one was.
     pub(in crate::daemon) fn succeed(&mut self, config: &WorkerConfig, before: &Handover) {
-        let Balancing { has_served, traces, marks } = before.balancing.clone();
+        let Balancing { has_served, traces, marks, proven } = before.balancing.clone();
+        self.proven = proven.into_iter().collect();
         self.has_served = has_served;
         self.traces = traces;
         let old = &before.model.global.balancing;

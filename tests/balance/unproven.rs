@@ -1,0 +1,80 @@
+//! A `MISC_CHECK` that keepalived would have disabled takes effect only after its first success.
+
+use crate::stage::Stage;
+
+/// A command line that is too long for keepalived. Other reasons depend on the host, which these tests do not inspect.
+fn command() -> String {
+    format!("/usr/bin/check {}", "x".repeat(1100))
+}
+
+/// A real server of weight 3 with a `MISC_CHECK` that has `options`, and with `other_checks`.
+fn config(options: &str, other_checks: &str) -> String {
+    format!(
+        "virtual_server 10.0.0.1 80 {{\ndelay_loop 10\nlb_algo rr\nlb_kind NAT\nprotocol TCP\nsmtp_alert no\n\
+         real_server 10.1.0.1 80 {{\nweight 3\nMISC_CHECK {{\nmisc_path \"{}\"\n{options}\n}}\n{other_checks}\n}}\n}}\n",
+        command()
+    )
+}
+
+/// The real server's weight in the kernel after one more minute.
+fn weight(stage: &mut Stage) -> Option<u32> {
+    stage.run(60);
+    stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80")
+}
+
+#[test]
+fn failures_are_ignored_with_one_warning_until_the_first_success() {
+    let mut stage = Stage::new(&config("", ""));
+    stage.fails(&command());
+    assert_eq!(weight(&mut stage), Some(3));
+    stage.reload(&config("", ""));
+    assert_eq!(weight(&mut stage), Some(3));
+    assert_eq!(stage.log().iter().filter(|line| line.ends_with("only after its first success")).count(), 1);
+    stage.passes(&command());
+    assert_eq!(weight(&mut stage), Some(3));
+    stage.reload(&config("", ""));
+    stage.fails(&command());
+    assert_eq!(weight(&mut stage), None);
+}
+
+#[test]
+fn with_alpha_the_server_stays_out_until_the_first_success() {
+    let mut stage = Stage::new(&config("alpha", ""));
+    stage.fails(&command());
+    assert_eq!(weight(&mut stage), None);
+    stage.passes(&command());
+    assert_eq!(weight(&mut stage), Some(3));
+}
+
+#[test]
+fn a_dynamic_weight_of_zero_is_not_a_first_success() {
+    let mut stage = Stage::new(&config("misc_dynamic", ""));
+    for (reported, expected) in [(0, 3), (5, 5), (0, 0)] {
+        stage.says(&command(), reported);
+        assert_eq!(weight(&mut stage), Some(expected));
+    }
+}
+
+#[test]
+fn an_unproven_check_does_not_keep_a_recovered_server_out() {
+    let text = config("", "TCP_CHECK {\n}");
+    let mut stage = Stage::new(&text);
+    stage.fails(&command());
+    stage.fails("10.1.0.1:80");
+    assert_eq!(weight(&mut stage), None);
+    stage.replace_worker(&text);
+    assert_eq!(weight(&mut stage), None);
+    stage.passes("10.1.0.1:80");
+    assert_eq!(weight(&mut stage), Some(3));
+}
+
+#[test]
+fn a_proven_check_still_takes_effect_in_the_next_checker_process() {
+    let text = config("", "");
+    let mut first = Stage::new(&text);
+    assert_eq!(weight(&mut first), Some(3));
+    let mut next = Stage::over(&text, &first.kernel.entries());
+    next.balancer.proven().extend(first.balancer.proven().take_unreported());
+    next.fails(&command());
+    assert_eq!(weight(&mut next), None);
+}
