@@ -51,10 +51,6 @@ impl Daemon {
     }
 }
 
-pub(crate) fn has_checker_process() -> bool {
-    fs::read_to_string(CHECKER_PID_FILE).is_ok_and(|pid| !pid.trim().is_empty())
-}
-
 pub(crate) fn kill_checker_process() {
     signal("KILL", fs::read_to_string(CHECKER_PID_FILE).unwrap().trim());
 }

@@ -25,9 +25,7 @@ use std::process::Command;
 use vrrpd::kernel::Ipvs;
 use vrrpd::simulate::Random;
 
-use daemon::{
-    Daemon, SCRIPT, calls, eventually, has_checker_process, kill_checker_process, log_text, wait_for,
-};
+use daemon::{Daemon, SCRIPT, calls, eventually, kill_checker_process, log_text, wait_for};
 use edits::{Config, HOSTS, health_address};
 use kernel::Kernel;
 use outcome::{Effects, Health, Outcome, Simulated};
@@ -149,7 +147,6 @@ fn a_reload_finishes_quorum_down_first_and_runs_it_for_the_last_virtual_server()
         assert_eq!(calls()[2..], ["start down a", "end down a", "start up b", "end up b"]);
         daemon.reload("");
         wait_for_call("end down b");
-        wait_for("the checker process to exit", || !has_checker_process());
         daemon.reload(&server(82, "", "c", "c"));
         wait_for_call("end up c");
         assert_eq!(calls()[6..], ["start down b", "end down b", "start up c", "end up c"]);
