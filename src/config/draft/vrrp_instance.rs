@@ -63,8 +63,6 @@ pub(in crate::config) struct InstanceDraft {
     pub(in crate::config) track_src_ip: bool,
     pub(in crate::config) mcast_dst_ip: Option<Located<IpAddr>>,
     pub(in crate::config) auth_type: Option<Located<AuthType>>,
-    /// Position of an `auth_type` that requests authentication of an unknown kind.
-    pub(in crate::config) unknown_auth_type: Option<Position>,
     pub(in crate::config) auth_pass: Option<Located<Password>>,
     pub(in crate::config) v3_checksum_as_v2: Option<bool>,
     /// `old_unicast_checksum`; `Some(false)` with `never`.

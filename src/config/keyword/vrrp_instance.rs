@@ -384,11 +384,7 @@ fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let kind = match &**word {
         "PASS" => AuthType::Pass,
         "AH" => AuthType::Ah,
-        other => {
-            // `NONE` is an error too, but its effect, no authentication, is the intended one.
-            draft.unknown_auth_type = (!other.eq_ignore_ascii_case("none")).then_some(word.place);
-            return Err(expected(word, "PASS or AH"));
-        }
+        _ => return Err(expected(word, "PASS or AH")),
     };
     draft.auth_type = Some(Located::new(kind, word.place));
     Ok(())
