@@ -14,7 +14,7 @@ fail() { printf 'tests/run.sh: %s\n' "$*" >&2; exit 1; }
 [ "$(id -u)" -eq 0 ] || fail "not root: the tests make network namespaces; run it as root (or with sudo)"
 command -v cargo >/dev/null || fail "cargo is missing: see https://rustup.rs"
 
-# Tests of the laboratory that failed among others and passed alone. The machine may have been too busy for their timing;
+# Network tests that failed among others and passed alone. The machine may have been too busy for their timing;
 # it may be a race too, so the last lines name them, however the run ends.
 passed_alone=()
 tell_passed_alone() {
@@ -23,9 +23,9 @@ tell_passed_alone() {
 }
 trap tell_passed_alone EXIT
 
-# Runs tests of the network laboratory. They mostly wait, so more of them than there are processors run at a time. What
+# Runs network tests. They mostly wait, so more of them than there are processors run at a time. What
 # fails then must pass alone.
-laboratory() {
+network_tests() {
     local log failed name
     log=$(mktemp)
     if cargo test --release --test netns -- --test-threads="${LAB_THREADS:-10}" "$@" 2>&1 | tee "$log"; then
@@ -34,8 +34,8 @@ laboratory() {
     fi
     mapfile -t failed < <(sed -n 's/^test \([^ ]*\) \.\.\. FAILED$/\1/p' "$log")
     rm "$log"
-    [ ${#failed[@]} -gt 0 ] || fail "the network laboratory did not run to its end"
-    [ ${#failed[@]} -le 8 ] || fail "${#failed[@]} tests of the network laboratory failed"
+    [ ${#failed[@]} -gt 0 ] || fail "the network tests did not finish"
+    [ ${#failed[@]} -le 8 ] || fail "${#failed[@]} network tests failed"
     for name in "${failed[@]}"; do
         say "again, alone: $name"
         cargo test --release --test netns -- --exact "$name" || fail "$name"
@@ -54,13 +54,13 @@ tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputil
 
 [ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing, the other node"
 say "the other node is ${KEEPALIVED:-$(command -v keepalived)}, judged is ${SUBJECT:-vrrpd}"
-say "everything but the network laboratory"
+say "everything but the network tests"
 cargo test --release --lib --bins --examples
 for test in tests/*.rs tests/*/main.rs; do
     name=${test#tests/} name=${name%/main.rs} name=${name%.rs}
     [ "$name" = netns ] || cargo test --release --test "$name"
 done
-say "the network laboratory: real daemons in namespaces"
+say "the network tests: real daemons in namespaces"
 # keepalived before 2.4 has neither auth_hmac nor v3_checksum_as_v2, and takes over when a reload changes the advertised
 # addresses. A second vrrpd can be the peer in those tests.
 needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_together
@@ -70,12 +70,12 @@ needs_keepalived_2_4=(configurations_do_what_they_do keepalived_2_4::)
 left_out=
 if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -E '^Keepalived v(1|2\.[0-3])\.' > /dev/null; then
     skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}")
-    laboratory --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
+    network_tests --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
     say "features that this keepalived lacks, with vrrpd as the peer"
-    SUBJECT=vrrpd PEER=vrrpd laboratory "${needs_current_peer[@]}" "${skip_2_4[@]}"
+    SUBJECT=vrrpd PEER=vrrpd network_tests "${needs_current_peer[@]}" "${skip_2_4[@]}"
     left_out+="; $(count_tests "${needs_keepalived_2_4[@]}") left out because KEEPALIVED does not name keepalived 2.4"
 else
-    laboratory --skip conformance:: --skip released::
+    network_tests --skip conformance:: --skip released::
 fi
 say "an upgrade from the released version, and a rollback"
 if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
@@ -85,10 +85,10 @@ else
 fi
 say "the published list of 22 tests: vrrpd, and keepalived as a control"
 for subject in vrrpd keepalived; do
-    SUBJECT=$subject laboratory conformance::
+    SUBJECT=$subject network_tests conformance::
 done
 say "the same failovers between two vrrpd"
-PEER=vrrpd laboratory failover:: preemption::
+PEER=vrrpd network_tests failover:: preemption::
 say "a node that everything happens to; ten minutes of it: cargo run --release --example chaos"
 cargo run --release --example chaos 100
 say "what the kernel of this machine may lack, in a guest"

@@ -25,8 +25,8 @@ use crate::vrrp::State;
 
 /// A connection that was lost after this long is no reason to wait long for the next one.
 const LASTING: Duration = Duration::from_secs(60);
-/// For the bus to take what we say.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for one write to the bus.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// keepalived's number for an instance of a daemon that ends.
 const STOPPED: u32 = 98;
 /// keepalived's status for an instance with `notify_deleted` that a reload removed.
@@ -277,7 +277,7 @@ impl<'s> Connection<'s> {
             message.serial = self.serial;
             bytes.extend(message.encode());
         }
-        timeout(PATIENCE, self.writer.write_all(&bytes)).await?
+        timeout(WRITE_TIMEOUT, self.writer.write_all(&bytes)).await?
     }
 }
 

@@ -60,7 +60,7 @@ pub(in crate::daemon) enum Order {
     Dump(Dump),
     /// Give everything up and end.
     Stop,
-    /// A reload has removed the last virtual server: report that as for any removal, then stop.
+    /// The configuration needs no checker process: remove what a predecessor left, as a reload would, then stop.
     RemoveAll,
     /// End; the kernel goes on balancing (`-I`).
     Leave,

@@ -33,16 +33,16 @@ pub(in crate::daemon) struct PidFiles {
     bfd: Option<PidFile>,
     /// After that, so that it is dropped later: it says that the daemon as a whole runs.
     daemon: PidFile,
-    /// Their folders go last.
-    folders: PidFolders,
+    /// Their directories go last.
+    directories: PidDirectories,
 }
 
-/// Removes the folders of the pid files when dropped.
-struct PidFolders(PidPaths);
+/// Removes the directories of the pid files when dropped.
+struct PidDirectories(PidPaths);
 
-impl Drop for PidFolders {
+impl Drop for PidDirectories {
     fn drop(&mut self) {
-        self.0.remove_folders();
+        self.0.remove_directories();
     }
 }
 
@@ -50,25 +50,25 @@ impl PidFiles {
     /// Locks the pid files, unless a running daemon owns the pid file of a process that `options` enable.
     pub(in crate::daemon) fn take(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
         // First, for what is taken is removed in the end.
-        let patience = if systemd::started_us() { HANDOVER } else { LAST_BREATH };
-        until_nobody_runs(&paths, options, patience)?;
-        paths.make_folders();
-        let folders = PidFolders(paths);
-        let daemon = PidFile::take(&folders.0.daemon)?;
-        let worker = PidFile::take(&folders.0.worker)?;
-        Ok(Self::new(folders, [daemon, worker], None, options))
+        let timeout = if systemd::started_us() { HANDOVER } else { LAST_BREATH };
+        until_nobody_runs(&paths, options, timeout)?;
+        paths.create_directories();
+        let directories = PidDirectories(paths);
+        let daemon = PidFile::take(&directories.0.daemon)?;
+        let worker = PidFile::take(&directories.0.worker)?;
+        Ok(Self::new(directories, [daemon, worker], None, options))
     }
 
     fn new(
-        folders: PidFolders,
+        directories: PidDirectories,
         [daemon, worker]: [PidFile; 2],
         checkers: Option<PidFile>,
         options: &Options,
     ) -> Self {
-        let _shm_owner = ShmOwner::register(&folders.0.worker);
+        let _shm_owner = ShmOwner::register(&directories.0.worker);
         let writes_checkers = Role::Checker.is_enabled(options);
         let checkers = checkers.filter(|_| writes_checkers);
-        Self { _shm_owner, writes_checkers, worker, checkers, bfd: None, daemon, folders }
+        Self { _shm_owner, writes_checkers, worker, checkers, bfd: None, daemon, directories }
     }
 
     /// Those that the program before this one held: that of the daemon, of its worker, and of the process that balances.
@@ -79,12 +79,12 @@ impl PidFiles {
         options: &Options,
     ) -> Result<Self, PidFileError> {
         // That program may have removed them.
-        paths.make_folders();
-        let folders = PidFolders(paths);
-        let daemon = PidFile::left_open(&folders.0.daemon, daemon)?;
-        let worker = PidFile::left_open(&folders.0.worker, worker)?;
-        let checkers = checkers.map(|file| PidFile::left_open(&folders.0.others[0], file)).transpose()?;
-        Ok(Self::new(folders, [daemon, worker], checkers, options))
+        paths.create_directories();
+        let directories = PidDirectories(paths);
+        let daemon = PidFile::left_open(&directories.0.daemon, daemon)?;
+        let worker = PidFile::left_open(&directories.0.worker, worker)?;
+        let checkers = checkers.map(|file| PidFile::left_open(&directories.0.others[0], file)).transpose()?;
+        Ok(Self::new(directories, [daemon, worker], checkers, options))
     }
 
     /// Them, in that order.
@@ -106,18 +106,18 @@ impl PidFiles {
     /// The same for the process that balances. Without its file it balances all the same.
     pub(in crate::daemon) fn note_checkers(&mut self, pid: Option<u32>) {
         if self.writes_checkers {
-            note(&mut self.checkers, &self.folders.0.others[0], pid);
+            note(&mut self.checkers, &self.directories.0.others[0], pid);
         }
     }
 
     /// The same for the process that speaks BFD.
     pub(in crate::daemon) fn note_bfd(&mut self, pid: Option<u32>) {
-        note(&mut self.bfd, &self.folders.0.others[1], pid);
+        note(&mut self.bfd, &self.directories.0.others[1], pid);
     }
 
     /// Where they are.
     pub(in crate::daemon) fn paths(&self) -> &PidPaths {
-        &self.folders.0
+        &self.directories.0
     }
 }
 
@@ -132,9 +132,9 @@ fn note(file: &mut Option<PidFile>, path: &Path, pid: Option<u32>) {
     file.iter_mut().for_each(|file| file.write(pid));
 }
 
-fn until_nobody_runs(paths: &PidPaths, options: &Options, patience: Duration) -> Result<(), PidFileError> {
-    let until = kernel::now() + patience;
-    let mut told = patience == LAST_BREATH;
+fn until_nobody_runs(paths: &PidPaths, options: &Options, timeout: Duration) -> Result<(), PidFileError> {
+    let until = kernel::now() + timeout;
+    let mut told = timeout == LAST_BREATH;
     while let Some((path, other)) = who_runs(paths, options) {
         if kernel::now() >= until {
             return Err(PidFileError::Running(path.to_owned(), other));

@@ -84,15 +84,15 @@ impl PidPaths {
         let daemon = named(daemon, Options::PID_FILE, "keepalived");
         let worker = named(worker, Options::VRRP_PID_FILE, "vrrp");
         let others = [named(checkers, CHECKERS_PID_FILE, "checkers"), named(bfd, BFD_PID_FILE, "bfd")];
-        let used = |folder: &PathBuf| {
-            [&daemon, &worker].into_iter().chain(&others).any(|path| path.starts_with(folder))
+        let used = |directory: &PathBuf| {
+            [&daemon, &worker].into_iter().chain(&others).any(|path| path.starts_with(directory))
         };
         folders.retain(used);
         Self { daemon, worker, others, folders }
     }
 
     /// Makes the folders that are missing; a file that cannot be made in one says why.
-    pub(in crate::daemon) fn make_folders(&self) {
+    pub(in crate::daemon) fn create_directories(&self) {
         for folder in &self.folders {
             match fs::DirBuilder::new().mode(0o755).create(folder) {
                 Err(error) if !folder.is_dir() => warn!("cannot make {}: {error}", folder.display()),
@@ -114,7 +114,7 @@ impl PidPaths {
     }
 
     /// Removes the folders that hold nothing any more.
-    pub(in crate::daemon) fn remove_folders(&self) {
+    pub(in crate::daemon) fn remove_directories(&self) {
         for folder in self.folders.iter().rev() {
             // Another daemon of this host may have files there.
             let _ = fs::remove_dir(folder);

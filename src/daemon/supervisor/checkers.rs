@@ -403,7 +403,7 @@ impl Checkers {
                         .child
                         .take()
                         .map_or(Duration::ZERO, |child| kernel::now().since(child.started()));
-                    // `-I` keeps the table only at shutdown, not when a reload removes the last virtual server.
+                    // `-I` keeps the table only at shutdown, not after `Order::RemoveAll`.
                     if status.success() && (!self.leaves_table || self.config.is_none()) {
                         self.has_served = false;
                         self.served = None;

@@ -56,11 +56,11 @@ impl Supervisor<'_> {
     }
 
     async fn stops_in_time(&mut self) -> bool {
-        let patience =
+        let limit =
             Hooks::longest_stop(self.current.global.child_wait_time) + self.current.longest_stop + GRACE;
-        systemd::extend(patience + GRACE);
+        systemd::extend(limit + GRACE);
         self.vrrp.child.order(&Order::Stop);
-        if let Ok(status) = tokio::time::timeout(patience, self.end_of_worker()).await {
+        if let Ok(status) = tokio::time::timeout(limit, self.end_of_worker()).await {
             if !status.success() {
                 error!("the worker ended unexpectedly: {status}");
             }
