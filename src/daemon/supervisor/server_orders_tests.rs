@@ -108,3 +108,18 @@ fn names_are_found_and_wrong_ones_get_a_hint() {
         assert_eq!(meant(server, real), Err(NotTaken::Unknown(message.to_owned(), meant_by_it)));
     }
 }
+
+#[test]
+fn a_fwmark_used_by_both_families_accepts_the_real_servers_of_either() {
+    let ipv4 = server("fwmark 5", "TCP\nip_family inet", &["10.0.0.5"]);
+    let model = model(&(ipv4 + &server("fwmark 5", "TCP\nip_family inet6", &["fd00::5"])));
+    let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let mut orders = ServerOrders::left_in(file(directory.path()));
+    for real in ["10.0.0.5:80", "[fd00::5]:80"] {
+        let (server, found) = ServerOrders::meant(&model, "fwmark:5", real).unwrap();
+        assert_eq!(found, real);
+        let order = ServerOrder { server: server.clone(), ..drained(real, None) };
+        orders.set(NOW, (&server, real), Some(order)).unwrap();
+    }
+    assert!(!orders.forget_others(&model));
+}
