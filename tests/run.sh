@@ -96,7 +96,7 @@ tests/guest/run.sh "${CARGO_TARGET_DIR:-target}/release/vrrpd"
 # By themselves: the others measure times, which more of them at once would spoil.
 pcre=$(ldconfig -p | awk '$1 == "libpcre2-8.so.0" { print $NF; exit }')
 tests/guest/run.sh --with "libpcre2-8.so.0=$pcre" "${CARGO_TARGET_DIR:-target}/release/vrrpd" \
-    table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh
+    table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh reconcile.sh unproven.sh
 tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh
 tell_passed_alone
