@@ -9,6 +9,7 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::thread;
 use std::time::Duration;
 
 use tempfile::TempDir;
@@ -46,8 +47,9 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     let lease = site.lease();
     for (step, binary) in [("upgrade", current), ("rollback", &released), ("second upgrade", current)] {
         site.switch_to(binary);
-        site.lab.holds(OBSERVATION, &format!("{step}: the VIPs and the IPVS table are unchanged"), || {
-            site.node.has(LEASED_VIP) && !site.node.has(MAINTENANCE_VIP) && site.table() == TABLE
+        site.lab.holds(OBSERVATION, &format!("{step}: the VIPs are unchanged"), || {
+            assert_eq!(site.table(), TABLE, "{step}");
+            site.node.has(LEASED_VIP) && !site.node.has(MAINTENANCE_VIP)
         });
         assert_eq!(site.node.place().times_removed(LEASED_VIP), 0, "{step}");
         assert_eq!(site.router.said("Entering Down"), 0, "{step}: the BFD session stays up");
@@ -93,7 +95,6 @@ struct Site {
     node: Node,
     router: Node,
     etcd: Child,
-    _real_servers: [TcpListener; 2],
     files: TempDir,
     lab: Lab,
 }
@@ -103,14 +104,16 @@ impl Site {
         let lab = Lab::new(3);
         let files = TempDir::new_in("/dev/shm").unwrap();
         let etcd = start_etcd(&lab, &files.path().join("etcd"));
-        let listen =
-            |port| lab.place(2).namespace().inside(|| TcpListener::bind(("10.0.0.2", port)).unwrap());
-        let real_servers = [listen(81), listen(82)];
+        for port in [81, 82] {
+            let listener = lab.place(2).namespace().inside(|| TcpListener::bind(("10.0.0.2", port)).unwrap());
+            // Health checks would fill the accept queue.
+            thread::spawn(move || listener.incoming().for_each(drop));
+        }
         let router = lab.place(2).start(Program::Peer, &bfd_instance("10.0.0.1"));
         let log = files.path().join("notifications");
         let script = executable(files.path(), "notify", &format!("echo \"$@\" >> {}", log.display()));
         let node = lab.place(1).start_copy_of(binary, &configuration(&script), &[]);
-        let site = Self { node, router, etcd, _real_servers: real_servers, files, lab };
+        let site = Self { node, router, etcd, files, lab };
 
         site.lab.wait(TIMEOUT, "both instances are MASTER", || {
             site.node.has(LEASED_VIP) && site.node.has(MAINTENANCE_VIP)
@@ -204,6 +207,7 @@ fn configuration(script: &Path) -> String {
                 notify_up \"{script} {port} up\"
                 notify_down \"{script} {port} down\"
                 TCP_CHECK {{
+                    connect_timeout 30
                     retry 0
                 }}
             }}\n"
