@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::check::News;
+use super::check::{Check, News};
 use super::check_plan::CheckPlan;
 use crate::config::model::Command;
 
@@ -30,12 +30,27 @@ impl Proven {
         plan.unproven_command().is_some_and(|command| !self.all.contains(command))
     }
 
+    /// Lets a check with this plan take effect at once if it replaces a check of the same program that has succeeded.
+    /// Otherwise, editing the arguments would return dead servers to the pool.
+    pub(super) fn inherit(&mut self, plan: &CheckPlan, replaced: &[Check]) {
+        let Some(command) = plan.unproven_command() else { return };
+        let mut proven = replaced.iter().filter_map(|check| check.plan.unproven_command());
+        if proven.any(|old| self.all.contains(old) && old.argv.first() == command.argv.first()) {
+            self.insert(command);
+        }
+    }
+
     /// Records the result of a check.
     pub(super) fn record(&mut self, plan: &CheckPlan, news: &News) {
         if let Some(command) = plan.unproven_command()
             && matches!(news, News::Passed { is_first: true, .. } | News::Passed { was_up: false, .. })
         {
-            self.all.insert(command.clone());
+            self.insert(command);
+        }
+    }
+
+    fn insert(&mut self, command: &Command) {
+        if self.all.insert(command.clone()) {
             self.unreported.push(command.clone());
         }
     }

@@ -224,7 +224,10 @@ impl Balancer {
                     check.adopt(plan);
                     check
                 }
-                None => self.new_check(plan, birth),
+                None => {
+                    self.proven().inherit(&plan, &previous);
+                    self.new_check(plan, birth)
+                }
             });
         }
         cancel(previous.iter(), out);

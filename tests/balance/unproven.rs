@@ -78,3 +78,15 @@ fn a_proven_check_still_takes_effect_in_the_next_checker_process() {
     next.fails(&command());
     assert_eq!(weight(&mut next), None);
 }
+
+#[test]
+fn editing_the_arguments_of_a_proven_check_keeps_a_dead_server_out() {
+    let (text, edited) = (config("", ""), format!("{} -v", command()));
+    let mut stage = Stage::new(&text);
+    assert_eq!(weight(&mut stage), Some(3));
+    stage.fails(&command());
+    stage.fails(&edited);
+    assert_eq!(weight(&mut stage), None);
+    stage.reload(&text.replace(&command(), &edited));
+    assert_eq!(weight(&mut stage), None);
+}
