@@ -16,6 +16,8 @@ use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a program that was told to end may take for that.
 const GRACE: Duration = Duration::from_secs(2);
+/// The exit status by which shells and the JVM report SIGTERM. After a timeout it is not a dynamic weight.
+const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 
 /// Which programs may run, and how they start.
 #[derive(Clone, Debug)]
@@ -78,6 +80,7 @@ pub(super) async fn look(
     // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
     // after the grace period is killed.
     let status = at_most(GRACE, leader.ended()).await.ok().and_then(Result::ok);
+    let status = status.filter(|status| status.code() != Some(TERMINATED));
     status.and_then(|status| judge(status, dynamic).ok()).ok_or_else(|| deadline.passed_without("end"))
 }
 

@@ -133,7 +133,14 @@ fn scripts_and_files() {
 #[test]
 fn scripts_that_time_out() {
     let misc = |script: &str| Case::file("MISC_CHECK", "misc_timeout 10", &format!(r"#!/bin/sh\n{script}\n"));
-    compare(vec![misc("exec sleep 600").fails(), misc(r#"trap "exit 0" TERM\nsleep 600 &\nwait"#)]);
+    let terminated = r#"#!/bin/sh\ntrap "exit 143" TERM\nsleep 600 &\nwait\n"#;
+    compare(vec![
+        misc("exec sleep 600").fails(),
+        misc(r#"trap "exit 0" TERM\nsleep 600 &\nwait"#),
+        Case::file("MISC_CHECK", "misc_timeout 10; misc_dynamic", terminated)
+            .fails()
+            .unlike_keepalived(Verdict::Weight(141), "A `misc_dynamic` script that times out"),
+    ]);
 }
 
 #[test]
