@@ -112,12 +112,17 @@ impl Scripts {
         self.start();
     }
 
+    /// Begins the shutdown. It must be called before the final scripts are queued, which may start at once.
+    pub(super) fn begin_stop(&mut self) {
+        self.is_stopping = true;
+    }
+
     /// Runs all remaining scripts at shutdown, and calls `heartbeat` regularly meanwhile.
     ///
     /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
     pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
         let (stopped, limit) = (kernel::now(), child_wait_time.max(MIN_TIME_AT_STOP));
-        self.is_stopping = true;
+        self.begin_stop();
         self.queue.stop(stopped);
         while !self.running.is_empty() || !self.queue.is_empty() {
             heartbeat();

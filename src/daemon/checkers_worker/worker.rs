@@ -485,6 +485,7 @@ impl Worker {
     }
 
     fn stop(&mut self) {
+        self.scripts.begin_stop();
         self.handle(Event::Stop);
         self.surroundings.put_back(&mut self.ipvs);
         self.stopped = true;
