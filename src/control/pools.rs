@@ -73,10 +73,10 @@ impl Pools {
         self.known.pools.iter().position(|pool| pool.status.name == name)
     }
 
-    /// Where a real server stands among the others of a virtual one.
-    pub(super) fn place_of_real(&self, server: &str, real: &str) -> Option<usize> {
-        let pool = self.known.pools.iter().find(|pool| pool.status.name == server)?;
-        pool.reals.iter().position(|one| one.name == real)
+    /// The index of a virtual server and of its real server. The IPv4 and IPv6 services of a fwmark share one name.
+    pub(super) fn place_of_real(&self, server: &str, real: &str) -> Option<(usize, usize)> {
+        let mut named = self.known.pools.iter().enumerate().filter(|(_, pool)| pool.status.name == server);
+        named.find_map(|(index, pool)| Some((index, pool.reals.iter().position(|one| one.name == real)?)))
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {

@@ -18,11 +18,17 @@ const QUORUM_STATUS: u32 = 23;
 
 /// The trap for a real server or quorum that went up or down.
 pub(super) fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
-    let server = ServerRow::at(board, board.pools.place_of(&turn.server)?)?;
+    let (server, real) = match &turn.real {
+        Some(real) => {
+            board.pools.place_of_real(&turn.server, real).map(|(server, real)| (server, Some(real)))?
+        }
+        None => (board.pools.place_of(&turn.server)?, None),
+    };
+    let server = ServerRow::at(board, server)?;
     let status = Value::truth(turn.to != Serving::Down);
     let up = server.column(REAL_SERVERS_UP)?.1;
-    match &turn.real {
-        Some(real) => server.real_server_trap(board.pools.place_of_real(&turn.server, real)?, status, up),
+    match real {
+        Some(real) => server.real_server_trap(real, status, up),
         None => server.quorum_trap(status, up),
     }
 }
