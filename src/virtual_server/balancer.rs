@@ -118,6 +118,11 @@ impl Balancer {
         self.is_daemon_start = true;
     }
 
+    /// Whether the report of a quorum that was found in the table still waits for `alpha` checks.
+    pub fn has_unreported_quorum(&self) -> bool {
+        self.pools.iter().any(|pool| pool.is_unconfirmed)
+    }
+
     /// When to say [`Event::Due`].
     pub fn deadline(&self) -> Option<Instant> {
         match self.phase {

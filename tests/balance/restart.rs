@@ -38,7 +38,9 @@ fn a_restored_service_without_servers_starts_like_a_new_one() {
 fn with_alpha_a_restored_quorum_is_reported_only_after_a_check_has_passed() {
     let mut stage = restarted("alpha", &[]);
     stage.expect(&[]);
+    assert!(stage.balancer.has_unreported_quorum());
     stage.run(1);
+    assert!(!stage.balancer.has_unreported_quorum());
     stage.expect(&[
         "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 UP",
         UP,

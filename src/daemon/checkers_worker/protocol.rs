@@ -16,8 +16,10 @@ use crate::virtual_server::{Part, Place, ServerOrder, Turn};
 pub(in crate::daemon) struct Start {
     /// Balance by this.
     pub(in crate::daemon) config: Packed<WorkerConfig>,
-    /// It has no predecessor, whose table would be its own: `lvs_flush` applies, and every quorum is reported.
+    /// It has no predecessor, whose table would be its own: `lvs_flush` applies.
     pub(in crate::daemon) is_first: bool,
+    /// No predecessor has sent [`Report::QuorumReported`], so this process reports every quorum.
+    pub(in crate::daemon) quorum_pending: bool,
     /// The process of a daemon whose supervisor was killed: it may still be emptying the table.
     pub(in crate::daemon) orphan: Option<i32>,
     /// As [`Order::IsMaster`].
@@ -89,4 +91,6 @@ pub(in crate::daemon) enum Report {
     Timeouts(Timeouts),
     /// These `MISC_CHECK` commands, which keepalived would have disabled, have succeeded and now take effect.
     Proven(Vec<Command>),
+    /// The initial quorum of every virtual server has been reported.
+    QuorumReported,
 }

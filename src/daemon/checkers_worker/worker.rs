@@ -102,7 +102,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     let surroundings = Surroundings::new(start.traces, start.is_master, start.is_first);
     let dumps = Dumps::new(start.config);
     let mut worker = Worker::start(
-        (config, start.is_first),
+        (config, start.quorum_pending),
         (start.orders, start.proven),
         dumps,
         ipvs,
@@ -157,6 +157,8 @@ struct Worker {
     refused: Option<Unserved>,
     /// Changes were sent to the kernel since `refused` was computed.
     table_changed: bool,
+    /// [`Report::QuorumReported`] has yet to be sent.
+    quorum_pending: bool,
     /// `-I`.
     leaves_table: bool,
     stopped: bool,
@@ -174,7 +176,7 @@ enum Wake {
 
 impl Worker {
     async fn start(
-        (config, is_first): (WorkerConfig, bool),
+        (config, quorum_pending): (WorkerConfig, bool),
         (orders, proven): (Vec<ServerOrder>, Vec<Command>),
         dumps: Dumps,
         (mut ipvs, table): (Ipvs, Vec<TableEntry>),
@@ -212,6 +214,7 @@ impl Worker {
             table_watch: TableWatch::new(kernel::now()),
             refused: None,
             table_changed: false,
+            quorum_pending,
             leaves_table,
             stopped: false,
         };
@@ -219,7 +222,7 @@ impl Worker {
         drop(model);
         worker.scripts.set_permissions(permissions);
         worker.fifos.reopen(&fifos);
-        if is_first {
+        if quorum_pending {
             worker.balancer.mark_daemon_start();
         }
         worker.balancer.proven().extend(proven);
@@ -247,6 +250,10 @@ impl Worker {
             self.turns.tell(&mut self.reports);
             self.tell_refusals();
             self.report_proven();
+            if self.quorum_pending && !self.balancer.has_unreported_quorum() {
+                self.quorum_pending = false;
+                self.report(&Report::QuorumReported);
+            }
             let deadlines = [
                 self.balancer.deadline().map(together),
                 self.looks.deadline(),

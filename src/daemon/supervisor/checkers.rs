@@ -65,6 +65,8 @@ pub(in crate::daemon) struct Checkers {
     marks: FirewallMarks,
     /// One has balanced and was not told to end: another one is its successor.
     has_served: bool,
+    /// The initial quorums have not all been reported, so a successor must report them.
+    quorum_pending: bool,
     /// One has died or hangs, of which the supervisor has yet to hear.
     has_failed: bool,
     /// One of a supervisor that was killed.
@@ -138,6 +140,7 @@ impl Checkers {
             leaves_table: config.model.global.process.keep_table,
             marks: FirewallMarks::default(),
             has_served: false,
+            quorum_pending: false,
             has_failed: false,
             orphan: orphan_named_in(pid_file),
             traces,
@@ -291,9 +294,11 @@ impl Checkers {
                 let (orphan, traces) = (self.orphan.take(), self.traces.clone());
                 let orders = self.orders.all().to_vec();
                 let proven = self.proven.iter().cloned().collect();
+                self.quorum_pending |= is_first;
                 child.order(&Order::Run(Start {
                     config,
                     is_first,
+                    quorum_pending: self.quorum_pending,
                     orphan,
                     is_master,
                     traces,
@@ -387,6 +392,7 @@ impl Checkers {
                     return Wanted::Balanced(Balanced::Except(unserved));
                 }
                 ChildEvent::Report(Report::Mail(alert)) => return Wanted::Mail(alert),
+                ChildEvent::Report(Report::QuorumReported) => self.quorum_pending = false,
                 ChildEvent::Report(Report::Proven(commands)) => self.proven.extend(commands),
                 ChildEvent::Report(Report::Servers(part)) => return Wanted::Answer(part),
                 // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
@@ -485,6 +491,7 @@ impl Checkers {
                         | Report::CannotBalance(_)
                         | Report::Timeouts(_)
                         | Report::Proven(_)
+                        | Report::QuorumReported
                         | Report::Servers(_)
                         | Report::Told(..)
                         | Report::Turns(_),

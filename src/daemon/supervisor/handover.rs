@@ -153,6 +153,9 @@ pub(super) struct OpenFifo {
 pub(super) struct Balancing {
     /// There has been one.
     pub(super) has_served: bool,
+    /// The initial quorums have not all been reported.
+    #[serde(default)]
+    pub(super) quorum_pending: bool,
     pub(super) traces: Traces,
     /// Firewall marks of virtual servers.
     pub(super) marks: Vec<((String, crate::config::model::virtual_server::Protocol), u32)>,

@@ -22,6 +22,7 @@ impl Checkers {
     pub(in crate::daemon) fn left(&self) -> Balancing {
         Balancing {
             has_served: self.has_served,
+            quorum_pending: self.quorum_pending,
             traces: self.traces.clone(),
             marks: self.marks.given.clone().into_iter().collect(),
             proven: self.proven.iter().cloned().collect(),
@@ -30,9 +31,10 @@ impl Checkers {
 
     /// Goes on where that of the program before this one was.
     pub(in crate::daemon) fn succeed(&mut self, config: &WorkerConfig, before: &Handover) {
-        let Balancing { has_served, traces, marks, proven } = before.balancing.clone();
+        let Balancing { has_served, quorum_pending, traces, marks, proven } = before.balancing.clone();
         self.proven = proven.into_iter().collect();
         self.has_served = has_served;
+        self.quorum_pending = quorum_pending;
         self.traces = traces;
         let old = &before.model.global.balancing;
         self.marks = FirewallMarks { given: marks.into_iter().collect(), ..old.marks.clone() };
