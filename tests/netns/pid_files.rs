@@ -82,6 +82,7 @@ fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() 
     assert!(log.contains("daemon is already running"), "{log}");
 
     assert!(checker.stop(LIMIT).success());
+    assert_eq!(ask(&vrrp, &["-C", "status"]).0, Some(3), "-C does not reach the VRRP daemon");
     assert_eq!(checker.said("firewall of a predecessor"), 0);
     assert_eq!((vrrp.worker(), place.output("nft list tables")), (worker, firewall));
     assert!(ask(&vrrp, &["status"]).1.contains("VI_1"));
@@ -92,6 +93,7 @@ fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() 
     let checker_pid = vrrp.checker();
     assert!(vrrp.stop(LIMIT).success());
     assert_eq!(ask(&vrrp, &["status"]).0, Some(0), "the only daemon is found without -C");
+    assert_eq!(ask(&vrrp, &["-P", "status"]).0, Some(3), "-P does not reach the checker daemon");
     let next = place.start_with(Program::Subject, &text, &["-P", "-r", &r, "-c", &c]);
     lab.wait(LIMIT, "the VIP again", || next.has(VIP));
     assert_eq!(vrrp.checker(), checker_pid);

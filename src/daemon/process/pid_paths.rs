@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
+use super::other_daemon::{OtherDaemon, Role};
+use super::pid_file::is_locked;
 use crate::cli::Options;
 use crate::config::model::GlobalDefs;
 
@@ -41,12 +43,19 @@ impl PidPaths {
         }
     }
 
-    /// Returns the paths of the running daemon that these options refer to. A command without `-C` also reaches a `-C`
-    /// daemon, and the reverse, unless a daemon of the named kind has a pid file.
+    /// Returns the paths of the running daemon that these options refer to. A command with neither `-P` nor `-C` reaches a `-C`
+    /// daemon if no VRRP daemon has a pid file.
     pub(in crate::daemon) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
-        let named = Self::of(options, global);
-        let kinds = [named.clone(), Self::with_vrrp(options, global), Self::without_vrrp(options, global)];
-        kinds.into_iter().find(|paths| paths.worker.exists()).unwrap_or(named)
+        let (vrrp, lvs) = (Self::with_vrrp(options, global), Self::without_vrrp(options, global));
+        let is_lvs = if options.without_vrrp {
+            // A `-C` daemon that an earlier release started keeps the VRRP pid file across upgrades.
+            let has_old_paths =
+                is_locked(&vrrp.worker) && OtherDaemon::named_in(&vrrp.worker, Role::Vrrp).is_none();
+            lvs.worker.exists() || !has_old_paths
+        } else {
+            !options.vrrp_only && !vrrp.worker.exists() && lvs.worker.exists()
+        };
+        if is_lvs { lvs } else { vrrp }
     }
 
     /// Returns the paths that apply without `-C`.
