@@ -65,10 +65,15 @@ fn a_secret_of_a_file_reaches_the_model_and_a_wrong_one_leaves_the_key_out() {
 
 /// Reads a configuration on this host, with `text` in the key file beside it. Returns the secret, if it is usable.
 fn secret_in_file(text: &[u8]) -> Option<Vec<u8>> {
+    secret_at("key", text)
+}
+
+/// Like [`secret_in_file`], with `path` as the key file that the configuration names.
+fn secret_at(path: &str, text: &[u8]) -> Option<Vec<u8>> {
     let directory = tempfile::tempdir().unwrap();
     let main = directory.path().join("k.conf");
     std::fs::write(directory.path().join("key"), text).unwrap();
-    let block = "auth_hmac {\nkey 7 file:key\nactive_key 7\n}";
+    let block = &format!("auth_hmac {{\nkey 7 file:{path}\nactive_key 7\n}}");
     let configuration = "global_defs {\ndynamic_interfaces\n}\n".to_owned() + &VALID.replace("@@", block);
     std::fs::write(&main, configuration).unwrap();
     let model = read(&Request { level: Level::Host, ..Request::offline(&main) }).for_start().unwrap();
@@ -76,6 +81,12 @@ fn secret_in_file(text: &[u8]) -> Option<Vec<u8>> {
         Authentication::Hmac(hmac) => Some(hmac.keys[0].secret.clone()),
         _ => None,
     }
+}
+
+#[test]
+fn a_key_file_that_is_not_beside_the_configuration_is_found_in_the_working_directory() {
+    let path = "tests/differential/files/scripts/hmac.key";
+    assert_eq!(secret_at(path, b"").unwrap(), std::fs::read(path).unwrap().trim_ascii_end());
 }
 
 /// The expected secrets are those that verify the adverts of keepalived 2.4.3.

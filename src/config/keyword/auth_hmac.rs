@@ -93,7 +93,11 @@ fn read_key_file(path: &str, place: Position, line: &mut Line<'_, '_>) -> Result
     let named_in = line.context.lines.spot(place).map(|spot| spot.file);
     let directory = named_in.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let resolved = directory.join(path_of(path));
-    let file = line.context.host.secret(&resolved);
+    let mut file = line.context.host.secret(&resolved);
+    if file.bytes.is_none() && Path::new(path).is_relative() {
+        // The first release of vrrpd looked only in the working directory.
+        file = line.context.host.secret(&path_of(path));
+    }
     if file.exposed {
         line.report(place, Fault::ExposedSecret { path: path.to_owned() });
     }
