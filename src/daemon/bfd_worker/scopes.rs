@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::warn;
 
-use crate::bfd::{Scope, Sessions, State};
+use crate::bfd::{Scope, Sessions, State, needs_interface};
 use crate::kernel::{ScopeError, ScopeResolver};
 use crate::units::{IfName, Instant};
 
@@ -56,15 +56,28 @@ impl Scopes {
 
     fn resolve(&mut self, now: Instant, indexes: impl IntoIterator<Item = usize>, sessions: &mut Sessions) {
         self.refreshed = Some(now);
-        let mut resolver = ScopeResolver::new();
+        let vrfs_may_exist = ScopeResolver::vrfs_may_exist();
+        // Reading the host's addresses can delay the packets of other sessions, so it is done only if needed.
+        let mut resolver = None;
         for index in indexes {
             let session = sessions.all()[index].config();
             let configured = self.configured.get(&session.name);
-            let resolver = resolver.as_mut().map_err(|error| error.clone());
+            if configured.is_none() && !needs_interface(session) && !vrfs_may_exist {
+                sessions.set_scope(index, Some(Scope::default()));
+                continue;
+            }
+            let resolver =
+                resolver.get_or_insert_with(ScopeResolver::new).as_mut().map_err(|error| error.clone());
             let scope = match resolver.and_then(|resolver| resolver.resolve(session, configured)) {
                 Ok(scope) => {
                     self.errors.remove(&session.name);
                     Some(scope)
+                }
+                // A failed query is no evidence against the scope of a working session.
+                Err(ScopeError::Query(_))
+                    if sessions.all()[index].state() == State::Up && sessions.scope(index).is_some() =>
+                {
+                    continue;
                 }
                 Err(error) => {
                     if self.error(&session.name).is_none_or(|(_, logged)| *logged != error) {

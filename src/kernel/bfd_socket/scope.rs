@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::net::IpAddr;
+use std::path::Path;
 
 use nix::net::if_::if_nametoindex;
 use rtnetlink::packet_route::AddressFamily;
@@ -68,6 +69,11 @@ impl ScopeResolver {
     /// A socket cannot be opened, or the kernel rejects the request.
     pub fn new() -> Result<Self, ScopeError> {
         Self::read().map_err(|error| ScopeError::Query(error.kind()))
+    }
+
+    /// Whether the kernel may have VRFs. Unlike a netlink query, this cannot block.
+    pub fn vrfs_may_exist() -> bool {
+        Path::new("/sys/module/vrf").exists() || !Path::new("/sys/module").exists()
     }
 
     fn read() -> io::Result<Self> {
