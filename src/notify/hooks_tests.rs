@@ -123,8 +123,13 @@ async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
     assert!(lab.hooks.is_stopping());
     lab.now = lab.now + Duration::from_secs(1);
     lab.drive();
-    lab.one_ends().await;
-    assert!(!lab.hooks.is_stopping() && !lab.hooks.is_idle());
+    while lab.hooks.is_stopping() {
+        let news =
+            timeout(LIMIT, lab.hooks.next()).await.expect("the stop does not wait for the endless script");
+        lab.hooks.ended(lab.now, news);
+        lab.drive();
+    }
+    assert!(!lab.hooks.is_idle());
     lab.hooks.kill_all();
     lab.all_end().await;
     // The endless one may have come to its first word at any time.
