@@ -52,7 +52,6 @@ pub use ipvs::{
 pub use names::titles;
 pub use orders::{ServerOrder, ServerTask};
 pub use probe::{CheckId, HttpProbe, Probe, ProbeKind, Target};
-pub use proven::Proven;
 pub use snapshot::{CheckStanding, RealStanding, ServerStanding, Standing};
 pub use status::{Part, Piece, Place, RealStatus, ServerStatus};
 pub use table::Outage;
