@@ -12,6 +12,7 @@
 //! - Values, which know nothing outside: [`units`] (numbers with their meaning), [`packet`] (bytes to types and back),
 //!   [`config`] (keepalived.conf to a checked Model, or to problems with their places).
 //! - Questions: `netlink` (to the kernel), `host` (what this host has, and whom a program may run as).
+//! - `resources`: blocking work and errors on a host that is out of threads, PIDs or file descriptors.
 //! - Rules, events in and actions out, without socket, clock, file or task: [`vrrp`] (the election of one virtual
 //!   router), [`track`] (what interfaces and scripts weigh), [`takeover`] (services around an address), [`lease`] (whether a
 //!   store permits it), [`engine`] (the only owner of all four), [`bfd`] (whether a path carries packets).
@@ -29,6 +30,7 @@ pub mod units;
 
 mod host;
 mod netlink;
+mod resources;
 
 #[cfg(feature = "rooms")]
 pub mod bfd;

@@ -30,6 +30,7 @@ use crate::config::model::{Model, Place};
 use crate::kernel;
 use crate::notify::FifoFiles;
 use crate::report::{LogHandle, LogSettings, start_log};
+use crate::resources::blocking;
 
 /// What a reading of the configuration gets when the daemon is to stop: most are over by then, and a stop in order knows
 /// more than one without a configuration.
@@ -200,15 +201,11 @@ fn take_over(
 }
 
 fn serve(options: &Options, begin: impl FnOnce() -> io::Result<Beginning>) -> Result<(), u8> {
-    let runtime = runtime()?;
-    let ended = runtime.block_on(async {
+    runtime()?.block_on(async {
         let supervisor = begin().and_then(|beginning| Supervisor::new(options, beginning));
         let supervisor = supervisor.map_err(|error| fatal("cannot start the worker", &error))?;
         supervisor.supervise().await
-    });
-    // A look-up of the mail relay may still wait for an answer.
-    runtime.shutdown_background();
-    ended
+    })
 }
 
 /// Has the configuration read; `None` when the daemon is to stop before it has begun.
@@ -274,8 +271,8 @@ fn to_background() -> Result<Caller, u8> {
 
 fn runtime() -> Result<tokio::runtime::Runtime, u8> {
     // Signals are for the thread that answers them: one that another thread took just before an upgrade would be lost.
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    let runtime = runtime.enable_all().on_thread_start(signals::hold_back).build();
+    blocking::on_thread_start(signals::hold_back);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| fatal("no runtime", &error))
 }
 

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::ScriptPermission;
 use super::spawn::{Group, Leader};
+use crate::resources::blocking;
 
 /// Starts one process after the other, in the order in which they were asked for.
 #[derive(Clone, Debug)]
@@ -61,8 +61,8 @@ impl Starter {
             let args = args.iter().map(String::as_str);
             Leader::start_in(group, &permission, args, &variables, files.each_ref().map(Option::as_ref))
         };
-        let started = spawn_blocking(start).await;
+        let started = blocking::try_spawn(start)?.await;
         drop(turn);
-        started.map_err(io::Error::other)?
+        started
     }
 }

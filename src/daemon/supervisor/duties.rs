@@ -19,6 +19,7 @@ use crate::cli::Options;
 use crate::config::model::InstanceKey;
 use crate::control::Outcome;
 use crate::engine::{Ordered, Steer};
+use crate::resources::blocking;
 use crate::vrrp::Duty;
 
 /// Where the file is of a daemon whose pid file is where it usually is.
@@ -104,14 +105,14 @@ impl Duties {
     fn write(&mut self, then: Then) {
         let (file, written, version) = (self.file.clone(), self.written.clone(), self.version);
         let text = if self.kept.is_empty() { Ok(Vec::new()) } else { text(&self.kept) };
-        self.writing.spawn_blocking(move || {
+        self.writing.spawn(blocking::spawn_or_run(move || {
             let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
             let done = if *written >= version { Ok(()) } else { text.and_then(|text| replace(&file, &text)) };
             if done.is_ok() {
                 *written = version.max(*written);
             }
             (then, done)
-        });
+        }));
     }
 
     /// Lets an order begin that will have to be written, when there is room for it.
@@ -119,12 +120,12 @@ impl Duties {
         let (file, written) = (self.file.clone(), self.written.clone());
         // Without names all are meant, however many there are.
         let room = ROOM * (self.kept.len() + order.names.len().max(64));
-        self.writing.spawn_blocking(move || {
+        self.writing.spawn(blocking::spawn_or_run(move || {
             // What is written there meanwhile would be taken for this.
             let _written = written.lock().unwrap_or_else(PoisonError::into_inner);
             let tried = prepare(&file, &vec![b' '; room]).and_then(|_| fs::remove_file(beside(&file)));
             (Then::Begin(order), tried)
-        });
+        }));
     }
 
     /// Waits until something has been written, or could not be. Cancel-safe.

@@ -17,13 +17,14 @@ use nix::unistd::{Uid, User, getegid, geteuid};
 use tokio::io::AsyncReadExt;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, oneshot};
-use tokio::task::{AbortHandle, spawn_blocking};
+use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use crate::config::model::{ControlGroup, GlobalDefs};
 use crate::control::{Order, Outcome, Refused, hear_order, tell_outcome};
 use crate::daemon::process::os;
+use crate::resources::{blocking, shortage};
 
 /// Connections at a time; more wait until the kernel refuses them.
 const CONNECTIONS: usize = 16;
@@ -199,7 +200,7 @@ async fn accept(listener: UnixListener, gid: Option<u32>, give: mpsc::Sender<Giv
                 });
             }
             Err(error) => {
-                warn!("cannot take orders: {error}");
+                shortage::report("Cannot accept a command on the control socket, retrying", &error);
                 sleep(Duration::from_secs(1)).await;
             }
         }
@@ -242,7 +243,10 @@ async fn admitted(stream: &UnixStream, gid: Option<u32>) -> Result<Who, Outcome>
     if uid != 0 && uid != geteuid().as_raw() && !gid.is_some_and(is_member) {
         return Err(no());
     }
-    let name = spawn_blocking(move || User::from_uid(Uid::from_raw(uid)).ok().flatten());
-    let name = timeout(NAMING, name).await.ok().and_then(Result::ok).flatten();
+    // The name is optional: without a thread for the lookup, the command is logged with the numeric uid.
+    let name = match blocking::try_spawn(move || User::from_uid(Uid::from_raw(uid)).ok().flatten()) {
+        Ok(lookup) => timeout(NAMING, lookup).await.ok().flatten(),
+        Err(_) => None,
+    };
     Ok(Who { uid, name: name.map(|user| user.name) })
 }

@@ -4,7 +4,6 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-use tokio::task::{JoinHandle, spawn_blocking};
 use tracing::error;
 
 use super::protocol::{PackedConfig, Report, WorkerConfig, listeners};
@@ -15,6 +14,7 @@ use crate::daemon::process::os;
 use crate::engine::Event;
 use crate::kernel;
 use crate::kernel::{FileFact, FileWatch, Ordered};
+use crate::resources::blocking::{self, Task};
 use crate::units::Instant;
 use crate::units::ordered::set_of;
 
@@ -46,7 +46,7 @@ impl Worker {
             let identities = Identity::of_all(&config.model.instances);
             Unpacked { config, fingerprints, identities, files }
         };
-        self.unpacking = Some((kernel::now() + READING_PATIENCE, spawn_blocking(unpack)));
+        self.unpacking = Some((kernel::now() + READING_PATIENCE, blocking::spawn_or_run(unpack)));
     }
 
     pub(super) fn guard(&mut self, unpacked: Unpacked) {
@@ -130,14 +130,12 @@ impl Worker {
 
 /// The configuration that is being unpacked, `None` when a file that it tracks cannot be read in time; for ever while none
 /// is. Cancel-safe.
-pub(super) async fn unpacked(
-    unpacking: &mut Option<(Instant, JoinHandle<Unpacked>)>,
-) -> io::Result<Option<Unpacked>> {
+pub(super) async fn unpacked(unpacking: &mut Option<(Instant, Task<Unpacked>)>) -> Option<Unpacked> {
     let Some((until, task)) = unpacking else { return pending().await };
     let unpacked = tokio::select! {
         unpacked = task => Some(unpacked),
         () = kernel::rest_until(*until) => None,
     };
     *unpacking = None;
-    unpacked.transpose().map_err(io::Error::other)
+    unpacked
 }

@@ -3,12 +3,10 @@
 use std::collections::VecDeque;
 use std::future::pending;
 use std::io;
-use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use futures_util::future::select_all;
-use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 use tracing::{error, warn};
 
@@ -19,6 +17,8 @@ use crate::daemon::process::role::Role;
 use crate::engine::ToStore;
 use crate::kernel;
 use crate::lease::{Answer, Finding, Question, QuestionId};
+use crate::resources::blocking::{self, Task};
+use crate::resources::shortage;
 use crate::units::Instant;
 
 /// A process that has not answered for so long is replaced when it is asked again: the address goes after 4 s.
@@ -65,7 +65,7 @@ struct Client {
     /// It has read the files of this one.
     access: StoreAccess,
     /// Beside the adverts: to start a process takes the longer the more this one has in memory.
-    starting: Option<JoinHandle<io::Result<Process>>>,
+    starting: Option<Task<io::Result<Process>>>,
     process: Option<Process>,
     /// Questions for one that has not started yet.
     waiting: Vec<ToStore>,
@@ -81,7 +81,7 @@ impl Client {
             takeover: question.takeover.clone(),
             is_for_marks: question.question.is_about_marks(),
             access: question.store.access.clone(),
-            starting: Some(spawn_blocking(start)),
+            starting: Some(blocking::spawn_or_run(start)),
             process: None,
             waiting: Vec::new(),
             open: Vec::new(),
@@ -96,24 +96,16 @@ impl Client {
         }
     }
 
-    /// Cancel-safe.
-    async fn next(&mut self) -> ChildEvent<Said> {
+    /// Fails if the process cannot be started. Cancel-safe.
+    async fn next(&mut self) -> io::Result<ChildEvent<Said>> {
         if let Some(starting) = &mut self.starting {
-            let started = starting.await.map_err(io::Error::other).and_then(|started| started);
+            let started = starting.await;
             self.starting = None;
-            match started {
-                Ok(mut process) => {
-                    self.waiting.drain(..).for_each(|question| process.order(&question));
-                    self.process = Some(process);
-                }
-                Err(error) => {
-                    warn!("({}) no process can ask the store: {error}", self.takeover);
-                    return ChildEvent::Ended(ExitStatus::from_raw(libc::SIGKILL));
-                }
-            }
+            let process = self.process.insert(started?);
+            self.waiting.drain(..).for_each(|question| process.order(&question));
         }
         match &mut self.process {
-            Some(process) => process.next().await,
+            Some(process) => Ok(process.next().await),
             None => pending().await,
         }
     }
@@ -186,7 +178,7 @@ impl Stores {
             let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
             let (event, place, _) = select_all(next).await;
             match event {
-                ChildEvent::Report((answer, token)) => {
+                Ok(ChildEvent::Report((answer, token))) => {
                     token
                         .into_iter()
                         .for_each(|token| self.tokens.note(&self.clients[place].takeover, token));
@@ -196,9 +188,19 @@ impl Stores {
                     }
                     return answer;
                 }
-                ChildEvent::Ended(status) => self.has_ended(place, status),
+                Ok(ChildEvent::Ended(status)) => self.has_ended(place, status),
+                Err(error) => self.start_failed(place, &error),
             }
         }
+    }
+
+    /// Fails the pending requests. The next request tries to start the process again.
+    fn start_failed(&mut self, place: usize, error: &io::Error) {
+        let Client { takeover, open, .. } = self.clients.remove(place);
+        shortage::report(format_args!("({takeover}) Cannot start the etcd client process, retrying"), error);
+        let reason = format!("cannot start the etcd client process: {}", shortage::describe(error));
+        let answer = |(to, _, sent)| Answer { to, sent, finding: Finding::Unknown(reason.clone()) };
+        self.unasked.extend(open.into_iter().map(answer));
     }
 
     /// One that nobody has asked for a while ends by itself.

@@ -96,7 +96,7 @@ impl Worker {
                 }
                 // Before anything that may come in thousands.
                 news = self.sessions.next() => Ok(Wake::Sessions(news)),
-                config = unpacked(&mut self.unpacking) => config.doing("unpack a configuration").map(|unpacked| Wake::Unpacked(unpacked.map(Box::new))),
+                config = unpacked(&mut self.unpacking) => Ok(Wake::Unpacked(config.map(Box::new))),
                 fact = self.monitor.next() => fact.doing("follow links and addresses").map(Wake::Fact),
                 gone = routing.next() => gone.doing("follow routes and rules").map(|gone| Wake::Event(Event::RoutingGone(Box::new(gone)))),
                 progress = firewall.progress() => progress.doing("change the firewall").map(|()| Wake::FirewallStands),

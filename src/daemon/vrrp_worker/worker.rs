@@ -6,7 +6,6 @@ use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use tokio::task::JoinHandle;
 
 use super::auto_priority::AutoPriority;
 use super::executor::Executor;
@@ -32,6 +31,7 @@ use crate::engine::{Action, Engine, Event, InstanceId};
 use crate::kernel;
 use crate::kernel::{Fact, Monitor, Ordered, OthersAlarm, OwnRemovals};
 use crate::report::{DumpWriter, HeldLog, LogAside, LogHandle, LogSettings};
+use crate::resources::blocking::Task;
 use crate::units::Instant;
 use crate::vrrp::Rejection;
 
@@ -111,7 +111,7 @@ pub(super) struct Worker {
     pub(super) fingerprints: Vec<u64>,
     /// A configuration on its way: to unpack one of ten thousand instances takes as long as some adverts may wait, and to
     /// read what it tracks takes for ever when a file server is dead.
-    pub(super) unpacking: Option<(Instant, JoinHandle<Unpacked>)>,
+    pub(super) unpacking: Option<(Instant, Task<Unpacked>)>,
     /// A configuration that waits for the rules of its VMACs, and until when: one without them is better than none.
     pub(super) reload: Option<(Ordered, Instant, Unpacked)>,
     /// The engine has a configuration of which the supervisor has not heard that it runs.
