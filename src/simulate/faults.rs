@@ -5,11 +5,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::host::Fact;
+use super::saved::SavedServices;
 use super::{Cause, Error, Host, Lan, Life, Packet, Witness};
 use crate::config::model::Model;
 use crate::engine::{Engine, Event, Listen, Steer, Steered};
 use crate::track::Link;
-use crate::units::{IfName, MacAddr};
+use crate::units::{IfName, Instant, MacAddr};
 use crate::vrrp::{Duty, Past, Routing, State};
 
 /// What comes of an interference.
@@ -23,7 +24,7 @@ impl<W: Witness> Lan<W> {
     pub fn start(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Off, Life::Stopped, Life::WorkerDead])?;
         self.hosts[host].past.clear();
-        self.hosts[host].services.interrupt(Vec::new(), Vec::new());
+        self.hosts[host].saved = SavedServices::default();
         self.hosts[host].leases.clear();
         self.boot(host, Cause::Start);
         Ok(())
@@ -43,6 +44,23 @@ impl<W: Witness> Lan<W> {
         self.hosts[host].is_stopping = false;
         self.fall_silent(host);
         self.hosts[host].life = Life::Stopped;
+        if self.hosts[host].restart_pending {
+            // A stopped host can always be started.
+            let _ = self.start(host);
+        }
+    }
+
+    /// Kills the supervisor. Its worker shuts down in order, and the daemon that the service manager starts waits for that.
+    pub fn kill_supervisor(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.hosts[host].restart_pending = true;
+        self.stop(host)
+    }
+
+    /// `vrrpd upgrade`: a new worker replaces the running one without delay.
+    pub fn upgrade(&mut self, host: usize) -> Done {
+        self.kill_worker(host)?;
+        self.respawn_worker(host)
     }
 
     /// The host loses power: nothing is said, nothing is left.
@@ -51,11 +69,13 @@ impl<W: Witness> Lan<W> {
         let ports = std::mem::take(&mut before.ports).into_iter().filter(|port| port.link.over.is_none());
         let Host { worker, asleep, .. } = *before;
         let failing = std::mem::take(&mut before.failing);
+        let files = std::mem::take(&mut before.files);
+        let services = std::mem::take(&mut before.services).after_power_loss();
         let pathless = std::mem::take(&mut before.pathless);
         let mut duties = std::mem::take(&mut before.duties);
         duties.retain(|(_, ordered)| ordered.duty == Duty::Maintenance);
         let off = Host::off(std::mem::take(&mut before.model), ports.collect());
-        *before = Host { worker, asleep, failing, pathless, duties, ..off };
+        *before = Host { worker, asleep, failing, files, services, pathless, duties, ..off };
         self.changed = self.now;
         Ok(())
     }
@@ -66,9 +86,6 @@ impl<W: Witness> Lan<W> {
         let host = &mut self.hosts[host];
         let engine = host.engine.take();
         host.is_stopping = false;
-        let left = engine.iter().flat_map(Engine::left_running);
-        let left = left.map(|(takeover, service)| (takeover.to_owned(), service)).collect();
-        host.services.interrupt(engine.iter().flat_map(Engine::services).collect(), left);
         host.leases = engine.iter().flat_map(Engine::leases).collect();
         let past = engine.map(|engine| engine.past()).unwrap_or_default();
         // INIT is never reported: the supervisor still has the state before it.
@@ -205,6 +222,17 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
+    /// Writes a number to the file of a `track_file`.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn set_file(&mut self, host: usize, path: &str, value: i32) -> Done {
+        self.host_mut(host)?.files.insert(path.to_owned(), value);
+        self.changed = self.now;
+        self.happen(host, Fact::File(path.to_owned(), value));
+        Ok(())
+    }
+
     /// Somebody removes a virtual address by hand; one that is not there is no error.
     pub fn take_address(&mut self, host: usize, address: IpAddr) -> Done {
         let held = &mut self.host_mut(host)?.held;
@@ -274,6 +302,9 @@ impl<W: Witness> Lan<W> {
         booted.engine = Some(Engine::new(model.clone(), self.now - booted.asleep));
         booted.worker += 1;
         booted.life = Life::Running;
+        booted.restart_pending = false;
+        booted.store_process_since = Instant::ZERO;
+        booted.services.kill_agents();
         booted.listens.clear();
         // The first rules of a worker take the place of all that another one left.
         booted.blocked.clear();
@@ -289,12 +320,14 @@ impl<W: Witness> Lan<W> {
             self.speak(host);
         }
         self.tell_sessions(host);
+        for (path, value) in self.hosts[host].files.clone() {
+            self.tell(host, Cause::Gathering, Event::File { path, value });
+        }
         let duties = self.hosts[host].duties.clone();
         self.tell(host, Cause::Gathering, Event::Duties(duties));
-        let left = std::mem::take(&mut self.hosts[host].services.left_running);
-        self.tell(host, Cause::Gathering, Event::LeftRunning(left));
-        let services = std::mem::take(&mut self.hosts[host].services.left);
-        self.tell(host, Cause::Gathering, Event::Services(services));
+        for event in self.hosts[host].saved.events() {
+            self.tell(host, Cause::Gathering, event);
+        }
         let leases = std::mem::take(&mut self.hosts[host].leases);
         self.tell(host, Cause::Gathering, Event::Leases(leases));
         self.tell(host, cause, Event::Start(&past));

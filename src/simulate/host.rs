@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::fences::FenceCall;
+use super::saved::SavedServices;
 use super::services::Services;
 use super::sessions::Carried;
 use super::{Error, Packet};
@@ -14,7 +15,7 @@ use crate::bfd::Sessions;
 use crate::config::model::{InstanceKey, Model, Prefix, VrrpScript};
 use crate::engine::{Engine, InstanceId, KnownLease, Listen, Ordered, ScriptId, Steered};
 use crate::lease::Answer;
-use crate::takeover::CallId;
+use crate::takeover::{CallId, Task};
 use crate::track::{Link, LinkAddress, Outcome};
 use crate::units::{IfIndex, IfName, Instant, MacAddr};
 use crate::vrrp::{Past, Routing};
@@ -78,8 +79,10 @@ pub(super) enum Fact {
     Address(LinkAddress),
     AddressGone(LinkAddress),
     RoutingGone(Box<Routing>),
-    /// Of which worker, which call of an agent.
-    ServiceEnded(u32, CallId),
+    /// An agent has exited: the worker that waits for it, the call and the outcome.
+    ServiceEnded(u32, CallId, Outcome),
+    /// The path and the new value of a tracked file.
+    File(String, i32),
     /// Of which worker, which check, and whether it succeeded.
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
     /// Of which worker.
@@ -123,7 +126,10 @@ pub struct Host {
     pub(super) wake: Option<(Instant, Instant)>,
     /// Names of the checks that fail.
     pub(super) failing: BTreeSet<String>,
+    /// Values of tracked files, by path.
+    pub(super) files: BTreeMap<String, i32>,
     pub(super) services: Services,
+    pub(super) saved: SavedServices,
     pub(super) fence_calls: Vec<FenceCall>,
     /// When the addresses of instances with a lease are to be gone.
     pub(super) expiries: Vec<(InstanceId, Instant)>,
@@ -131,6 +137,10 @@ pub struct Host {
     pub(super) leases: Vec<KnownLease>,
     /// It ends when its services have stopped.
     pub(super) is_stopping: bool,
+    /// The supervisor was killed: a new daemon takes over when this worker has exited.
+    pub(super) restart_pending: bool,
+    /// Store requests that were sent before this time, by the host's clock, get no response: the store process was dead.
+    pub(super) store_process_since: Instant,
     /// BFD with other hosts; `None` while no process speaks it.
     pub(super) sessions: Option<Sessions>,
     /// What came in for them while the daemon was paused.
@@ -179,11 +189,15 @@ impl Host {
             answers: Vec::new(),
             wake: None,
             failing: BTreeSet::new(),
+            files: BTreeMap::new(),
             services: Services::default(),
+            saved: SavedServices::default(),
             fence_calls: Vec::new(),
             expiries: Vec::new(),
             leases: Vec::new(),
             is_stopping: false,
+            restart_pending: false,
+            store_process_since: Instant::ZERO,
             sessions: None,
             session_packets: Vec::new(),
             pathless: BTreeSet::new(),
@@ -201,6 +215,11 @@ impl Host {
     /// What operators have ordered that holds.
     pub fn duties(&self) -> &[(InstanceKey, Ordered)] {
         &self.duties
+    }
+
+    /// The answers to commands, with their numbers, that [`super::Lan::answers`] has not removed yet.
+    pub fn answers(&self) -> &[(u32, Steered)] {
+        &self.answers
     }
 
     /// What it is at this moment.
@@ -232,7 +251,22 @@ impl Host {
 
     /// The services that run here, or may.
     pub fn services(&self) -> impl Iterator<Item = &str> {
-        self.services.running.iter().map(String::as_str)
+        self.services.active()
+    }
+
+    /// Whether a service has started completely and has not stopped since.
+    pub fn is_running(&self, service: &str) -> bool {
+        self.services.is_running(service)
+    }
+
+    /// The agent actions in progress, by service, including those that a dead worker or a killed agent has left behind.
+    pub fn agent_actions(&self) -> impl Iterator<Item = (&str, Task)> {
+        self.services.actions()
+    }
+
+    /// Whether the daemon is shutting down and waits for its services to stop.
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping
     }
 
     /// Routes and rules that it holds.

@@ -79,6 +79,8 @@ pub(super) enum Coming {
     Expiry(IpAddr, IfIndex),
     /// An agent that this worker called has done its work on another host.
     Fence(u32, CallId),
+    /// The agent job with this number is finished.
+    Agent(u64),
     /// The host is switched on.
     Power,
 }
@@ -222,6 +224,7 @@ impl<W: Witness> Lan<W> {
             Coming::Question(asked, worker, sent) => self.store_hears(pending.host, &asked, worker, sent),
             Coming::Expiry(address, interface) => self.address_expires(pending.host, address, interface),
             Coming::Fence(worker, id) => self.fence_agent_ends(pending.host, worker, id),
+            Coming::Agent(job) => self.finish_job(pending.host, job),
             Coming::Power => self.power_comes(pending.host),
         }
     }
@@ -284,10 +287,8 @@ impl<W: Witness> Lan<W> {
                 self.tell(host, cause, Event::ScriptEnded(id, outcome));
             }
             Fact::CheckEnded(..) => {}
-            Fact::ServiceEnded(worker, id) if worker == self.hosts[host].worker => {
-                // One that was ended is killed.
-                const KILLED: Outcome = Outcome::Killed(9);
-                let outcome = self.hosts[host].services.end(id).unwrap_or(KILLED);
+            Fact::File(path, value) => self.tell(host, Cause::File, Event::File { path, value }),
+            Fact::ServiceEnded(worker, id, outcome) if worker == self.hosts[host].worker => {
                 self.tell(host, Cause::Service, Event::ServiceCalled(id, outcome));
             }
             Fact::ServiceEnded(..) => {}
@@ -304,11 +305,12 @@ impl<W: Witness> Lan<W> {
 
     /// Tells one host one thing, does what it orders, and lets the witness look.
     pub(super) fn tell(&mut self, host: usize, cause: Cause<'_>, event: Event<'_>) {
-        let Host { engine: Some(engine), asleep, answers, duties, .. } = &mut self.hosts[host] else {
+        let Host { engine: Some(engine), asleep, answers, duties, saved, .. } = &mut self.hosts[host] else {
             return;
         };
         let mut actions = std::mem::take(&mut self.actions);
         engine.handle(self.now - *asleep, event, &mut actions);
+        saved.update(engine);
         answers.extend(engine.take_answers());
         if let Some(kept) = engine.take_duties() {
             *duties = kept;

@@ -35,6 +35,7 @@ mod network;
 mod packet;
 mod patience;
 mod random;
+mod saved;
 mod services;
 mod sessions;
 mod store;

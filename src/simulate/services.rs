@@ -1,92 +1,199 @@
-//! Services of a simulated host, and agents that do as they are told, fail, or hang.
+//! Services of a simulated host and their agent processes. This is what really runs, whatever the engine has recorded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::host::Fact;
 use super::lan::Coming;
-use super::{Error, Lan, Witness};
-use crate::takeover::{CallId, Condition, How, Order, Task};
+use super::{Error, Lan, Life, Witness};
+use crate::takeover::{CallId, How, Order, Task};
 use crate::track::Outcome;
 
-/// How long an agent takes that works.
+/// Duration of an ordinary agent call.
 const CALL: Duration = Duration::from_millis(200);
-/// The same of one that dawdles.
+/// Duration of a call with [`Habit::Dawdles`].
 const LONG_CALL: Duration = Duration::from_secs(2);
-/// What a monitor answers of a service that does not run.
+/// `OCF_ERR_GENERIC`.
+const FAILED: i32 = 1;
+/// `OCF_NOT_RUNNING`.
 const NOT_RUNNING: i32 = 7;
 
-/// What an agent does when it is called.
+/// How an agent behaves when it is called.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Habit {
-    /// What it is told.
+    /// Performs the action in 200 ms.
     #[default]
     Works,
-    /// Nothing, and says so.
+    /// Exits with status 1. A start leaves the service partly started.
     Fails,
-    /// It never ends by itself.
+    /// Ignores `SIGTERM` and never exits by itself.
     Hangs,
-    /// Nothing, and says that it was done.
+    /// Exits with status 0 without completing the action.
     Lies,
-    /// What it is told, in its own time.
+    /// Performs the action in 2 s.
     Dawdles,
+    /// Performs the action in this time.
+    Slow(Duration),
+    /// Waits for another daemon, which performs the action after this time even if the agent has been killed. Until
+    /// then, other calls see no sign of the action.
+    Delegates(Duration),
+    /// Like [`Self::Works`], but exits with status 1 if the service is not running, as the `Route` agent does for `stop`.
+    FailsIfStopped,
+}
+
+impl Habit {
+    /// How long a call takes; `None` if it never ends.
+    fn duration(self) -> Option<Duration> {
+        match self {
+            Self::Works | Self::Fails | Self::Lies | Self::FailsIfStopped => Some(CALL),
+            Self::Dawdles => Some(LONG_CALL),
+            Self::Slow(duration) | Self::Delegates(duration) => Some(duration),
+            Self::Hangs => None,
+        }
+    }
+}
+
+/// State of a service that is not stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Activity {
+    /// A start has begun and has not succeeded. The service may already use its resources.
+    Partial,
+    Running,
+}
+
+/// An agent call, from its start until its work is finished or aborted.
+#[derive(Clone, Debug)]
+struct Job {
+    service: String,
+    task: Task,
+    habit: Habit,
+    /// The worker that waits for the agent, and its ID for the call. `None` once the agent has been killed.
+    caller: Option<(u32, CallId)>,
 }
 
 /// The services of a host.
 #[derive(Debug, Default)]
 pub(super) struct Services {
-    /// Those that run, or may.
-    pub(super) running: BTreeSet<String>,
+    active: BTreeMap<String, Activity>,
     habits: BTreeMap<(String, Task), Habit>,
-    calls: BTreeMap<CallId, (String, Task)>,
-    /// How a worker that died left them.
-    pub(super) left: Vec<(String, Condition)>,
-    /// What it could not stop of services that its configuration did not have any more.
-    pub(super) left_running: Vec<(String, u64)>,
+    /// Keyed by a number that is never reused on this host.
+    jobs: BTreeMap<u64, Job>,
+    next_job: u64,
 }
 
 impl Services {
-    /// The worker is gone, and whatever it had called is ended by the next one.
-    pub(super) fn interrupt(&mut self, left: Vec<(String, Condition)>, left_running: Vec<(String, u64)>) {
-        self.calls.clear();
-        (self.left, self.left_running) = (left, left_running);
+    /// The state after a power loss: nothing runs, and agents keep their design but not their faults.
+    pub(super) fn after_power_loss(mut self) -> Self {
+        self.habits
+            .retain(|_, habit| matches!(habit, Habit::Slow(_) | Habit::Delegates(_) | Habit::FailsIfStopped));
+        Self { habits: self.habits, next_job: self.next_job, ..Self::default() }
     }
 
-    /// What a call comes to, if nobody has ended it.
-    pub(super) fn end(&mut self, id: CallId) -> Option<Outcome> {
-        let (name, task) = self.calls.remove(&id)?;
-        let habit = self.habits.get(&(name.clone(), task)).copied().unwrap_or_default();
-        let runs = self.running.contains(&name);
-        Some(Outcome::Exited(match task {
-            _ if habit == Habit::Lies => 0,
-            _ if !matches!(habit, Habit::Works | Habit::Dawdles) => 1,
-            Task::Monitor if !runs => NOT_RUNNING,
-            Task::Start | Task::Monitor => 0,
-            Task::Stop => {
-                self.running.remove(&name);
+    /// Names of the services that are running or partly started.
+    pub(super) fn active(&self) -> impl Iterator<Item = &str> {
+        self.active.keys().map(String::as_str)
+    }
+
+    pub(super) fn is_running(&self, service: &str) -> bool {
+        self.active.get(service) == Some(&Activity::Running)
+    }
+
+    /// The actions in progress, including delegated ones whose agent has been killed.
+    pub(super) fn actions(&self) -> impl Iterator<Item = (&str, Task)> {
+        self.jobs.values().map(|job| (job.service.as_str(), job.task))
+    }
+
+    /// Kills every agent process.
+    pub(super) fn kill_agents(&mut self) {
+        for number in self.jobs.keys().copied().collect::<Vec<_>>() {
+            self.kill(number);
+        }
+    }
+
+    /// Starts an agent. Returns the job number and the duration of the job.
+    fn spawn(&mut self, caller: (u32, CallId), service: &str, task: Task) -> (u64, Option<Duration>) {
+        let habit = self.habits.get(&(service.to_owned(), task)).copied().unwrap_or_default();
+        if task == Task::Start && !matches!(habit, Habit::Delegates(_)) {
+            self.active.entry(service.to_owned()).or_insert(Activity::Partial);
+        }
+        self.next_job += 1;
+        let job = Job { service: service.to_owned(), task, habit, caller: Some(caller) };
+        self.jobs.insert(self.next_job, job);
+        (self.next_job, habit.duration())
+    }
+
+    /// Signals the agent of a call. Returns whether that terminates it.
+    fn signal(&mut self, caller: (u32, CallId), how: How) -> bool {
+        let Some((&number, job)) = self.jobs.iter().find(|(_, job)| job.caller == Some(caller)) else {
+            return false;
+        };
+        let terminates = job.habit != Habit::Hangs || how == How::ByForce;
+        if terminates {
+            self.kill(number);
+        }
+        terminates
+    }
+
+    fn kill(&mut self, number: u64) {
+        let job = self.jobs.remove(&number).filter(|job| matches!(job.habit, Habit::Delegates(_)));
+        if let Some(job) = job {
+            self.jobs.insert(number, Job { caller: None, ..job });
+        }
+    }
+
+    /// Applies the effect of a finished job and returns the agent's exit status.
+    fn apply(&mut self, job: &Job) -> i32 {
+        let activity = self.active.get(&job.service).copied();
+        match job.habit {
+            Habit::Lies => return 0,
+            Habit::Fails | Habit::Hangs => return FAILED,
+            Habit::FailsIfStopped if activity.is_none() => return FAILED,
+            Habit::Works | Habit::Dawdles | Habit::Slow(_) | Habit::Delegates(_) | Habit::FailsIfStopped => {}
+        }
+        match job.task {
+            Task::Start => {
+                self.active.insert(job.service.clone(), Activity::Running);
                 0
             }
-        }))
+            Task::Stop => {
+                self.active.remove(&job.service);
+                0
+            }
+            Task::Monitor => match activity {
+                Some(Activity::Running) => 0,
+                Some(Activity::Partial) => FAILED,
+                None => NOT_RUNNING,
+            },
+        }
     }
 }
 
 impl<W: Witness> Lan<W> {
-    /// Decides what the agent of a service does from now on when it is called for this task.
+    /// Sets how the agent of a service behaves in future calls for this task.
     ///
     /// # Errors
     /// [`Error::NoHost`].
     pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: Habit) -> Result<(), Error> {
-        let known = self.hosts.get_mut(host).ok_or(Error::NoHost(host))?;
-        known.services.habits.insert((service.to_owned(), task), habit);
+        self.host_mut(host)?.services.habits.insert((service.to_owned(), task), habit);
         Ok(())
     }
 
-    /// A service ends by itself.
+    /// A service exits by itself.
     ///
     /// # Errors
     /// [`Error::NoHost`].
     pub fn end_service(&mut self, host: usize, service: &str) -> Result<(), Error> {
-        self.hosts.get_mut(host).ok_or(Error::NoHost(host))?.services.running.remove(service);
+        self.host_mut(host)?.services.active.remove(service);
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// Starts a service without the daemon, as an init system or an operator would.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn start_service(&mut self, host: usize, service: &str) -> Result<(), Error> {
+        self.host_mut(host)?.services.active.insert(service.to_owned(), Activity::Running);
         self.changed = self.now;
         Ok(())
     }
@@ -95,34 +202,34 @@ impl<W: Witness> Lan<W> {
         if !matches!(order, Order::Call(_, _, Task::Monitor)) {
             self.changed = self.now;
         }
-        let known = &mut self.hosts[host];
-        let services = &mut known.services;
-        let (id, after) = match order {
+        let worker = self.hosts[host].worker;
+        let services = &mut self.hosts[host].services;
+        match order {
             Order::Call(id, service, task) => {
-                let key = (service.name.clone(), *task);
-                let habit = services.habits.get(&key).copied().unwrap_or_default();
-                if *task == Task::Start {
-                    // From the first moment on, whatever comes of it.
-                    services.running.insert(service.name.clone());
+                if let (number, Some(duration)) = services.spawn((worker, *id), &service.name, *task) {
+                    self.push(self.now + duration, host, Coming::Agent(number));
                 }
-                services.calls.insert(*id, key);
-                if habit == Habit::Hangs {
-                    return;
-                }
-                (*id, if habit == Habit::Dawdles { LONG_CALL } else { CALL })
             }
             Order::End(id, how) => {
-                let Some(key) = services.calls.get(id) else { return };
-                if services.habits.get(key) == Some(&Habit::Hangs) && *how == How::Politely {
-                    return;
+                if services.signal((worker, *id), *how) {
+                    let ended = Fact::ServiceEnded(worker, *id, Outcome::Killed(9));
+                    self.push(self.now, host, Coming::Fact(ended));
                 }
-                services.calls.remove(id);
-                let ended = Fact::ServiceEnded(known.worker, *id);
-                return self.push(self.now, host, Coming::Fact(ended));
             }
-            Order::Release | Order::Withhold => return,
-        };
-        let ended = Fact::ServiceEnded(known.worker, id);
-        self.push(self.now + after, host, Coming::Fact(ended));
+            Order::Release | Order::Withhold => {}
+        }
+    }
+
+    /// A job takes effect, whether or not the worker that started it is still there.
+    pub(super) fn finish_job(&mut self, host: usize, number: u64) {
+        if self.hosts[host].life == Life::Suspended {
+            return self.push(self.now + CALL, host, Coming::Agent(number));
+        }
+        let services = &mut self.hosts[host].services;
+        let Some(job) = services.jobs.remove(&number) else { return };
+        let outcome = Outcome::Exited(services.apply(&job));
+        if let Some((worker, id)) = job.caller {
+            self.happen(host, Fact::ServiceEnded(worker, id, outcome));
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::host::Fact;
 use super::lan::Coming;
-use super::{Host, Lan, Life, Witness};
+use super::{Error, Host, Lan, Life, Witness};
 use crate::engine::{InstanceId, ToStore};
 use crate::lease::{Answer, Asker, Finding, LeaseId, Mark, Question};
 use crate::units::{IfIndex, Instant};
@@ -21,6 +21,9 @@ const REQUEST: Duration = Duration::from_secs(4);
 const BEFORE: Duration = Duration::from_millis(1_200);
 /// How late the kernel may be.
 const LATE: Duration = Duration::from_millis(1_070);
+
+/// How long a worker waits before it replaces a store process that has died.
+const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 
 /// What the hosts ask when they are to have a lease.
 #[derive(Debug, Default)]
@@ -143,9 +146,25 @@ impl<W: Witness> Lan<W> {
         }
     }
 
+    /// Kills the process that connects a host to the store. Requests in flight may still take effect, without a response.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn kill_store_process(&mut self, host: usize) -> Result<(), Error> {
+        let now = self.now;
+        let host = self.host_mut(host)?;
+        host.store_process_since = now - host.asleep + RESPAWN_DELAY;
+        Ok(())
+    }
+
     pub(super) fn ask_store(&mut self, host: usize, asked: &ToStore) {
-        let Host { worker, asleep, .. } = self.hosts[host];
+        let Host { worker, asleep, store_process_since, .. } = self.hosts[host];
         let sent = self.now - asleep;
+        if sent < store_process_since {
+            let finding = Finding::Unknown("the store process has died".to_owned());
+            let failure = Fact::StoreAnswered(worker, Answer { to: asked.id, sent, finding });
+            return self.push(self.now, host, Coming::Fact(failure));
+        }
         let random = &mut self.random;
         let way = match random.chance(self.store.trouble) {
             true => random.up_to(LATEST),
@@ -172,7 +191,7 @@ impl<W: Witness> Lan<W> {
         }
         let finding = self.store.answer(self.now, asked);
         let way = Duration::from_micros(500) + self.random.up_to(Duration::from_millis(5));
-        if !self.random.chance(self.store.trouble) {
+        if !self.random.chance(self.store.trouble) && sent >= self.hosts[host].store_process_since {
             let answer = Fact::StoreAnswered(worker, Answer { to: asked.id, sent, finding });
             self.push(self.now + way, host, Coming::Fact(answer));
         }

@@ -74,6 +74,8 @@ pub enum Cause<'a> {
         /// Whether it succeeded.
         passed: bool,
     },
+    /// A tracked file has changed.
+    File,
     /// How a BFD session is, changed or not.
     Session {
         /// Name of its block.

@@ -434,6 +434,7 @@ impl Book {
             simulate::Cause::Stop => Cause::Stop,
             simulate::Cause::Gathering
             | simulate::Cause::Session { .. }
+            | simulate::Cause::File
             | simulate::Cause::Service
             | simulate::Cause::Store
             | simulate::Cause::Ordered

@@ -53,6 +53,7 @@ impl Cause {
             simulate::Cause::AddressGone(_) | simulate::Cause::RoutingGone => Self::Robbed,
             simulate::Cause::Check { .. }
             | simulate::Cause::Session { .. }
+            | simulate::Cause::File
             | simulate::Cause::Service
             | simulate::Cause::Store => Self::Script,
             simulate::Cause::Reload | simulate::Cause::Ordered => Self::Reload,
