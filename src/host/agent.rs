@@ -37,6 +37,8 @@ pub(crate) struct Advice {
     pub(crate) interval: Option<Duration>,
     /// A program of Pacemaker that its text names.
     pub(crate) calls: Option<&'static str>,
+    /// The agent has a `promote` action and shows no sign of a mode that works without it.
+    pub(crate) needs_promotion: bool,
 }
 
 /// Asks an agent; what stands behind "an agent that" when it cannot be used.
@@ -48,19 +50,33 @@ pub(super) fn ask(program: &Path) -> Result<Advice, &'static str> {
     if !text.contains("<resource-agent") {
         return Ok(Advice::default());
     }
-    let advice = read(&text);
-    if elements(&text, "action").any(|action| attribute(action, "name") == Some("promote")) {
-        return Err("wants Pacemaker, which promotes one of several");
-    }
-    Ok(Advice { calls: tool_of_pacemaker(program), ..advice })
+    Ok(Advice::new(&text, &source_of(program)))
 }
 
-fn tool_of_pacemaker(program: &Path) -> Option<&'static str> {
+/// The text of a program, up to [`MOST`] bytes; empty if it cannot be read.
+fn source_of(program: &Path) -> String {
     let mut text = Vec::new();
-    fs::File::open(program).ok()?.take(MOST).read_to_end(&mut text).ok()?;
-    let text = String::from_utf8_lossy(&text);
-    let lines = || text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    OF_PACEMAKER.into_iter().find(|tool| lines().any(|line| line.contains(tool)))
+    let _ = fs::File::open(program).and_then(|file| file.take(MOST).read_to_end(&mut text));
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+/// The lines of a script that are not comments.
+fn code_lines(source: &str) -> impl Iterator<Item = &str> {
+    source.lines().filter(|line| !line.trim_start().starts_with('#'))
+}
+
+impl Advice {
+    /// Evaluates an OCF agent's meta-data and source text.
+    fn new(meta_data: &str, source: &str) -> Self {
+        let advice = read(meta_data);
+        let uses = |name: &str| code_lines(source).any(|line| line.contains(name));
+        if action(meta_data, "promote").is_some() {
+            // Agents with a standalone mode, such as pgsql and mysql, select it with `ocf_is_ms`. They use Pacemaker's
+            // tools for replication.
+            return Self { needs_promotion: !uses("ocf_is_ms"), ..advice };
+        }
+        Self { calls: OF_PACEMAKER.into_iter().find(|tool| uses(tool)), ..advice }
+    }
 }
 
 /// What a program says that reads this, if it ends in time; what stands behind "an agent that" when it cannot be executed.
@@ -90,12 +106,22 @@ fn output(child: &mut Child) -> Option<String> {
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
+/// The `action` element that applies to a service that is never promoted: the one without a role, else the one for the
+/// unpromoted role. Among those, the one with the lowest check depth.
+fn action<'t>(text: &'t str, name: &str) -> Option<&'t str> {
+    let named = elements(text, "action").filter(|action| attribute(action, "name") == Some(name));
+    named.min_by_key(|action| {
+        let role = match attribute(action, "role").map(str::to_ascii_lowercase).as_deref() {
+            None | Some("started") => 0,
+            Some("unpromoted" | "slave") => 1,
+            Some(_) => 2,
+        };
+        (role, attribute(action, "depth").and_then(|depth| depth.parse::<u32>().ok()).unwrap_or(0))
+    })
+}
+
 fn read(text: &str) -> Advice {
-    let of = |name: &'static str| {
-        elements(text, "action").find(move |action| attribute(action, "name") == Some(name))
-    };
-    let time =
-        |action: &'static str, key| of(action).and_then(|action| attribute(action, key)).and_then(time);
+    let time = |name: &str, key| action(text, name).and_then(|action| attribute(action, key)).and_then(time);
     let names = |wanted: fn(&&str) -> bool| {
         let named = elements(text, "parameter").filter(wanted).filter_map(|one| attribute(one, "name"));
         named.map(str::to_owned).collect()
@@ -107,7 +133,7 @@ fn read(text: &str) -> Advice {
         stop: time("stop", "timeout"),
         monitor: time("monitor", "timeout"),
         interval: time("monitor", "interval"),
-        calls: None,
+        ..Advice::default()
     }
 }
 
@@ -196,8 +222,33 @@ mod tests {
             stop: Some(Duration::from_millis(500)),
             monitor: seconds(60),
             interval: seconds(10),
-            calls: None,
+            ..Advice::default()
         };
         assert_eq!(read(DUMMY), advice);
+    }
+
+    #[test]
+    fn monitor_times_come_from_the_action_without_a_role() {
+        let promoted = r#"<action name="monitor" role="Promoted" timeout="1" interval="2"/>"#;
+        let unpromoted = r#"<action name="monitor" role="Slave" timeout="3" interval="4"/>"#;
+        let deep = r#"<action name="monitor" depth="10" timeout="5" interval="6"/>"#;
+        let plain = r#"<action name="monitor" depth="0" timeout="7" interval="8"/>"#;
+        for (actions, seconds) in [
+            (&[promoted, unpromoted, deep, plain][..], [7, 8]),
+            (&[promoted, unpromoted], [3, 4]),
+            (&[promoted], [1, 2]),
+        ] {
+            let advice = read(&actions.concat());
+            assert_eq!([advice.monitor, advice.interval], seconds.map(|s| Some(Duration::from_secs(s))));
+        }
+    }
+
+    #[test]
+    fn a_promotable_agent_needs_promotion_unless_it_has_a_standalone_mode() {
+        let promotable = DUMMY.replace("<actions>", r#"<actions><action name="promote"/>"#);
+        let standalone = Advice::new(&promotable, "if ocf_is_ms; then crm_master -v 1; fi");
+        assert_eq!(standalone, read(DUMMY));
+        assert!(Advice::new(&promotable, "# ocf_is_ms\ncrm_master -v 1").needs_promotion);
+        assert_eq!(Advice::new(DUMMY, "crm_master -v 1").calls, Some("crm_master"));
     }
 }

@@ -224,7 +224,9 @@ fn agents_of_pacemaker_run_without_it_or_are_told_of() {
         ("Filesystem", "device /dev/vg/db\n  directory /srv/db\n  fstype xfs", true, ""),
         ("Filesystem", "device /dev/vg/db\n  directory /srv/db\n  fstyp xfs", false, "`fstype`"),
         ("Filesystm", "device /dev/vg/db", false, "ocf:heartbeat:Filesystem"),
-        ("Stateful", "state /run/state", false, "wants Pacemaker"),
+        ("Stateful", "state /run/state", true, "never promotes"),
+        ("pgsql", "pgdata /srv/db", true, ""),
+        ("mysql", "datadir /srv/db\n  trace_ra 1\n  OCF_CHECK_LEVEL 10", true, ""),
         ("ethmonitor", "interface eth0", true, "which fails without Pacemaker"),
     ] {
         let (status, said) = lab.place(1).run(Program::Subject, &file(agent, params), &["-t"]);

@@ -19,6 +19,9 @@ use crate::host::Advice;
 /// How long an agent may take, and pause between two looks, when neither file nor agent say so.
 const USUAL: Duration = Duration::from_secs(20);
 
+/// Parameters that every OCF agent accepts without listing them in its meta-data.
+const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
+
 /// All blocks. Whatever is wrong ends a start, so what is left out then is of no importance.
 pub(super) fn complete(
     services: Vec<ServiceDraft>,
@@ -169,11 +172,18 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
         context.problems.add(place, Fault::Remark { keyword: "agent", what });
     }
+    if advice.needs_promotion {
+        let what = "names a promotable agent, which vrrpd starts but never promotes: check that the service works in its \
+                    unpromoted role";
+        context.problems.add(place, Fault::Remark { keyword: "agent", what: what.to_owned() });
+    }
     for Located { value: (param, _), place } in &draft.params {
         if let Some(known) = &advice.params
             && !known.contains(param)
+            && !COMMON_PARAMS.contains(&param.as_str())
         {
-            let near = nearest(param, known.iter().map(String::as_str)).map(str::to_owned);
+            let near =
+                nearest(param, known.iter().map(String::as_str).chain(COMMON_PARAMS)).map(str::to_owned);
             let what = format!("has the parameter `{param}`, which its agent does not know");
             tell("vrrp_service", &name.value, *place, &what, near, context);
         }
