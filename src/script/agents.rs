@@ -12,12 +12,12 @@ use nix::unistd::{Pid, getpgid, getsid};
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
+use super::ScriptPermission;
 use super::complaint::Complaint;
 use super::fence_agents::NODE;
 use super::runner::heard_out;
 use super::spawn::Group;
 use super::starter::Starter;
-use super::{Identity, ScriptPermission};
 use crate::config::model::{Agent, VrrpService, VrrpTakeover};
 use crate::takeover::{CallId, How, Order, Task};
 use crate::track::Outcome;
@@ -104,7 +104,7 @@ impl Agents {
         let Called { whom, task, told, program, args, mut variables, input } = called;
         let group = Group::default();
         self.calls.insert(id, group.clone());
-        let permission = ScriptPermission { called: program.clone(), program, identity: Identity::own() };
+        let permission = ScriptPermission::for_agent(program);
         variables.push((CALLER.to_owned(), std::process::id().to_string()));
         let starter = self.starter.clone();
         self.ended.spawn(async move {
@@ -175,16 +175,20 @@ fn variables(service: &VrrpService, task: Task) -> Vec<(String, String)> {
         Task::Stop => service.stop_timeout,
         Task::Monitor => service.timeout,
     };
+    let param =
+        |name: &str| service.params.iter().find(|param| param.0 == name).map(|param| param.1.as_str());
     let mut variables = vec![
         ("OCF_ROOT", ROOT.to_owned()),
         ("OCF_RA_VERSION_MAJOR", "1".to_owned()),
         ("OCF_RA_VERSION_MINOR", "1".to_owned()),
         (INSTANCE, service.name.clone()),
-        ("OCF_CHECK_LEVEL", "0".to_owned()),
+        ("OCF_CHECK_LEVEL", param("OCF_CHECK_LEVEL").unwrap_or("0").to_owned()),
         ("OCF_RESKEY_CRM_meta_timeout", timeout.as_millis().to_string()),
     ];
     let interval = if task == Task::Monitor { service.interval.as_millis() } else { 0 };
     variables.push(("OCF_RESKEY_CRM_meta_interval", interval.to_string()));
+    // The agents' shell library reads `trace_ra` and `trace_dir` as parameters, but the file name only from this variable.
+    variables.extend(param("trace_file").map(|file| ("OCF_TRACE_FILE", file.to_owned())));
     match &service.agent {
         Agent::Systemd(_) => return Vec::new(),
         Agent::Ocf { provider, kind } => {

@@ -3,6 +3,7 @@
 //! In: commands of the model, orders to run and to kill. Out: [`crate::track::Outcome`]s.
 //! Never here: when a check is due, what its outcome means, the order of hooks and of services.
 
+mod agent_environment;
 mod agents;
 #[cfg(test)]
 mod check_and_start_tests;

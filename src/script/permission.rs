@@ -24,6 +24,16 @@ pub struct ScriptPermission {
     pub called: PathBuf,
     /// Who it runs as.
     pub identity: Identity,
+    /// Whether it is a service or fence agent, which runs in the environment that Pacemaker would provide.
+    #[serde(skip)]
+    pub(super) is_agent: bool,
+}
+
+impl ScriptPermission {
+    /// The permission for a service or fence agent, which runs as the daemon's user.
+    pub(super) fn for_agent(program: PathBuf) -> Self {
+        Self { called: program.clone(), program, identity: Identity::own(), is_agent: true }
+    }
 }
 
 /// The decisions for all commands of a configuration.
@@ -187,7 +197,7 @@ impl ScriptPermissions {
         let word = command.argv.first().map_or("", String::as_str);
         let Program { written, real } = find_program(word, &identity, self.script_security)?;
         let program = if self.symlink_paths { written.clone() } else { real };
-        Ok(ScriptPermission { program, called: written, identity })
+        Ok(ScriptPermission { program, called: written, identity, is_agent: false })
     }
 }
 

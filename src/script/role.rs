@@ -1,5 +1,5 @@
-//! `vrrpd __script UID GID GROUPS [FILES] [huge-pages] -- PROGRAM NAME ARG...`: become another user, then the program,
-//! called NAME, which may have so many FILES open.
+//! `vrrpd __script UID GID GROUPS [FILES] [huge-pages] [agent] -- PROGRAM NAME ARG...`: changes the user, then executes
+//! PROGRAM under the name NAME with a limit of FILES open files. `agent` selects the environment of service and fence agents.
 //!
 //! A child that changes its user between fork and exec must be forked, which copies the page tables of a process that
 //! may be large and stalls its timers. This small detour through our own executable lets the worker spawn it instead. It
@@ -8,16 +8,18 @@
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
 use std::process::Command;
 
 use nix::unistd::{Gid, Uid, setgid, setgroups, setuid};
 
-use super::Identity;
 use super::inherited::Inherited;
+use super::{Identity, ScriptPermission, agent_environment};
 
 /// First argument that asks for this role.
 pub const SCRIPT_ROLE: &str = "__script";
+
+/// Argument that marks the program as a service or fence agent.
+const AGENT: &str = "agent";
 
 /// Exit status when the program cannot be executed, as in a shell.
 const CANNOT_EXECUTE: u8 = 126;
@@ -26,7 +28,7 @@ const MISUSED: u8 = 125;
 
 /// Carries out the words after [`SCRIPT_ROLE`]; returns only when that failed, with the status to exit with.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
-    let Some(Wish { identity, inherited, words }) = parse(args) else { return MISUSED };
+    let Some(Wish { identity, inherited, is_agent, words }) = parse(args) else { return MISUSED };
     super::spawn::leave_to_the_oom_killer(&"self");
     // One that cannot be had is no reason to run nothing.
     let _ = inherited.take();
@@ -36,9 +38,15 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     }
     // Only a failure comes back. `exec` also gives SIGPIPE its default action again.
     let [program, name, args @ ..] = &words[..] else { return MISUSED };
-    let error = Command::new(program).arg0(name).args(args).exec();
+    let exec = |command: &mut Command| {
+        if is_agent {
+            agent_environment::prepare(command);
+        }
+        command.args(args).exec()
+    };
+    let error = exec(Command::new(program).arg0(name));
     if error.raw_os_error() == Some(libc::ENOEXEC) {
-        let _ = Command::new(super::spawn::SHELL).arg(program).args(args).exec();
+        let _ = exec(Command::new(super::spawn::SHELL).arg(program));
     }
     CANNOT_EXECUTE
 }
@@ -48,20 +56,18 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
 struct Wish {
     identity: Identity,
     inherited: Inherited,
+    is_agent: bool,
     /// Program, name, its arguments.
     words: Vec<OsString>,
 }
 
-/// The arguments that have `program` run with `identity`, called `name`, with what is `inherited`.
-pub(super) fn arguments(
-    identity: &Identity,
-    inherited: Inherited,
-    program: &Path,
-    name: &Path,
-) -> Vec<OsString> {
+/// The arguments that make this role execute the program of `permission` with the `inherited` settings.
+pub(super) fn arguments(permission: &ScriptPermission, inherited: Inherited) -> Vec<OsString> {
+    let ScriptPermission { program, called: name, identity, .. } = permission;
     let groups: Vec<String> = identity.groups.iter().map(u32::to_string).collect();
     let words = [SCRIPT_ROLE.into(), identity.uid.to_string(), identity.gid.to_string(), groups.join(",")];
     let words = words.into_iter().map(OsString::from).chain(inherited.words());
+    let words = words.chain(permission.is_agent.then(|| AGENT.into()));
     words.chain(["--".into(), program.into(), name.into()]).collect()
 }
 
@@ -72,10 +78,11 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Wish> {
     let groups = args.next()?;
     let groups = groups.to_str()?.split(',').filter(|group| !group.is_empty());
     let groups = groups.map(|group| group.parse().ok()).collect::<Option<Vec<u32>>>()?;
-    let inherited: Vec<OsString> = args.by_ref().take_while(|word| word != "--").collect();
-    let inherited = Inherited::read(&inherited)?;
+    let mut options: Vec<OsString> = args.by_ref().take_while(|word| word != "--").collect();
+    let is_agent = options.pop_if(|word| word == AGENT).is_some();
+    let inherited = Inherited::read(&options)?;
     let words: Vec<OsString> = args.collect();
-    (words.len() > 1).then_some(Wish { identity: Identity { uid, gid, groups }, inherited, words })
+    (words.len() > 1).then_some(Wish { identity: Identity { uid, gid, groups }, inherited, is_agent, words })
 }
 
 fn number(word: &OsStr) -> Option<u32> {
@@ -97,15 +104,22 @@ mod tests {
 
     #[test]
     fn arguments_say_what_parse_reads() {
-        for (groups, files, huge_pages) in
-            [(vec![], None, true), (vec![1], Some(1024), false), (vec![1, 4712], Some(u64::MAX), true)]
-        {
+        for (groups, files, huge_pages, is_agent) in [
+            (vec![], None, true, false),
+            (vec![1], Some(1024), false, true),
+            (vec![1, 4712], Some(u64::MAX), true, true),
+        ] {
             let inherited = Inherited { files, huge_pages };
             let identity = Identity { uid: 1, gid: 2, groups };
-            let arguments = arguments(&identity, inherited, Path::new("/bin/true"), Path::new("yes"));
+            let (program, called) = ("/bin/true".into(), "yes".into());
+            let permission = ScriptPermission { program, called, identity: identity.clone(), is_agent };
+            let arguments = arguments(&permission, inherited);
             assert_eq!(arguments[0], SCRIPT_ROLE);
             let words = vec!["/bin/true".into(), "yes".into()];
-            assert_eq!(parse(arguments.into_iter().skip(1)), Some(Wish { identity, inherited, words }));
+            assert_eq!(
+                parse(arguments.into_iter().skip(1)),
+                Some(Wish { identity, inherited, is_agent, words })
+            );
         }
     }
 

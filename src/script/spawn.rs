@@ -140,9 +140,10 @@ impl Leader {
     ) -> io::Result<Child> {
         let inherited = Inherited::of_children();
         let differs = inherited != Inherited::default();
-        if !permission.identity.is_own() || holds_signals_back() || differs {
-            let words =
-                role::arguments(&permission.identity, inherited, &permission.program, &permission.called);
+        // `posix_spawn` cannot set an agent's umask. The executable of the unit tests has no script role.
+        let needs_environment = permission.is_agent && !cfg!(test);
+        if !permission.identity.is_own() || holds_signals_back() || differs || needs_environment {
+            let words = role::arguments(permission, inherited);
             let words: Vec<&OsStr> =
                 words.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
             return Self::spawn(Path::new(OWN_EXECUTABLE), None, &words, variables, files);

@@ -69,6 +69,7 @@ mod preemption;
 mod processes;
 mod promises;
 mod reading;
+mod real_agents;
 mod recipes;
 mod released;
 mod releases;
