@@ -130,6 +130,8 @@ pub(super) fn assess(
         path: source.and_then(|source| path(settings, source, facts.interfaces)),
         priority: assessment.priority(settings.priority),
         faults: assessment.faults,
+        defers_fault: false,
+        abstains: false,
         waiting: assessment.waiting,
         duty: Duty::Ordinary,
         way_out: way_out(settings, facts),

@@ -52,8 +52,14 @@ impl Engine {
                 .filter(|held| !held.address.no_track)
                 .any(|held| Some(held.interface) == index && held.address.prefix.address() == address);
             if lost {
-                let how = StepDown::Resign;
-                self.order_member(now, slot, how, out, |instance, orders| instance.address_lost(now, orders));
+                let keeps_advertising = self.must_keep_advertising(slot);
+                self.order_member(now, slot, StepDown::Resign, out, |instance, orders| {
+                    if keeps_advertising {
+                        instance.reassign(now, &address, orders);
+                    } else {
+                        instance.address_lost(now, orders);
+                    }
+                });
                 out.extend(index.filter(|index| self.removals.note(now, *index)).map(Action::NameRemover));
             }
         }
@@ -63,9 +69,13 @@ impl Engine {
     pub(super) fn routing_lost(&mut self, now: Instant, lost: &Routing, out: &mut Vec<Action>) {
         for slot in 0..self.routers.len() {
             if self.routers[slot].instance.held_routing().contains(lost) {
-                let how = StepDown::Resign;
-                self.order_member(now, slot, how, out, |instance, orders| {
-                    instance.routing_lost(now, lost, orders);
+                let keeps_advertising = self.must_keep_advertising(slot);
+                self.order_member(now, slot, StepDown::Resign, out, |instance, orders| {
+                    if keeps_advertising {
+                        instance.reassign(now, lost, orders);
+                    } else {
+                        instance.routing_lost(now, lost, orders);
+                    }
                 });
             }
         }

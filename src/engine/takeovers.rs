@@ -10,8 +10,7 @@ use super::troubles::Seen;
 use super::{Action, fences};
 use crate::config::model::Model;
 use crate::fence::{Fencing, SharedCalls};
-use crate::takeover::{Aim, CallId, Condition, Order, Pending, Takeover};
-use crate::track::Outcome;
+use crate::takeover::{Aim, CallId, CallResult, Condition, Order, Pending, Takeover};
 use crate::units::{Instant, Priority};
 use crate::vrrp::{Circumstances, Duty, State};
 
@@ -25,7 +24,7 @@ pub(super) struct Takeovers {
     /// How a predecessor left services, by their names.
     known: HashMap<String, Condition>,
     /// What a successor must know has changed.
-    has_news: bool,
+    pub(super) has_news: bool,
     /// Instances that a reload has taken out of a takeover may still wait for it.
     has_changed: bool,
     pub(super) leases: Leases,
@@ -45,6 +44,8 @@ pub(super) struct Guarded {
     is_clearing: bool,
     /// The priority of the members is the lowest.
     is_unfit: bool,
+    /// The members are not MASTER and stay out of the election.
+    abstains: bool,
     /// Without one they are like any others.
     pub(super) permit: Option<Permit>,
     /// Who may still run its services is switched off first.
@@ -88,7 +89,15 @@ impl Takeovers {
                     let takeover = Takeover::new(settings.clone(), is_open, |_| Condition::Unknown);
                     let permit = Permit::follow(&mut None, settings);
                     let fence = fences::follow(None, settings, &mut self.former_fences);
-                    Guarded { takeover, members, is_clearing: false, is_unfit: false, permit, fence }
+                    Guarded {
+                        takeover,
+                        members,
+                        is_clearing: false,
+                        is_unfit: false,
+                        abstains: false,
+                        permit,
+                        fence,
+                    }
                 }
             };
             self.list.push(guarded);
@@ -177,10 +186,19 @@ impl Engine {
         if one.is_unfit {
             own.priority = Priority::clamped(1);
         }
-        let serves = self.routers[slot].instance.state() == State::Master;
-        if own.duty == Duty::Maintenance && serves && !one.takeover.is_at_rest() {
-            // Its services stop first.
-            own.duty = Duty::Ordinary;
+        let instance = &self.routers[slot].instance;
+        if instance.state() != State::Master {
+            own.abstains = one.abstains;
+        } else if !one.takeover.is_at_rest() {
+            // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
+            if own.duty == Duty::Maintenance {
+                own.duty = Duty::Ordinary;
+            }
+            if !own.faults.is_empty() && own.can_advertise() {
+                own.faults.clear();
+                own.defers_fault = true;
+                own.priority = instance.priority();
+            }
         }
         own
     }
@@ -188,6 +206,12 @@ impl Engine {
     /// Whether services stand between these members and their addresses, or run below them.
     pub(super) fn has_services(&self, members: &[usize]) -> bool {
         self.takeovers_of(members).next().is_some()
+    }
+
+    /// Whether a priority 0 advert from this instance would let a peer start services that still run here.
+    pub(super) fn must_keep_advertising(&self, slot: usize) -> bool {
+        self.takeovers_of(&[slot])
+            .any(|takeover| takeover.settings().lease.is_none() && !takeover.is_at_rest())
     }
 
     fn takeovers_of(&self, members: &[usize]) -> impl Iterator<Item = &Takeover> {
@@ -212,10 +236,12 @@ impl Engine {
     }
 
     /// The agent of a service has ended.
-    pub(super) fn service_called(&mut self, now: Instant, id: CallId, outcome: Outcome) {
-        if self.takeovers.list.iter_mut().any(|one| one.takeover.ended(now, id, outcome)) {
+    pub(super) fn service_called(&mut self, now: Instant, id: CallId, result: impl Into<CallResult>) {
+        let result = result.into();
+        if let Some(one) = self.takeovers.list.iter_mut().find(|one| one.takeover.has_call(id)) {
+            one.takeover.ended(now, id, result);
             self.takeovers.has_news = true;
-        } else {
+        } else if let CallResult::Ended(outcome, _) = result {
             self.fence_called(now, id, outcome);
         }
     }
@@ -272,8 +298,9 @@ impl Engine {
         let Some(one) = list.get_mut(nth) else { return false };
         let mut orders = Vec::new();
         let left = one.takeover.left_running().count();
+        let is_due = one.takeover.deadline().is_some_and(|at| at <= now);
         one.takeover.go_on(now, aim, next_call, &mut orders);
-        *has_news |= !orders.is_empty() || one.takeover.left_running().count() != left;
+        *has_news |= is_due || !orders.is_empty() || one.takeover.left_running().count() != left;
         let members = one.members.clone();
         let mut moved = false;
         for order in orders {
@@ -307,6 +334,7 @@ impl Engine {
             return Aim::Rest;
         }
         let is_to_rest = self.takeovers.is_stopping
+            || members.iter().any(|slot| self.routers[*slot].instance.defers_fault())
             || members.iter().any(|slot| self.routers[*slot].duty.duty == Duty::Maintenance)
             || self.is_clearing_for_others(members)
             || one.permit.as_ref().is_some_and(Permit::gives_way);
@@ -324,15 +352,18 @@ impl Engine {
         let at_rest = one.takeover.is_at_rest();
         let has_given_up = at_rest && one.takeover.gives_up();
         if has_given_up {
-            one.takeover.has_given_up();
+            one.takeover.finish_giving_up(now);
         }
         let is_clearing = one.is_clearing && !at_rest;
         let could_fence = one.permit.as_ref().is_none_or(|permit| permit.unfit_until.is_none());
-        let is_unfit = one.takeover.is_unfit() || !could_fence;
-        let is_new = (one.is_clearing, one.is_unfit) != (is_clearing, is_unfit);
-        (one.is_clearing, one.is_unfit) = (is_clearing, is_unfit);
+        let is_unfit = one.takeover.unfit_until().is_some() || !could_fence;
+        let abstains = aim == Aim::Rest && one.takeover.abstains();
+        let is_new = (one.is_clearing, one.is_unfit, one.abstains) != (is_clearing, is_unfit, abstains);
+        one.is_clearing = is_clearing;
+        one.is_unfit = is_unfit;
+        one.abstains = abstains;
         let members = one.members.clone();
-        // Those in maintenance leave when nothing runs any more.
+        // Members in maintenance or with a deferred fault leave once the services have stopped.
         let may_leave = at_rest && aim == Aim::Leave;
         if is_new || may_leave {
             for slot in &members {

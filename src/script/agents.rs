@@ -90,7 +90,7 @@ impl Agents {
 
     fn call(&mut self, id: CallId, service: &VrrpService, task: Task, variable: Option<(String, String)>) {
         let whom = format!("service {}", service.name);
-        if task != Task::Monitor {
+        if matches!(task, Task::Start | Task::Stop) {
             info!("{whom}: {task}");
         }
         let (program, args) = (service.agent.program(), words(service, task));
@@ -162,7 +162,7 @@ fn words(service: &VrrpService, task: Task) -> Vec<String> {
             let verb = match task {
                 Task::Start => "start",
                 Task::Stop => "stop",
-                Task::Monitor => "is-active",
+                Task::Monitor | Task::Probe => "is-active",
             };
             [verb, "--quiet", "--", unit].map(str::to_owned).into()
         }
@@ -170,11 +170,7 @@ fn words(service: &VrrpService, task: Task) -> Vec<String> {
 }
 
 fn variables(service: &VrrpService, task: Task) -> Vec<(String, String)> {
-    let timeout = match task {
-        Task::Start => service.start_timeout,
-        Task::Stop => service.stop_timeout,
-        Task::Monitor => service.timeout,
-    };
+    let timeout = task.timeout(service);
     let param =
         |name: &str| service.params.iter().find(|param| param.0 == name).map(|param| param.1.as_str());
     let mut variables = vec![

@@ -159,7 +159,7 @@ impl Services {
                 self.active.remove(&job.service);
                 0
             }
-            Task::Monitor => match activity {
+            Task::Monitor | Task::Probe => match activity {
                 Some(Activity::Running) => 0,
                 Some(Activity::Partial) => FAILED,
                 None => NOT_RUNNING,

@@ -4,22 +4,28 @@
 //! such a call, to let the addresses come or to take them away.
 //! Never here: the election, processes, clocks.
 
+mod backoff;
+mod call;
 mod failures;
 mod patience;
 mod service;
+mod status;
 #[expect(clippy::module_inception, reason = "the room is named after its one owner")]
 mod takeover;
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use patience::Patience;
 pub use service::Condition;
-pub use takeover::{Aim, Takeover};
+pub use status::{Failure, FailureCause, ServiceState, ServiceStatus};
+pub use takeover::{Aim, FailureRecord, ServiceError, Takeover};
 
 use crate::config::model::VrrpService;
+use crate::track::Outcome;
 use crate::units::Instant;
 
 /// Number of a call of an agent; never used again.
@@ -35,26 +41,69 @@ impl CallId {
     }
 }
 
-/// What an agent is asked to do.
+/// An action of an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Task {
-    /// To start its service; one that runs is no error.
+    /// Start the service. Succeeds if it is already running.
     Start,
-    /// To stop it; one that does not run is no error.
+    /// Stop the service. Succeeds if it is not running.
     Stop,
-    /// To say whether it runs.
+    /// Check that the service is still running.
     Monitor,
+    /// Find out whether a service in an unknown state is running: `monitor` with an interval of 0.
+    Probe,
 }
 
-/// The word by which agents know it.
+impl Task {
+    /// How long the agent of `service` may take for this action.
+    pub fn timeout(self, service: &VrrpService) -> Duration {
+        match self {
+            Self::Start => service.start_timeout,
+            Self::Stop => service.stop_timeout,
+            Self::Monitor | Self::Probe => service.timeout,
+        }
+    }
+}
+
+/// The name of the OCF action.
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Start => "start",
             Self::Stop => "stop",
-            Self::Monitor => "monitor",
+            Self::Monitor | Self::Probe => "monitor",
         })
     }
+}
+
+/// The result of an [`Order::Call`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CallResult {
+    /// The agent ended, with the exit reason that it wrote to its standard error.
+    Ended(Outcome, Option<String>),
+    /// The host lacks the processes, threads or descriptors to start the agent. The call is ordered again a second later.
+    Postponed,
+    /// An adopted agent ended, and its exit status is lost.
+    Unknown,
+}
+
+impl From<Outcome> for CallResult {
+    fn from(outcome: Outcome) -> Self {
+        Self::Ended(outcome, None)
+    }
+}
+
+/// A start or stop in progress, which a successor process adopts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunningCall {
+    /// The number under which its result is reported.
+    pub id: CallId,
+    /// The settings with which the agent was called.
+    pub service: Arc<VrrpService>,
+    /// The action.
+    pub task: Task,
+    /// When the agent was called; its timeout counts from then.
+    pub since: Instant,
 }
 
 /// What a takeover orders.

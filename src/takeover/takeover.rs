@@ -1,27 +1,51 @@
-//! The list of one takeover: whoever stands in it runs only while everything above it does.
+//! The ordered services of one takeover: each runs only while all services before it do.
 
 use std::sync::Arc;
 
-use tracing::{error, info, warn};
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tracing::{error, info};
 
 use super::failures::Failures;
-use super::service::{Ending, Service};
-use super::{CallId, Condition, Order, Pending, Task};
+use super::service::{Context, Effect, Service, ServiceFailures};
+use super::{CallId, CallResult, Condition, Order, Pending, RunningCall, ServiceStatus, Task};
 use crate::config::model::{VrrpService, VrrpTakeover};
-use crate::track::Outcome;
 use crate::units::Instant;
 
-/// What a node is to come to.
+/// The state that a takeover works toward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Aim {
-    /// To serve: it is master.
+    /// The node is MASTER: run all services.
     Serve,
-    /// The same as soon as it is sure that nothing runs elsewhere: until then nothing starts.
+    /// The node is MASTER, but start nothing until another node has been fenced.
     Hold,
-    /// To stop everything, from the bottom up, while its adverts keep others away.
+    /// Stop all services in reverse order while the node still advertises. A failed stop blocks the move.
+    Move,
+    /// Like [`Self::Move`], but continue after a failed stop.
     Leave,
-    /// The same for one that is master no longer: its addresses are gone already.
+    /// The node is not MASTER and its VIPs are gone: stop all services.
     Rest,
+}
+
+/// Why an operator's command for a service is rejected.
+#[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
+pub enum ServiceError {
+    /// The takeover has no service of that name.
+    #[error("no such service")]
+    Unknown,
+    /// The service is not running here, or the node is giving it up.
+    #[error("the service is not active on this node")]
+    NotActive,
+    /// The restart would have to stop this unmanaged service.
+    #[error("service {0} is unmanaged")]
+    Unmanaged(String),
+}
+
+/// The failures and penalties of a takeover, for a successor process.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailureRecord {
+    takeover: Failures,
+    services: Vec<(String, ServiceFailures)>,
 }
 
 /// The services of an instance or a sync group.
@@ -29,34 +53,40 @@ pub enum Aim {
 pub struct Takeover {
     settings: VrrpTakeover,
     services: Vec<Service>,
-    /// Services of earlier settings that may still run.
+    /// Services that a reload removed or changed, and that may still run.
     former: Vec<Former>,
-    /// Numbers of those that could not be stopped, which counts until the same one is configured again and stops.
+    /// [`VrrpService::number`] of each former service whose stop failed. It stays until the same service is configured again
+    /// and found stopped.
     left_running: Vec<u64>,
-    /// The addresses are there, if the node is master.
+    /// The VIPs are assigned, if the node is MASTER.
     is_open: bool,
     failures: Failures,
-    /// It stops everything because too much has failed here.
-    gives_up: bool,
     aim: Aim,
+    /// [`Self::is_active`] when the services were last told of it.
+    was_active: bool,
 }
 
-/// A service of earlier settings.
 #[derive(Clone, Debug)]
 struct Former {
     service: Service,
-    /// It stood above the addresses.
+    /// It was listed before `address`.
     is_above: bool,
 }
 
 impl Takeover {
-    /// One that begins; `known` says how a predecessor left a service, by its name.
+    /// `known` returns the condition in which a predecessor process left the service of that name.
     pub fn new(settings: VrrpTakeover, is_open: bool, known: impl Fn(&str) -> Condition) -> Self {
         let service = |service: &Arc<VrrpService>| Service::new(service.clone(), known(&service.name));
-        let services = settings.services().map(service).collect();
-        let (former, failures) = (Vec::new(), Failures::default());
-        let (left_running, gives_up, aim) = (Vec::new(), false, Aim::Rest);
-        Self { settings, services, former, left_running, is_open, failures, gives_up, aim }
+        Self {
+            services: settings.services().map(service).collect(),
+            settings,
+            former: Vec::new(),
+            left_running: Vec::new(),
+            is_open,
+            failures: Failures::default(),
+            aim: Aim::Rest,
+            was_active: false,
+        }
     }
 
     /// Its part of the configuration.
@@ -64,322 +94,468 @@ impl Takeover {
         &self.settings
     }
 
-    /// Goes on with other settings. A service that is the same runs on; one that is not wanted any more is stopped, and what
-    /// was started after it starts again.
+    /// Applies a reload. An unchanged service keeps running. A removed or changed one is stopped, and the services after it
+    /// are restarted.
     pub fn reconfigure(&mut self, settings: VrrpTakeover) {
         if settings == self.settings {
             return;
         }
-        let (mut is_above, mut before) = (self.settings.above.len(), Vec::new());
+        let unmanaged: Vec<String> = self.unmanaged().map(str::to_owned).collect();
+        let mut kept = Vec::new();
         let mut restarts = false;
-        for mut old in std::mem::take(&mut self.services) {
-            let stays = settings.services().any(|new| new.is_same(&old.settings));
-            let runs = old.condition == Condition::Running;
-            if stays && restarts && runs {
-                old.condition = Condition::Broken;
-            }
-            if let Some(call) = old.call.as_mut().filter(|call| stays && restarts && call.task == Task::Start)
-            {
-                call.is_unwanted = true;
-            }
-            restarts |= !stays && old.is_to_stop();
-            if stays {
-                before.push(old);
+        for (index, mut old) in std::mem::take(&mut self.services).into_iter().enumerate() {
+            if settings.services().any(|new| new.is_same(old.settings())) {
+                if restarts {
+                    old.mark_for_restart();
+                }
+                kept.push(old);
             } else {
-                self.former.push(Former { service: old, is_above: is_above > 0 });
+                restarts |= old.may_run();
+                self.former.push(Former { service: old, is_above: index < self.settings.above.len() });
             }
-            is_above = is_above.saturating_sub(1);
         }
         for new in settings.services() {
-            let known = before.iter().position(|old| new.is_same(&old.settings));
-            self.services.push(match known.map(|at| before.swap_remove(at)) {
-                Some(old) => Service { settings: new.clone(), monitor_at: None, ..old },
+            let mut service = match kept.iter().position(|old| new.is_same(old.settings())) {
+                Some(index) => kept.swap_remove(index),
                 None => Service::new(new.clone(), Condition::Unknown),
-            });
+            };
+            service.reconfigure(new.clone());
+            service.set_managed(!unmanaged.contains(&new.name));
+            self.services.push(service);
         }
         self.settings = settings;
     }
 
-    /// Whether the addresses may be there.
+    /// Whether the VIPs may be assigned.
     pub fn is_open(&self) -> bool {
         self.is_open
     }
 
-    /// Whether nothing runs here any more that could be stopped.
-    pub fn is_at_rest(&self) -> bool {
-        let is_idle = |service: &Service| !service.is_to_stop() && service.call.is_none();
-        (!self.is_open || self.is_empty()) && self.all().all(is_idle)
+    /// Whether the VIPs are assigned and every service is running.
+    pub fn is_complete(&self) -> bool {
+        self.is_open
+            && self.is_active()
+            && self.former.is_empty()
+            && self.services.iter().all(Service::is_running)
     }
 
-    /// Whether nothing of it runs here: not even something that could not be stopped.
+    /// Whether nothing is left to stop, so that the node may release its mastership.
+    pub fn is_at_rest(&self) -> bool {
+        let is_idle = |service: &Service| {
+            // A shutdown does not wait for the retries of a failed stop, which never end.
+            (self.aim == Aim::Rest && service.is_unclean())
+                || (!service.needs_stop() && service.call().is_none())
+        };
+        (!self.is_open || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
+    }
+
+    /// Whether no service can be running here, not even after a failed stop.
     pub fn is_clean(&self) -> bool {
         self.is_at_rest() && !self.is_littered()
     }
 
-    /// Whether a service could not be stopped.
+    /// Whether a service may still run here because its stop failed.
     pub fn is_littered(&self) -> bool {
-        !self.left_running.is_empty() || self.all().any(|service| service.condition == Condition::Unclean)
+        !self.left_running.is_empty() || self.all().any(Service::is_unclean)
     }
 
-    /// Numbers of services of earlier settings that may still run, for a successor. It does not stop them, so one that is being
-    /// stopped is among them until it has.
+    /// Whether a failed stop keeps the node from handing over.
+    pub fn is_blocked(&self) -> bool {
+        !self.ignores_failed_stops() && self.services.iter().any(Service::is_stuck)
+    }
+
+    /// Whether the node goes on leaving after a failed stop: it has no choice, or its successor will fence it.
+    fn ignores_failed_stops(&self) -> bool {
+        match self.aim {
+            Aim::Leave | Aim::Rest => true,
+            Aim::Move => false,
+            Aim::Serve | Aim::Hold => self.gives_up() && self.settings.fence.is_some(),
+        }
+    }
+
+    /// The numbers of former services that may still run, for a successor process. That process cannot stop them, so the
+    /// list includes those whose stop is in progress.
     pub fn left_running(&self) -> impl Iterator<Item = u64> {
         let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
-        self.left_running.iter().copied().chain(former.map(|service| service.settings.number()))
+        self.left_running.iter().copied().chain(former.map(|service| service.settings().number()))
     }
 
-    /// A predecessor could not stop these.
+    /// Takes over [`Self::left_running`] from a predecessor process.
     pub fn assume_left_running(&mut self, services: Vec<u64>) {
         self.left_running = services;
     }
 
-    /// Whether there is nothing that its addresses could wait for.
     fn is_empty(&self) -> bool {
         self.services.is_empty() && self.former.is_empty()
     }
 
-    /// Whether it stops everything because too much has failed here.
+    /// Whether all services are being stopped because of their failures.
     pub fn gives_up(&self) -> bool {
-        self.gives_up
+        self.failures.is_giving_up()
     }
 
-    /// It has, and others may serve.
-    pub fn has_given_up(&mut self) {
-        self.gives_up = false;
+    /// The services have stopped, and the node releases its mastership.
+    pub fn finish_giving_up(&mut self, now: Instant) {
+        let delay = self.failures.finish_giving_up(now, self.settings.fail_time);
+        info!("({}) waiting {} s before trying the services here again", self.settings.name, delay.as_secs());
     }
 
-    /// Whether this node is to serve only where nobody else would.
-    pub fn is_unfit(&self) -> bool {
-        self.failures.unfit_until().is_some() && !self.gives_up
+    /// Until when the node advertises the lowest priority because its services failed.
+    pub fn unfit_until(&self) -> Option<Instant> {
+        self.failures.unfit_until()
+    }
+
+    /// Until when the node stays out of the election because its services failed.
+    pub fn backoff_until(&self) -> Option<Instant> {
+        self.failures.abstains_until()
+    }
+
+    /// Whether the node must not become MASTER: it is backing off, or it could not start an unmanaged service.
+    pub fn abstains(&self) -> bool {
+        self.backoff_until().is_some() || self.unmanaged().next().is_some()
+    }
+
+    fn unmanaged(&self) -> impl Iterator<Item = &str> {
+        self.services.iter().filter(|service| !service.is_managed()).map(Service::name)
     }
 
     fn all(&self) -> impl Iterator<Item = &Service> {
         self.former.iter().map(|former| &former.service).chain(&self.services)
     }
 
-    /// What it waits for.
-    pub fn pending(&self) -> Option<Pending> {
-        self.all()
-            .filter_map(|service| service.call.as_ref().map(|call| (service, call)))
-            .find(|(_, call)| call.task != Task::Monitor)
-            .map(|(service, call)| Pending {
-                service: service.settings.name.clone(),
-                task: call.task,
-                since: call.since,
-                until: call.patience.until(),
-            })
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Service> {
+        self.former.iter_mut().map(|former| &mut former.service).chain(&mut self.services)
     }
 
-    /// What is known of each service, for a successor.
-    pub fn conditions(&self) -> impl Iterator<Item = (&str, Condition)> {
-        self.services.iter().map(|service| {
-            let changes = service.call.as_ref().is_some_and(|call| call.task != Task::Monitor);
-            let condition = if changes { Condition::Unknown } else { service.condition };
-            (service.settings.name.as_str(), condition)
+    /// The probe, start or stop that the takeover is waiting for.
+    pub fn pending(&self) -> Option<Pending> {
+        self.all().find_map(|service| {
+            let call = service.exclusive_call()?;
+            let service = service.name().to_owned();
+            Some(Pending { service, task: call.task(), since: call.since(), until: call.deadline() })
         })
+    }
+
+    /// The start or stop in progress, for a successor process.
+    pub fn running_call(&self) -> Option<RunningCall> {
+        self.all().find_map(|service| {
+            let call =
+                service.exclusive_call().filter(|call| call.task() != Task::Probe && !call.is_postponed())?;
+            let service = service.settings().clone();
+            Some(RunningCall { id: call.id(), service, task: call.task(), since: call.since() })
+        })
+    }
+
+    /// Waits for a call that a predecessor process began. Its result must be passed to [`Self::ended`] under `call.id`.
+    pub fn adopt(&mut self, call: RunningCall) {
+        let RunningCall { id, service: settings, task, since } = call;
+        if let Some(service) = self.services.iter_mut().find(|known| known.settings().is_same(&settings)) {
+            return service.adopt(id, task, since);
+        }
+        let mut service = Service::new(settings, Condition::Unknown);
+        service.adopt(id, task, since);
+        self.former.push(Former { service, is_above: false });
+    }
+
+    /// The condition of each service, for a successor process.
+    pub fn conditions(&self) -> impl Iterator<Item = (&str, Condition)> {
+        self.services.iter().map(|service| (service.name(), service.saved_condition()))
+    }
+
+    /// The failures and penalties, for a successor process.
+    pub fn failure_record(&self) -> FailureRecord {
+        let services = self.services.iter().map(|one| (one.name().to_owned(), one.failures().clone()));
+        FailureRecord { takeover: self.failures.clone(), services: services.collect() }
+    }
+
+    /// Takes over [`Self::failure_record`] from a predecessor process.
+    pub fn restore(&mut self, record: FailureRecord) {
+        self.failures = record.takeover;
+        for (name, failures) in record.services {
+            if let Ok(index) = self.position(&name) {
+                self.services[index].restore_failures(failures);
+            }
+        }
+    }
+
+    /// The status of each service, in start order.
+    pub fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {
+        self.services.iter().map(|service| service.status(self.is_active()))
+    }
+
+    fn position(&self, name: &str) -> Result<usize, ServiceError> {
+        self.services.iter().position(|service| service.name() == name).ok_or(ServiceError::Unknown)
+    }
+
+    /// Clears the failures of a service and checks it again. The node's penalties end unless another service is still failed.
+    ///
+    /// # Errors
+    /// [`ServiceError::Unknown`].
+    pub fn cleanup(&mut self, now: Instant, name: &str) -> Result<(), ServiceError> {
+        let index = self.position(name)?;
+        self.services[index].clean_up(now);
+        self.failures.forget_service(name);
+        if !self.services.iter().any(|service| service.is_failed() && !service.is_retrying()) {
+            self.failures.lift_penalties();
+        }
+        Ok(())
+    }
+
+    /// Restarts a service and those after it, without counting a failure. [`Self::is_complete`] is false until they all run.
+    ///
+    /// # Errors
+    /// Any [`ServiceError`].
+    pub fn restart(&mut self, now: Instant, name: &str) -> Result<(), ServiceError> {
+        let index = self.position(name)?;
+        if !self.is_active() || !self.services[index].may_run() {
+            return Err(ServiceError::NotActive);
+        }
+        if let Some(service) = self.services[index..].iter().find(|service| !service.is_managed()) {
+            return Err(ServiceError::Unmanaged(service.name().to_owned()));
+        }
+        self.services[index].mark_for_restart();
+        self.services[index].retry_now(now);
+        Ok(())
+    }
+
+    /// Suspends or resumes the monitoring, starting and recovery of a service. An unmanaged service is still stopped when the
+    /// VIPs leave, because the next MASTER starts it.
+    ///
+    /// # Errors
+    /// [`ServiceError::Unknown`].
+    pub fn set_managed(&mut self, name: &str, is_managed: bool) -> Result<(), ServiceError> {
+        let index = self.position(name)?;
+        self.services[index].set_managed(is_managed);
+        Ok(())
     }
 
     /// When to call [`Self::go_on`] again.
     pub fn deadline(&self) -> Option<Instant> {
-        let calls = self.all().filter_map(|service| service.call.as_ref());
-        let monitors = self.services.iter().filter(|service| service.condition == Condition::Running);
-        let monitors = monitors.filter_map(|service| service.monitor_at).filter(|_| self.serves());
-        calls.map(|call| call.patience.until()).chain(monitors).chain(self.failures.unfit_until()).min()
+        let calls = self.all().filter_map(|service| service.deadline(self.is_active()));
+        calls.chain(self.next_retry().map(|(at, _)| at)).chain(self.failures.deadline()).min()
     }
 
-    /// The agent of a call has ended; whether it was one of ours. [`Self::go_on`] is to follow.
-    pub fn ended(&mut self, now: Instant, id: CallId, outcome: Outcome) -> bool {
-        let is_it = |service: &Service| service.call.as_ref().is_some_and(|call| call.id == id);
-        if let Some(at) = self.former.iter().position(|former| is_it(&former.service)) {
-            if let Some((task, result)) = self.former[at].service.ended(outcome) {
-                self.former_ended(at, task, result);
-            }
-            return true;
+    /// The time of the next retry and the index of its service. Retries must not delay a node that has to leave.
+    fn next_retry(&self) -> Option<(Instant, usize)> {
+        let has_left = self.aim == Aim::Rest && self.is_at_rest();
+        if self.is_busy() || (self.ignores_failed_stops() && !has_left) {
+            return None;
         }
-        let Some(at) = self.services.iter().position(is_it) else { return false };
-        if let Some((task, result)) = self.services[at].ended(outcome) {
-            self.take_note(now, at, task, result);
-        }
-        true
+        let services = self.services.iter().enumerate();
+        services.filter_map(|(index, service)| Some((service.retry_at(self.is_active())?, index))).min()
     }
 
-    /// Takes the next steps towards `aim`. `next` is the number of the next call.
-    pub fn go_on(&mut self, now: Instant, aim: Aim, next: &mut u32, out: &mut Vec<Order>) {
+    fn is_busy(&self) -> bool {
+        self.all().any(|service| service.exclusive_call().is_some())
+    }
+
+    /// Whether `id` is a call in progress of this takeover.
+    pub fn has_call(&self, id: CallId) -> bool {
+        self.all().filter_map(Service::call).any(|call| call.id() == id)
+    }
+
+    /// Takes the result of a call. [`Self::go_on`] must follow.
+    pub fn ended(&mut self, now: Instant, id: CallId, result: CallResult) {
+        let is_caller = |service: &Service| service.call().is_some_and(|call| call.id() == id);
+        let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
+        if let Some(former) = self.former.iter_mut().find(|former| is_caller(&former.service)) {
+            former.service.finish(now, Context { is_active: false, ..context }, result);
+        } else if let Some(index) = self.services.iter().position(is_caller) {
+            let effect = self.services[index].finish(now, context, result);
+            self.apply(now, index, effect);
+        }
+    }
+
+    /// Takes the next steps toward `aim`. `next_id` is the number of the next call.
+    pub fn go_on(&mut self, now: Instant, aim: Aim, next_id: &mut u32, out: &mut Vec<Order>) {
         self.aim = aim;
-        self.failures.forget(now);
+        if self.failures.expire(now) && !self.gives_up() {
+            self.services.iter_mut().for_each(Service::expire_failure);
+        }
+        self.poll_calls(now, out);
+        let is_active = self.is_active();
+        if std::mem::replace(&mut self.was_active, is_active) != is_active {
+            self.services.iter_mut().for_each(|service| service.change_direction(now, is_active));
+        }
+        if aim == Aim::Rest && !self.is_empty() {
+            self.set_open(false, out);
+        }
+        while let Some(step) = self.next_step(now) {
+            match step {
+                Step::Call(index, task) => {
+                    if let Some(service) = self.all_mut().nth(index) {
+                        service.begin(now, task, next_id, out);
+                    }
+                    break;
+                }
+                Step::SetOpen(is_open) => self.set_open(is_open, out),
+                Step::DropFormer => self.drop_former(),
+            }
+        }
+        if is_active {
+            self.services.iter_mut().for_each(|service| service.monitor_if_due(now, next_id, out));
+        }
+    }
+
+    /// Whether the services are to run on this node.
+    pub fn is_active(&self) -> bool {
+        matches!(self.aim, Aim::Serve | Aim::Hold) && !self.gives_up()
+    }
+
+    fn poll_calls(&mut self, now: Instant, out: &mut Vec<Order>) {
+        for index in 0..self.services.len() {
+            let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
+            let effect = self.services[index].poll(now, context, out);
+            self.apply(now, index, effect);
+        }
+        for former in &mut self.former {
+            former.service.poll(now, Context { takeover: &self.settings.name, is_active: false }, out);
+        }
+    }
+
+    /// What to do next; `None` when there is nothing to do or something to wait for.
+    fn next_step(&self, now: Instant) -> Option<Step> {
         if self.is_empty() {
-            if !std::mem::replace(&mut self.is_open, true) {
-                out.push(Order::Release);
-            }
-            return;
+            return (!self.is_open).then_some(Step::SetOpen(true));
         }
-        for at in 0..self.services.len() {
-            if let Some((task, result)) = self.services[at].look(now, out) {
-                self.take_note(now, at, task, result);
-            }
+        // Not even an unwanted start is interrupted: its agent may have asked another daemon, which would carry on.
+        if self.is_busy() {
+            return None;
         }
-        for at in (0..self.former.len()).rev() {
-            if let Some((task, result)) = self.former[at].service.look(now, out) {
-                self.former_ended(at, task, result);
-            }
+        let retry = self.next_retry().filter(|(at, _)| *at <= now).map(|(_, index)| index);
+        if let Some(index) = self.services.iter().position(Service::is_unknown).or(retry) {
+            return Some(self.call(index, Task::Probe));
         }
-        if self.is_open && aim == Aim::Rest {
-            self.is_open = false;
-            out.push(Order::Withhold);
-        }
-        while self.step(now, next, out) {}
-        if self.serves() {
-            self.services.iter_mut().for_each(|service| service.watch(now, next, out));
-        }
-    }
-
-    /// Whether everything is to run.
-    fn serves(&self) -> bool {
-        matches!(self.aim, Aim::Serve | Aim::Hold) && !self.gives_up
-    }
-
-    /// One step; whether the next one need not wait.
-    fn step(&mut self, now: Instant, next: &mut u32, out: &mut Vec<Order>) -> bool {
-        let serves = self.serves();
-        let changes =
-            |service: &&mut Service| service.call.as_ref().is_some_and(|call| call.task != Task::Monitor);
-        let former = self.former.iter_mut().map(|former| &mut former.service);
-        if let Some(busy) = former.chain(&mut self.services).find(changes) {
-            if !serves && busy.call.as_ref().is_some_and(|call| call.task == Task::Start) {
-                busy.interrupt(now, out);
-            }
-            return false;
-        }
-        let broken = self.services.iter().position(Service::is_in_the_way).filter(|_| serves);
-        let all = self.services.len();
-        // What stands above this runs and stays.
-        let keep = if serves { broken.unwrap_or(all) } else { 0 };
-        let address = self.settings.above.len();
-        let is_up = |service: &Service| {
-            if serves {
-                !matches!(service.condition, Condition::Stopped | Condition::Unknown)
+        let is_active = self.is_active();
+        let is_left = |service: &Service| {
+            if is_active {
+                !service.is_retrying() && service.condition() != Condition::Stopped
             } else {
-                service.is_to_stop()
+                service.needs_stop() || (service.is_unclean() && !self.ignores_failed_stops())
             }
         };
-        if let Some(at) = (keep..all).rev().find(|at| is_up(&self.services[*at])) {
-            if at < address && self.is_open {
-                return self.withhold(out);
-            }
-            return stop(&mut self.services[at], now, next, out);
+        let first_to_stop = if is_active { self.first_to_restart() } else { 0 };
+        if let Some(index) =
+            (first_to_stop..self.services.len()).rfind(|index| is_left(&self.services[*index]))
+        {
+            let is_held = is_active && self.services[first_to_stop..].iter().any(|one| !one.is_managed());
+            return if is_held { None } else { self.stop_step(index) };
         }
-        if self.is_open && (!serves || self.former.iter().any(|former| former.is_above)) {
-            return self.withhold(out);
+        if self.is_open && !is_active {
+            return Some(Step::SetOpen(false));
         }
-        if let Some(last) = self.former.last_mut().map(|former| &mut former.service) {
-            if last.is_to_stop() {
-                return stop(last, now, next, out);
-            }
-            self.left_running.extend((last.condition == Condition::Unclean).then(|| last.settings.number()));
-            return self.former.pop().is_some();
+        if let Some(last) = self.former.last() {
+            return self.former_step(last);
         }
-        if !serves || self.aim == Aim::Hold {
-            return false;
+        if is_active && self.aim == Aim::Serve { self.start_step() } else { None }
+    }
+
+    /// The index from which an active node must stop services before it starts any.
+    fn first_to_restart(&self) -> usize {
+        let needs_restart = |service: &Service| match service.condition() {
+            _ if service.is_retrying() => false,
+            Condition::Broken | Condition::Unclean => true,
+            // A service that a reload inserts starts without disturbing an active VIP.
+            Condition::Stopped => !self.is_open,
+            Condition::Unknown | Condition::Running => false,
+        };
+        self.services.iter().position(needs_restart).unwrap_or(self.services.len())
+    }
+
+    fn stop_step(&self, index: usize) -> Option<Step> {
+        if self.services[index].is_stuck() {
+            None
+        } else if self.is_open && index < self.settings.above.len() {
+            Some(Step::SetOpen(false))
+        } else {
+            Some(self.call(index, Task::Stop))
         }
-        let runs = |service: &Service| service.condition == Condition::Running;
-        let first = self.services.iter().position(|service| !runs(service));
-        match first {
-            Some(at) if at < address || self.is_open => {
-                self.services[at].begin(now, CallId::fresh(next), Task::Start, out);
+    }
+
+    fn former_step(&self, last: &Former) -> Option<Step> {
+        let index = self.former.len() - 1;
+        if !last.service.needs_stop() {
+            Some(Step::DropFormer)
+        } else if self.is_active() && self.unmanaged().next().is_some() {
+            None
+        } else if self.is_open && self.former.iter().any(|former| former.is_above) {
+            Some(Step::SetOpen(false))
+        } else if last.service.is_unknown() {
+            Some(Step::Call(index, Task::Probe))
+        } else {
+            Some(Step::Call(index, Task::Stop))
+        }
+    }
+
+    fn start_step(&self) -> Option<Step> {
+        let first_stopped = self.services.iter().position(|one| !one.is_running() && !one.is_retrying());
+        if !self.is_open && first_stopped.is_none_or(|index| index >= self.settings.above.len()) {
+            return Some(Step::SetOpen(true));
+        }
+        if let Some(index) = first_stopped {
+            return self.services[index].is_managed().then(|| self.call(index, Task::Start));
+        }
+        let mut services = self.services.iter().enumerate();
+        services.find_map(|(index, service)| Some(self.call(index, service.recovery_task()?)))
+    }
+
+    fn call(&self, index: usize, task: Task) -> Step {
+        Step::Call(self.former.len() + index, task)
+    }
+
+    fn set_open(&mut self, is_open: bool, out: &mut Vec<Order>) {
+        if std::mem::replace(&mut self.is_open, is_open) != is_open {
+            out.push(if is_open { Order::Release } else { Order::Withhold });
+        }
+    }
+
+    fn drop_former(&mut self) {
+        if let Some(Former { service, .. }) = self.former.pop()
+            && service.is_unclean()
+        {
+            self.left_running.push(service.settings().number());
+        }
+    }
+
+    fn apply(&mut self, now: Instant, index: usize, effect: Effect) {
+        let service = &self.services[index];
+        let VrrpTakeover { name, fail_limit, fail_time, fence, .. } = &self.settings;
+        let gives_up = match effect {
+            Effect::None => false,
+            Effect::Stopped => {
+                self.left_running.retain(|number| *number != service.settings().number());
                 false
             }
-            _ if !self.is_open => {
-                self.is_open = true;
-                out.push(Order::Release);
-                true
-            }
-            _ => false,
-        }
-    }
-
-    fn withhold(&mut self, out: &mut Vec<Order>) -> bool {
-        self.is_open = false;
-        out.push(Order::Withhold);
-        true
-    }
-
-    fn take_note(&mut self, now: Instant, at: usize, task: Task, result: Ending) {
-        let (serves, takeover) = (self.serves(), &self.settings.name);
-        let service = &mut self.services[at];
-        let name = &service.settings.name;
-        let interval = service.settings.interval;
-        let monitor_at = (!interval.is_zero()).then(|| now + interval);
-        match (task, result) {
-            (Task::Start, Ending::Done) => {
-                info!("({takeover}) service {name} runs");
-                (service.condition, service.monitor_at) = (Condition::Running, monitor_at);
-            }
-            (Task::Start, Ending::Unwanted) => service.condition = Condition::Broken,
-            (Task::Start, Ending::Failed | Ending::Hopeless) => {
-                error!("({takeover}) service {name} does not start");
-                service.condition = Condition::Broken;
-                self.give_up(now);
-            }
-            (Task::Stop, Ending::Done | Ending::Unwanted) => {
-                info!("({takeover}) service {name} has stopped");
-                service.condition = Condition::Stopped;
-                self.left_running.retain(|left| *left != service.settings.number());
-            }
-            (Task::Stop, Ending::Failed | Ending::Hopeless) => {
-                error!("({takeover}) service {name} does not stop: it may still run here");
-                service.condition = Condition::Unclean;
-                if serves {
-                    self.give_up(now);
+            Effect::MonitorPassed => {
+                if self.is_complete() {
+                    self.failures.reset_backoff();
                 }
+                false
             }
-            (Task::Monitor, Ending::Done) => service.monitor_at = monitor_at,
-            (Task::Monitor, Ending::Unwanted) => {}
-            (Task::Monitor, Ending::Failed | Ending::Hopeless) => {
-                warn!("({takeover}) service {name} has failed");
-                service.condition = Condition::Broken;
-                let (limit, time) = (self.settings.fail_limit, self.settings.fail_time);
-                if self.failures.add(now, limit, time) || result == Ending::Hopeless {
-                    self.give_up(now);
-                }
-            }
-        }
-    }
-
-    fn former_ended(&mut self, at: usize, task: Task, result: Ending) {
-        let service = &mut self.former[at].service;
-        service.condition = match (task, result) {
-            (Task::Stop, Ending::Done | Ending::Unwanted) => Condition::Stopped,
-            (Task::Stop, Ending::Failed | Ending::Hopeless) => {
-                error!(
-                    "({}) service {} does not stop: it may still run here",
-                    self.settings.name, service.settings.name
-                );
-                Condition::Unclean
-            }
-            (Task::Start | Task::Monitor, _) => Condition::Broken,
+            Effect::MonitorFailed => self.failures.add(now, service.name(), *fail_limit, *fail_time),
+            Effect::CannotRun => true,
+            // Without fencing, the service would run on both nodes.
+            Effect::StopFailed => self.is_active() && fence.is_some(),
         };
-    }
-
-    fn give_up(&mut self, now: Instant) {
-        let time = self.settings.fail_time;
-        let name = &self.settings.name;
-        error!(
-            "({name}) its services fail here: another node is to serve, for {} s at least",
-            time.as_secs()
-        );
-        self.failures.give_up(now, time);
-        self.gives_up = true;
+        if gives_up && !self.gives_up() {
+            error!(
+                "({name}) its services fail here: another node is to serve, for {} s at least (service {})",
+                fail_time.as_secs(),
+                service.name()
+            );
+            self.failures.begin_giving_up();
+        }
     }
 }
 
-/// Stops a service, after the end of whoever asks whether it runs. Never goes on at once.
-fn stop(service: &mut Service, now: Instant, next: &mut u32, out: &mut Vec<Order>) -> bool {
-    if service.call.is_some() {
-        service.interrupt(now, out);
-    } else {
-        service.begin(now, CallId::fresh(next), Task::Stop, out);
-    }
-    false
+/// One step toward the aim.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Call the agent of the service at this index of [`Takeover::all`].
+    Call(usize, Task),
+    SetOpen(bool),
+    /// Forget the last former service, which needs no further call.
+    DropFormer,
 }
 
 #[cfg(test)]

@@ -6,8 +6,9 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::config::model::{Agent, VrrpService};
-use crate::takeover::How;
+use crate::config::model::{Agent, OnFail, VrrpService};
+use crate::takeover::{How, ServiceState};
+use crate::track::Outcome;
 
 fn at(millis: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + millis)
@@ -23,6 +24,7 @@ fn service(name: &str) -> Arc<VrrpService> {
         stop_timeout: 5 * second,
         timeout: 2 * second,
         interval: 10 * second,
+        on_fail: OnFail::Failover,
     })
 }
 
@@ -64,7 +66,8 @@ impl Node {
         self.takeover.go_on(at(self.now), self.aim, &mut self.next, &mut orders);
         let word = |order: Order| match order {
             Order::Call(id, service, task) => {
-                let word = format!("{task} {}", service.name);
+                let action = if task == Task::Probe { "probe".to_owned() } else { task.to_string() };
+                let word = format!("{action} {}", service.name);
                 self.calls.insert(word.clone(), id);
                 word
             }
@@ -78,24 +81,59 @@ impl Node {
         orders.into_iter().map(word).collect()
     }
 
-    /// One line of a story: `serve`, `leave`, `rest`, `MILLIS`, or a call with how it ends.
+    /// Plays one line of a scenario: an aim, milliseconds that pass, an operator's command, or a call with its result.
     fn tell(&mut self, line: &str) {
+        let now = at(self.now);
         match line.rsplit_once(' ') {
             None => match line {
                 "serve" => self.aim = Aim::Serve,
+                "move" => self.aim = Aim::Move,
                 "leave" => self.aim = Aim::Leave,
                 "rest" => self.aim = Aim::Rest,
                 time => self.now += time.parse::<u64>().unwrap(),
             },
+            Some(("cleanup", name)) => self.takeover.cleanup(now, name).unwrap(),
+            Some(("restart", name)) => self.takeover.restart(now, name).unwrap(),
+            Some(("manage", name)) => self.takeover.set_managed(name, true).unwrap(),
+            Some(("unmanage", name)) => self.takeover.set_managed(name, false).unwrap(),
             Some((call, status)) => {
-                let id = self.calls.remove(call).unwrap_or_else(|| panic!("`{call}` was not ordered"));
-                let outcome = status.parse().map_or(Outcome::Killed(9), Outcome::Exited);
-                assert!(self.takeover.ended(at(self.now), id, outcome));
+                let id = self.calls.remove(call);
+                let id = id.unwrap_or_else(|| panic!("`{call}` was not ordered:\n{}", self.trace));
+                let result = match status {
+                    "postponed" => CallResult::Postponed,
+                    "unknown" => CallResult::Unknown,
+                    "killed" => Outcome::Killed(9).into(),
+                    status => Outcome::Exited(status.parse().unwrap()).into(),
+                };
+                assert!(self.takeover.has_call(id));
+                self.takeover.ended(now, id, result);
             }
         }
         let orders = self.orders();
         self.trace += format!("{line}: {}", orders.join(", ")).trim_end();
         self.trace.push('\n');
+        assert!(self.takeover.deadline().is_none_or(|deadline| deadline > at(self.now)), "{}", self.trace);
+    }
+
+    /// Plays the left side of each line, and compares the orders with its right side.
+    #[track_caller]
+    fn expect(&mut self, scenario: &str) {
+        self.trace.clear();
+        let lines: Vec<&str> = scenario.trim().lines().map(str::trim).collect();
+        lines.iter().for_each(|line| self.tell(line.split_once(':').unwrap().0));
+        assert_eq!(self.trace.lines().collect::<Vec<_>>(), lines);
+    }
+
+    /// A MASTER whose services all run.
+    fn serving(settings: VrrpTakeover) -> Self {
+        let takeover = Takeover::new(settings.clone(), true, |_| Condition::Running);
+        let mut node = Self { takeover, ..Self::new(settings) };
+        node.expect("serve:");
+        node
+    }
+
+    fn states(&self) -> Vec<(ServiceState, u32)> {
+        self.takeover.statuses().map(|status| (status.state, status.failure_count)).collect()
     }
 }
 
@@ -110,10 +148,10 @@ fn one_that_a_reload_has_removed_and_that_does_not_stop_counts_until_it_does() {
     let mut node = Node::new(settings(&["fs"], &[]));
     ["serve", "start fs 0"].iter().for_each(|line| node.tell(line));
     node.takeover.reconfigure(settings(&["db"], &[]));
-    ["rest", "stop db 0", "stop fs 1"].iter().for_each(|line| node.tell(line));
+    ["rest", "probe db 7", "stop fs 1"].iter().for_each(|line| node.tell(line));
     assert!(node.takeover.is_at_rest() && !node.takeover.is_clean(), "{}", node.trace);
     node.takeover.reconfigure(settings(&["fs"], &[]));
-    ["1", "stop fs 0"].iter().for_each(|line| node.tell(line));
+    ["1", "probe fs 0", "stop fs 0"].iter().for_each(|line| node.tell(line));
     assert!(node.takeover.is_clean(), "{}", node.trace);
 }
 
@@ -147,19 +185,150 @@ fn one_that_has_lost_its_addresses_stops_everything_after_them() {
 }
 
 #[test]
-fn a_better_node_ends_a_takeover_at_any_step() {
-    let lines =
-        ["serve", "start fs 0", "rest", "start db killed", "stop db 0", "serve", "stop fs 0", "start fs 0"];
-    insta::assert_snapshot!(story(&["fs", "db"], &[], &lines), @"
-    serve: start fs
-    start fs 0: start db
-    rest: end start db
-    start db killed: stop db
-    stop db 0: stop fs
-    serve:
-    stop fs 0: start fs
-    start fs 0: start db
-    ");
+fn a_start_in_progress_finishes_before_the_service_is_stopped() {
+    Node::new(settings(&["fs", "db"], &[])).expect(
+        "serve: start fs
+        start fs 0: start db
+        rest:
+        4000:
+        start db 0: stop db
+        stop db 0: stop fs
+        serve:
+        stop fs 0: start fs
+        start fs 0: start db",
+    );
+}
+
+#[test]
+fn a_service_in_an_unknown_state_is_stopped_only_if_its_probe_does_not_find_it_stopped() {
+    for (status, stops) in [(7, false), (5, false), (0, true), (1, true), (3, true)] {
+        let settings = settings(&["fs"], &[]);
+        let takeover = Takeover::new(settings.clone(), false, |_| Condition::Unknown);
+        let mut node = Node { takeover, ..Node::new(settings) };
+        node.expect(&format!("rest: probe fs\nprobe fs {status}:{}", if stops { " stop fs" } else { "" }));
+        assert_eq!(node.takeover.is_clean(), !stops);
+    }
+}
+
+#[test]
+fn a_service_found_running_out_of_order_is_restarted_in_order() {
+    let settings = settings(&["fs", "db"], &[]);
+    let takeover = Takeover::new(settings.clone(), false, |_| Condition::Unknown);
+    Node { takeover, ..Node::new(settings) }.expect(
+        "serve: probe fs
+        probe fs 7: probe db
+        probe db 0: stop db
+        stop db 0: start fs",
+    );
+}
+
+#[test]
+fn a_failed_stop_blocks_a_move_and_the_node_can_serve_again() {
+    let mut node = Node::serving(settings(&["fs", "db"], &["app"]));
+    node.expect(
+        "move: stop app
+        stop app 0: addresses go, stop db
+        stop db 1:",
+    );
+    assert!(node.takeover.is_blocked() && !node.takeover.is_at_rest());
+    node.expect(
+        "serve: probe db
+        probe db 0: addresses come, start app
+        start app 0:",
+    );
+    assert!(node.takeover.is_complete() && !node.takeover.is_littered());
+    assert_eq!(node.states()[1], (ServiceState::Running, 1));
+}
+
+#[test]
+fn without_a_fence_a_failed_stop_during_recovery_is_retried_and_the_node_does_not_give_up() {
+    let mut node = Node::serving(settings(&[], &["db"]));
+    node.expect(
+        "10000: monitor db
+        monitor db 1: stop db
+        stop db 1:
+        1000: probe db
+        probe db 1: stop db
+        stop db 1:
+        1999:",
+    );
+    assert_eq!(node.states(), [(ServiceState::StopFailed, 3)]);
+    assert!(!node.takeover.gives_up() && node.takeover.is_blocked());
+    node.expect("1: probe db\nprobe db 7: start db\nstart db 0:");
+    assert!(node.takeover.is_complete());
+}
+
+#[test]
+fn on_fail_retry_backs_off_and_touches_neither_the_vip_nor_other_services() {
+    let mut settings = settings(&["cloud"], &["app"]);
+    Arc::make_mut(&mut settings.above[0]).on_fail = OnFail::Retry;
+    Arc::make_mut(&mut settings.below[0]).interval = Duration::ZERO;
+    let mut node = Node::serving(settings);
+    node.expect("10000: monitor cloud\nmonitor cloud 7:");
+    for delay in [1, 2, 4, 8, 16, 32, 60] {
+        let almost = delay * 1000 - 1;
+        node.expect(&format!("{almost}:\n1: probe cloud\nprobe cloud 7: start cloud\nstart cloud 6:"));
+    }
+    assert_eq!(node.states(), [(ServiceState::Retrying, 8), (ServiceState::Running, 0)]);
+    node.expect("cleanup cloud: probe cloud\nprobe cloud 0:");
+    assert!(node.takeover.is_complete());
+}
+
+#[test]
+fn a_restart_includes_later_services_and_counts_no_failure() {
+    let mut node = Node::serving(settings(&["fs"], &["db", "app"]));
+    node.expect(
+        "restart db: stop app
+        stop app 0: stop db
+        stop db 0: start db
+        start db 0: start app
+        start app 0:",
+    );
+    assert_eq!(node.states(), [(ServiceState::Running, 0); 3]);
+}
+
+#[test]
+fn an_unmanaged_service_is_left_alone_until_the_vip_leaves() {
+    let mut node = Node::serving(settings(&["fs", "db"], &[]));
+    node.expect("unmanage db:\n10000: monitor fs\nmonitor fs 0:");
+    assert_eq!(node.takeover.restart(at(0), "fs"), Err(ServiceError::Unmanaged("db".to_owned())));
+    node.expect("manage db: probe db\nprobe db 7: start db\nstart db 0:");
+    assert_eq!(node.states(), [(ServiceState::Running, 0); 2]);
+    node.expect("unmanage db:\n10000: monitor fs\nmonitor fs 7:\nleave: addresses go, stop db");
+    assert!(node.takeover.abstains());
+}
+
+#[test]
+fn a_cleanup_ends_the_penalties_which_a_successor_inherits() {
+    let mut first = Node::new(settings(&["fs", "db"], &[]));
+    first.expect("serve: start fs\nstart fs 1: stop fs\nstop fs 0:");
+    first.takeover.finish_giving_up(at(0));
+    let mut node = Node::new(settings(&["fs", "db"], &[]));
+    node.takeover.restore(first.takeover.failure_record());
+    node.expect("cleanup db: probe db\nprobe db 7:");
+    assert_eq!(node.states(), [(ServiceState::Failed, 1), (ServiceState::Stopped, 0)]);
+    assert!(node.takeover.abstains() && node.takeover.unfit_until().is_some());
+    node.expect("cleanup fs: probe fs\nprobe fs 7:");
+    assert_eq!(node.states(), [(ServiceState::Stopped, 0); 2]);
+    assert!(!node.takeover.abstains() && node.takeover.unfit_until().is_none());
+}
+
+#[test]
+fn a_call_that_the_host_cannot_launch_is_no_failure_of_the_service() {
+    let mut node = Node::serving(settings(&["fs"], &[]));
+    node.expect("10000: monitor fs\nmonitor fs postponed:");
+    (0..5).for_each(|_| node.expect("1000: monitor fs\nmonitor fs postponed:"));
+    node.expect("leave: addresses go, stop fs\nstop fs postponed:\n1000: stop fs\nstop fs 0:");
+    assert_eq!(node.states(), [(ServiceState::Stopped, 0)]);
+}
+
+#[test]
+fn an_adopted_start_is_awaited_and_then_probed() {
+    let mut first = Node::new(settings(&["fs"], &[]));
+    first.expect("serve: start fs");
+    let mut node = Node { calls: first.calls, next: first.next, ..Node::new(settings(&["fs"], &[])) };
+    node.takeover.adopt(first.takeover.running_call().unwrap());
+    node.expect("serve:\n4000:\nstart fs unknown: probe fs\nprobe fs 0: addresses come");
 }
 
 #[test]
@@ -189,6 +358,7 @@ fn a_stop_that_hangs_holds_up_nobody_for_ever() {
         "1000",
         "stop fs 0",
         "serve",
+        "probe db 0",
         "stop db 0",
         "start fs 0",
     ];
@@ -201,7 +371,8 @@ fn a_stop_that_hangs_holds_up_nobody_for_ever() {
     1000: kill stop db
     1000: stop fs
     stop fs 0:
-    serve: stop db
+    serve: probe db
+    probe db 0: stop db
     stop db 0: start fs
     start fs 0: start db
     ");
@@ -288,11 +459,12 @@ fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
     Arc::make_mut(&mut changed.above[1]).params.push(("disk".to_owned(), "sdb".to_owned()));
     node.takeover.reconfigure(changed);
     node.trace.clear();
-    for line in ["0", "stop app 0", "stop db 0", "start db 0", "start app 0", "0"] {
+    for line in ["0", "probe db 7", "stop app 0", "stop db 0", "start db 0", "start app 0", "0"] {
         node.tell(line);
     }
     insta::assert_snapshot!(node.trace, @"
-    0: stop app
+    0: probe db
+    probe db 7: stop app
     stop app 0: addresses go, stop db
     stop db 0: start db
     start db 0: addresses come, start app
@@ -316,14 +488,14 @@ proptest! {
             match what {
                 0 => node.aim = Aim::Serve,
                 1 => node.aim = Aim::Leave,
-                2 => node.aim = Aim::Rest,
+                2 => node.aim = if which < 4 { Aim::Rest } else { Aim::Move },
                 3 => node.now += 1_000 * u64::from(which),
                 _ => {
                     let call = node.calls.keys().nth(usize::from(which)).cloned();
                     let id = call.and_then(|call| node.calls.remove(&call));
                     let status = i32::from(what % 4 == 0);
                     id.into_iter().for_each(|id| {
-                        node.takeover.ended(at(node.now), id, Outcome::Exited(status));
+                        node.takeover.ended(at(node.now), id, Outcome::Exited(status).into());
                     });
                 }
             }
@@ -343,17 +515,14 @@ proptest! {
 
 fn check(node: &Node) {
     let services = &node.takeover.services;
-    let busy = services.iter().filter(|one| one.call.as_ref().is_some_and(|call| call.task != Task::Monitor));
-    let busy = busy.count();
+    let busy = services.iter().filter_map(Service::exclusive_call).count();
     assert!(busy <= 1, "{services:?}");
-    let ends = services.iter().any(|one| one.call.as_ref().is_some_and(|call| call.patience.has_ended()));
-    if busy > 0 || ends {
-        // On its way.
+    assert!(node.takeover.deadline().is_none_or(|deadline| deadline > at(node.now)), "{services:?}");
+    if services.iter().any(|one| one.call().is_some()) || node.takeover.is_blocked() {
         return;
     }
     let address = node.takeover.settings.above.len();
-    let runs = |service: &Service| service.condition == Condition::Running;
-    assert!(!node.takeover.is_open || services[..address].iter().all(runs), "{services:?}");
-    let first = services.iter().position(|service| !runs(service)).unwrap_or(services.len());
-    assert!(!services[first..].iter().any(runs), "{services:?}");
+    assert!(!node.takeover.is_open || services[..address].iter().all(Service::is_running), "{services:?}");
+    let first = services.iter().position(|service| !service.is_running()).unwrap_or(services.len());
+    assert!(!services[first..].iter().any(Service::is_running), "{services:?}");
 }

@@ -16,6 +16,10 @@ pub struct Circumstances {
     pub path: Option<Path>,
     /// What keeps the instance in FAULT; empty when nothing does.
     pub faults: Vec<Fault>,
+    /// A MASTER has a fault, but keeps advertising until its services have stopped. `faults` is empty meanwhile.
+    pub defers_fault: bool,
+    /// The instance must not become MASTER at the moment, because it could not run its services.
+    pub abstains: bool,
     /// Something that may turn out to be a fault is not known yet, as the first result of a tracked script.
     pub waiting: bool,
     /// Effective priority: the configured one with every weight added.
@@ -24,6 +28,26 @@ pub struct Circumstances {
     pub duty: Duty,
     /// How a master that has to go can still say so, whether or not it could go on; `None` when nothing leaves.
     pub way_out: Option<WayOut>,
+}
+
+impl Circumstances {
+    /// Whether the instance may be MASTER.
+    pub(super) fn may_serve(&self) -> bool {
+        self.duty != Duty::Maintenance && !self.abstains
+    }
+
+    /// Whether adverts can still be exchanged, whatever else has failed.
+    pub fn can_advertise(&self) -> bool {
+        let is_link_up = |(path, way): (&Path, WayOut)| path.interface == way.interface;
+        let prevents_adverts = |fault: &Fault| {
+            matches!(
+                fault,
+                Fault::NoMulticast(_) | Fault::NoPeers | Fault::Deaf | Fault::AuthenticationUnusable
+            )
+        };
+        self.path.as_ref().zip(self.way_out).is_some_and(is_link_up)
+            && !self.faults.iter().any(prevents_adverts)
+    }
 }
 
 /// A way for a last advert, from the address that the peers know.

@@ -62,7 +62,7 @@ impl Instance {
 
     /// Whether it may become MASTER at all.
     pub(super) fn may_serve(&self) -> bool {
-        self.conditions.duty != Duty::Maintenance
+        self.conditions.may_serve()
     }
 
     /// Whether a master of `priority` is to be left in peace by us.
@@ -74,7 +74,7 @@ impl Instance {
 
     /// Whether it leaves any master in peace that it hears.
     pub(super) fn respects_everybody(&self) -> bool {
-        matches!(self.conditions.duty, Duty::Hold | Duty::Maintenance)
+        self.conditions.duty == Duty::Hold || !self.may_serve()
     }
 
     /// Whether the master that it holds the addresses for wants to be relieved: it goes down to the lowest priority. One that
@@ -98,9 +98,11 @@ impl Instance {
         self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
     }
 
-    /// An ordinary backup again: it waits as if it had just heard its master.
-    pub(super) fn return_from_maintenance(&mut self, now: Instant) {
-        info!(instance = %self.name, "the maintenance is over");
+    /// A backup may become MASTER again: it waits as if it had just received an advert. `before` is its previous duty.
+    pub(super) fn rejoin_election(&mut self, now: Instant, before: Duty) {
+        if before == Duty::Maintenance {
+            info!(instance = %self.name, "the maintenance is over");
+        }
         let since = now.max(self.quiet_until);
         self.phase = Phase::Backup(Backup::waiting(since, Wait::MasterDown));
     }

@@ -75,6 +75,8 @@ impl Instance {
             conditions: Circumstances {
                 path: None,
                 faults: vec![Fault::NoSource],
+                defers_fault: false,
+                abstains: false,
                 waiting: false,
                 priority,
                 duty: Duty::Ordinary,
@@ -177,6 +179,11 @@ impl Instance {
         &self.conditions.faults
     }
 
+    /// Whether it will enter FAULT as soon as its services have stopped.
+    pub fn defers_fault(&self) -> bool {
+        self.conditions.defers_fault
+    }
+
     /// Whether these are the circumstances that it knows of.
     pub fn is_in(&self, circumstances: &Circumstances) -> bool {
         self.conditions == *circumstances
@@ -219,6 +226,9 @@ impl Instance {
         }
         let before = std::mem::replace(&mut self.conditions, conditions);
         self.tell_changed_priority(before.priority, out);
+        if self.conditions.defers_fault && !before.defers_fault {
+            warn!(instance = %self.name, "a tracked object has failed; stopping the services before entering FAULT");
+        }
         let (faulty, waiting) = (!self.conditions.faults.is_empty(), self.conditions.waiting);
         match self.phase {
             Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(out),
@@ -227,8 +237,8 @@ impl Instance {
             Phase::Fault if !faulty && !waiting => self.leave_fault(now, out),
             Phase::Master(_) if !self.may_serve() => self.leave_for_maintenance(now, before, out),
             Phase::Master(_) => self.follow_path(now, &before, out),
-            Phase::Backup(_) if before.duty == Duty::Maintenance && self.may_serve() => {
-                self.return_from_maintenance(now);
+            Phase::Backup(_) if !before.may_serve() && self.may_serve() => {
+                self.rejoin_election(now, before.duty)
             }
             Phase::Init | Phase::Fault | Phase::Backup(_) => {}
         }
@@ -343,7 +353,7 @@ impl Instance {
     fn leave_init(&mut self, now: Instant, out: &mut Vec<Action>) {
         let is_new = matches!(self.told, None | Some(State::Init));
         let is_owner = self.settings.priority.is_owner();
-        let is_ordinary = self.conditions.duty == Duty::Ordinary && !self.lacks_lease();
+        let is_ordinary = self.conditions.duty == Duty::Ordinary && self.may_serve() && !self.lacks_lease();
         if !(is_new && is_owner && is_ordinary && self.settings.initial_state == InitialState::Master) {
             self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
         } else if self.is_quiet(now) {

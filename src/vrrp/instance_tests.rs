@@ -46,6 +46,8 @@ pub(in crate::vrrp) fn well(settings: &VrrpInstance) -> Circumstances {
             own_announcement: Some(announcement(OWN.into())),
         }),
         faults: Vec::new(),
+        defers_fault: false,
+        abstains: false,
         waiting: false,
         priority: settings.priority,
         duty: Duty::Ordinary,

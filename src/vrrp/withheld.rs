@@ -1,6 +1,8 @@
 //! A master whose addresses wait: services have to run before they come, or have to stop before others take over.
 
-use tracing::info;
+use std::fmt::Display;
+
+use tracing::{info, warn};
 
 use super::instance::Instance;
 use super::phase::{Phase, Wait};
@@ -51,6 +53,18 @@ impl Instance {
             }
             info!(instance = %self.name, "Entering MASTER STATE");
             self.notify(NoticeKind::Entered(State::Master), out);
+        }
+    }
+
+    /// Assigns the VIPs, routes and rules again after another program removed `lost`, without leaving MASTER.
+    pub fn reassign(&mut self, now: Instant, lost: &dyn Display, out: &mut Vec<Action>) {
+        if let Phase::Master(master) = self.phase
+            && !master.listening
+            && !self.is_withheld
+        {
+            warn!(instance = %self.name, "{lost} was removed by another program; restoring it, because services run here");
+            self.phase = Phase::Master(self.with_bursts_anew(now, master));
+            self.take_addresses(out);
         }
     }
 

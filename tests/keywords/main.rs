@@ -85,6 +85,11 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     ),
     (
         "vrrp_service",
+        "on_fail",
+        "With `retry`, a failed service is retried with backoff, and the VIP and the other services stay. Default: `failover`.",
+    ),
+    (
+        "vrrp_service",
         "stop_timeout",
         "A stop that takes longer has failed. Default: the agent's advice, else 20.",
     ),

@@ -147,7 +147,7 @@ fn a_node_that_is_the_last_one_goes_on_trying() {
     lan.run_for(secs(60));
     assert!(serves(&lan).is_empty());
     lan.set_agent(0, "fs", takeover::Task::Start, Habit::Works).unwrap();
-    lan.run_for(secs(10));
+    lan.run_for(secs(70));
     assert_eq!(serves(&lan), [0]);
 }
 

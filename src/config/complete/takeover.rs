@@ -201,6 +201,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         stop_timeout: draft.stop_timeout.or(advice.stop).unwrap_or(USUAL),
         timeout: draft.timeout.or(advice.monitor).unwrap_or(USUAL),
         interval: draft.interval.or(advice.interval).unwrap_or(USUAL),
+        on_fail: draft.on_fail,
     })
 }
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::located::Located;
-use crate::config::model::{Agent, FenceAction, StoreLoss, TlsClient};
+use crate::config::model::{Agent, FenceAction, OnFail, StoreLoss, TlsClient};
 
 /// A `vrrp_service` block.
 #[derive(Debug)]
@@ -17,6 +17,7 @@ pub(in crate::config) struct ServiceDraft {
     pub(in crate::config) stop_timeout: Option<Duration>,
     pub(in crate::config) timeout: Option<Duration>,
     pub(in crate::config) interval: Option<Duration>,
+    pub(in crate::config) on_fail: OnFail,
 }
 
 /// A line of `services`.
@@ -82,6 +83,7 @@ impl ServiceDraft {
             stop_timeout: None,
             timeout: None,
             interval: None,
+            on_fail: OnFail::default(),
         }
     }
 }

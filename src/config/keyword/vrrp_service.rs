@@ -8,7 +8,7 @@ use super::table::{Keyword, Table};
 use crate::config::context::Context;
 use crate::config::draft::{Draft, Located, Seen, ServiceDraft};
 use crate::config::fault::Fault;
-use crate::config::model::Agent;
+use crate::config::model::{Agent, OnFail};
 use crate::config::tree::Statement;
 
 type Row = Keyword<ServiceDraft>;
@@ -47,6 +47,17 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
         .first(),
         Row::words("timeout", "<seconds>", |d, l| {
             d.timeout = Some(limit(l)?);
+            Ok(())
+        })
+        .bare_is_error()
+        .first(),
+        Row::words("on_fail", "failover|retry", |d, l| {
+            l.at_most(1)?;
+            d.on_fail = match &**l.first()? {
+                "failover" => OnFail::Failover,
+                "retry" => OnFail::Retry,
+                _ => return Err(expected(l.first()?, "`failover` or `retry`")),
+            };
             Ok(())
         })
         .bare_is_error()

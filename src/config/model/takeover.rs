@@ -57,6 +57,19 @@ pub struct VrrpService {
     pub timeout: Duration,
     /// `interval`: time between such looks, 0 for none; default the agent's advice, else 20 s.
     pub interval: Duration,
+    /// `on_fail`.
+    #[serde(default)]
+    pub on_fail: OnFail,
+}
+
+/// `on_fail`: what follows when a service fails to start or its monitor fails.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OnFail {
+    /// Restart it and the services after it, and fail over when it does not start or reaches `fail_limit`.
+    #[default]
+    Failover,
+    /// Retry it with backoff. The VIPs and the other services are not affected.
+    Retry,
 }
 
 impl VrrpService {
@@ -157,11 +170,13 @@ impl VrrpTakeover {
         self.above.iter().chain(&self.below)
     }
 
-    /// How long it may take to stop everything.
+    /// How long it may take to stop everything: a start in progress is waited for, and a service may be probed first.
     pub fn longest_stop(&self) -> Duration {
         /// Until a process that does not end is given up.
         const KILLING: Duration = Duration::from_secs(3);
-        self.services().map(|service| service.stop_timeout + KILLING).sum()
+        let start = self.services().map(|service| service.start_timeout + KILLING).max().unwrap_or_default();
+        let stops = self.services().map(|service| service.timeout + service.stop_timeout + 2 * KILLING);
+        start + stops.sum::<Duration>()
     }
 
     /// How long a store may take to hear that nothing runs here any more, so that nobody switches this node off.
