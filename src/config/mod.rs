@@ -74,7 +74,7 @@ use self::problem::Problems;
 pub use self::problem::{Problem, Related, Severity};
 pub use self::request::{Level, Request};
 use self::source::{Disk, Files};
-pub(crate) use self::source::{format, read_file};
+pub(crate) use self::source::{decode_password, format, read_file};
 use self::tree::Tree;
 use self::unchanged::Before;
 pub use self::unchanged::{Fingerprint, Origin};

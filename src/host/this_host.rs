@@ -156,11 +156,11 @@ impl Host for ThisHost {
             return Some("is no file in PEM".to_owned());
         }
         match std::fs::read(path) {
+            Ok(bytes) if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") => {
+                Some("is saved as UTF-16, but OpenSSL reads only UTF-8 and ASCII".to_owned())
+            }
             Ok(bytes) => {
-                let text = String::from_utf8_lossy(&bytes);
-                let mut blocks = text.lines().filter_map(|line| line.trim_end().strip_prefix("-----BEGIN "));
-                let found =
-                    blocks.any(|name| name.strip_suffix("-----").is_some_and(|name| name.ends_with(kind)));
+                let found = has_pem_block(&String::from_utf8_lossy(&bytes), kind);
                 (!found).then(|| format!("has no {kind} in PEM"))
             }
             Err(error) => Some(format!("cannot be read: {error}")),
@@ -195,6 +195,18 @@ const LONGEST_SECRET: u64 = 256;
 
 /// Bytes of a file in PEM: all authorities of the world take a quarter of a megabyte.
 const LONGEST_PEM: u64 = 16 * 1024 * 1024;
+
+/// Whether OpenSSL would find a PEM block whose label ends in `kind`.
+fn has_pem_block(text: &str, kind: &str) -> bool {
+    // OpenSSL skips a byte-order mark at the start and right after a block, where concatenated files have it.
+    let previous_lines = std::iter::once(None).chain(text.lines().map(Some));
+    previous_lines.zip(text.lines()).any(|(previous, line)| {
+        let may_have_mark = previous.is_none_or(|previous| previous.starts_with("-----END "));
+        let line = line.strip_prefix('\u{feff}').filter(|_| may_have_mark).unwrap_or(line);
+        let label = line.trim_end().strip_prefix("-----BEGIN ").and_then(|rest| rest.strip_suffix("-----"));
+        label.is_some_and(|label| label.ends_with(kind))
+    })
+}
 
 /// The names in a line `NAME NUMBER ALIAS...`.
 fn named_protocol(line: &str) -> Vec<(&str, u32)> {

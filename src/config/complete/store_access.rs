@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::takeover::report;
 use crate::config::context::Context;
+use crate::config::decode_password;
 use crate::config::draft::{LeaseDraft, Located};
 use crate::config::fault::Fault;
 use crate::config::model::{StoreAccess, StoreUser};
@@ -54,7 +55,7 @@ pub(super) fn complete(
         if secret.exposed {
             context.problems.add(file.place, Fault::ExposedSecret { path: file.value.clone() });
         }
-        if secret.bytes.is_none_or(|bytes| bytes.is_empty()) {
+        if secret.bytes.and_then(decode_password).is_none() {
             let what =
                 format!("has a `lease` whose `password_file` names `{}`, which has no password", file.value);
             report(lease, &what, None, context);

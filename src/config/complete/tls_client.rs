@@ -72,6 +72,12 @@ mod tests {
         let right = ((0, 0), true, String::new());
         assert_eq!(problems(&files("cert", "cert", "key"), page), right);
         assert_eq!(problems(&files("none", "none", "none"), connection), right);
+        let saved = |label| format!("\u{feff}-----BEGIN {label}-----\r\nMII\r\n-----END {label}-----");
+        fs::write(path("both"), saved("CERTIFICATE") + "\r\n" + &saved("PRIVATE KEY")).unwrap();
+        assert_eq!(problems(&files("both", "both", "both"), page), right);
+        let wide: Vec<u8> = saved("CERTIFICATE").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        fs::write(path("wide"), wide).unwrap();
+        assert!(problems(&files("wide", "cert", "key"), page).2.contains("is saved as UTF-16"));
         let (statuses, starts, told) = problems(&files("none", "key", "cert"), page);
         assert_eq!((statuses, starts), ((0, 5), false));
         let rest = "no SSL_GET can begin without it, so no daemon starts";

@@ -39,6 +39,14 @@ pub(super) fn decode(mut bytes: Vec<u8>) -> Decoded {
     end_lines(text)
 }
 
+/// Returns the password in a file with these bytes, without a byte-order mark and without the line ending.
+/// Returns `None` if the password is empty or not Unicode.
+pub(crate) fn decode_password(bytes: Vec<u8>) -> Option<String> {
+    let text = decode(bytes).text;
+    let password = any_bytes::bytes_of(text.trim_end_matches(['\r', '\n'])).into_owned();
+    String::from_utf8(password).ok().filter(|password| !password.is_empty())
+}
+
 /// Old Macs end lines with a carriage return. Where others end as usual it is a blank, as in keepalived, and what stands
 /// behind it may be lost in a comment.
 fn end_lines(text: String) -> Decoded {
@@ -112,6 +120,17 @@ mod tests {
 
     fn wide(mark: &[u8], unit: impl Fn(u16) -> [u8; 2]) -> Vec<u8> {
         mark.iter().copied().chain(CLEAN.encode_utf16().flat_map(unit)).collect()
+    }
+
+    #[test]
+    fn a_password_is_the_same_in_each_form_that_editors_save() {
+        let utf16 = "\u{feff} pä ss\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for form in [" pä ss".into(), " pä ss\n\n".into(), "\u{feff} pä ss\r\n".into(), utf16] {
+            assert_eq!(decode_password(form).as_deref(), Some(" pä ss"));
+        }
+        for form in [&b""[..], b"\xef\xbb\xbf\r\n", b"\xff\xfe\n\0", b"p\xe4ss"] {
+            assert_eq!(decode_password(form.to_vec()), None, "{form:?}");
+        }
     }
 
     #[test]

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use self::condition::Judged;
 use self::definition::{Definitions, Surroundings};
 
+pub(crate) use self::encoding::decode_password;
 pub(super) use self::file::{Disk, Files, Unreadable};
 pub(crate) use self::format::{format, read_file};
 pub(super) use self::include::Strictness;

@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::time::Duration;
 
 use crate::checker::Verified;
+use crate::config::decode_password;
 use crate::config::model::StoreAccess;
 use crate::units::Instant;
 
@@ -42,8 +43,9 @@ impl Secrets {
         let user = access.user.as_ref().map(|user| {
             let path = &user.password_file;
             let bytes = read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
-            let text = String::from_utf8(bytes).map_err(|_| format!("{path} is no text"))?;
-            Ok::<_, String>((user.name.clone(), text.trim_end_matches(['\r', '\n']).to_owned()))
+            let password =
+                decode_password(bytes).ok_or_else(|| format!("{path} is empty or not Unicode text"))?;
+            Ok::<_, String>((user.name.clone(), password))
         });
         Ok(Self { tls, user: user.transpose()? })
     }
