@@ -29,7 +29,7 @@ use crate::track::Outcome;
 use crate::units::Instant;
 
 /// Number of a call of an agent; never used again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CallId(pub u32);
 
 impl CallId {
@@ -94,7 +94,7 @@ impl From<Outcome> for CallResult {
 }
 
 /// A start or stop in progress, which a successor process adopts.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningCall {
     /// The number under which its result is reported.
     pub id: CallId,

@@ -173,7 +173,7 @@ impl Takeover {
         }
     }
 
-    /// The numbers of former services that may still run, for a successor process. That process cannot stop them, so the
+    /// The numbers of former services that may still run, for a successor process. Release 788821e cannot stop them, so the
     /// list includes those whose stop is in progress.
     pub fn left_running(&self) -> impl Iterator<Item = u64> {
         let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
@@ -249,12 +249,23 @@ impl Takeover {
     /// Waits for a call that a predecessor process began. Its result must be passed to [`Self::ended`] under `call.id`.
     pub fn adopt(&mut self, call: RunningCall) {
         let RunningCall { id, service: settings, task, since } = call;
-        if let Some(service) = self.services.iter_mut().find(|known| known.settings().is_same(&settings)) {
+        if let Some(service) = self.all_mut().find(|known| known.settings().is_same(&settings)) {
             return service.adopt(id, task, since);
         }
         let mut service = Service::new(settings, Condition::Unknown);
         service.adopt(id, task, since);
         self.former.push(Former { service, is_above: false });
+    }
+
+    /// The former services that may still run, and whether each was listed before `address`, for a successor process.
+    pub fn former_services(&self) -> impl Iterator<Item = (&Arc<VrrpService>, bool)> {
+        let running = self.former.iter().filter(|former| former.service.may_run());
+        running.map(|former| (former.service.settings(), former.is_above))
+    }
+
+    /// Takes over one of [`Self::former_services`] from a predecessor process. It is probed, and stopped if it runs.
+    pub fn add_former(&mut self, settings: Arc<VrrpService>, is_above: bool) {
+        self.former.push(Former { service: Service::new(settings, Condition::Unknown), is_above });
     }
 
     /// The condition of each service, for a successor process.
