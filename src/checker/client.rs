@@ -2,11 +2,10 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tokio::task::spawn_blocking;
-
 use super::fault::Fault;
 use super::libraries::TlsContext;
 use crate::config::model::TlsClient;
+use crate::resources::blocking;
 
 /// Our side of TLS.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +34,6 @@ impl Client {
             *shared.context.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.clone());
             Ok(context)
         };
-        spawn_blocking(read).await.unwrap_or_else(|_| Err(Fault::Host("TLS cannot begin".to_owned())))
+        blocking::try_spawn(read).map_err(|error| Fault::not_started(&error))?.await
     }
 }

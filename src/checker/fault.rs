@@ -4,6 +4,7 @@ use std::io;
 
 use nix::errno::Errno;
 
+use crate::resources::shortage;
 use crate::virtual_server::Outcome;
 
 /// What went wrong, in words for the log.
@@ -25,6 +26,12 @@ impl Fault {
     /// This host could not do what it should.
     pub(super) fn host(doing: &str, error: &io::Error) -> Self {
         Self::Host(format!("{doing}: {}", words_of(error)))
+    }
+
+    /// The host could not create a thread or a process for the check.
+    pub(super) fn not_started(error: &io::Error) -> Self {
+        let cause = shortage::cause(error).map_or_else(|| words_of(error), str::to_owned);
+        Self::Host(format!("cannot be started: {cause}"))
     }
 }
 

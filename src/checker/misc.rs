@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout as at_most;
 
 use super::deadline::Deadline;
 use super::fault::Fault;
 use crate::config::model::Command;
+use crate::resources::blocking;
 use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a program that was told to end may take for that.
@@ -40,7 +40,7 @@ impl Programs {
             let allowed = permissions.get(&command).cloned();
             allowed.map_err(|refusal| Fault::Host(format!("{} {refusal}", command.argv.join(" "))))
         };
-        spawn_blocking(decide).await.unwrap_or_else(|_| Err(Fault::Host("cannot be judged".to_owned())))
+        blocking::try_spawn(decide).map_err(|error| Fault::not_started(&error))?.await
     }
 }
 
@@ -67,7 +67,7 @@ pub(super) async fn look(
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();
         let started = programs.starter.start(group.clone(), permission, args, None).await;
-        started.map_err(|error| Fault::host("cannot be started", &error))
+        started.map_err(|error| Fault::not_started(&error))
     };
     let late = || Err(Fault::Host(format!("not started in {} s", timeout.as_secs_f64())));
     let mut leader = deadline.keep(start).await.unwrap_or_else(late)?;

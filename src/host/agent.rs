@@ -1,7 +1,7 @@
 //! What a resource agent says of itself (OCF 1.1, `meta-data`), and which units systemd has.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+
+use crate::resources::shortage;
 
 /// Time for an agent to say what it is: a host that boots is busy.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -82,7 +84,7 @@ impl Advice {
 /// What a program says that reads this, if it ends in time; what stands behind "an agent that" when it cannot be executed.
 pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String>, &'static str> {
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut child = command.spawn().map_err(|_| "cannot be executed")?;
+    let mut child = command.spawn().map_err(not_executed)?;
     // It fits into the pipe, and who does not read it has no need of it.
     let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
     let text = output(&mut child);
@@ -90,20 +92,28 @@ pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String
     let group = i32::try_from(child.id()).map(Pid::from_raw);
     let _ = group.map(|group| killpg(group, Signal::SIGKILL));
     let _ = child.wait();
-    Ok(text)
+    text.map_err(not_executed)
+}
+
+fn not_executed(error: io::Error) -> &'static str {
+    shortage::record(&error);
+    if shortage::is_shortage(&error) {
+        "cannot be started, because the host is out of PIDs, memory or file descriptors"
+    } else {
+        "cannot be executed"
+    }
 }
 
 /// Everything that it writes, if it ends that in time.
-fn output(child: &mut Child) -> Option<String> {
-    let pipe = child.stdout.take()?;
+fn output(child: &mut Child) -> io::Result<Option<String>> {
+    let Some(pipe) = child.stdout.take() else { return Ok(None) };
     let (told, hears) = mpsc::channel();
-    thread::spawn(move || {
+    thread::Builder::new().spawn(move || {
         let mut text = Vec::new();
         // Nobody hears it when it comes too late.
         let _ = pipe.take(MOST).read_to_end(&mut text).map(|_| told.send(text));
-    });
-    let text = hears.recv_timeout(PATIENCE).ok()?;
-    Some(String::from_utf8_lossy(&text).into_owned())
+    })?;
+    Ok(hears.recv_timeout(PATIENCE).ok().map(|text| String::from_utf8_lossy(&text).into_owned()))
 }
 
 /// The `action` element that applies to a service that is never promoted: the one without a role, else the one for the

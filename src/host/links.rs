@@ -9,6 +9,7 @@ use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use rustc_hash::FxHashMap;
 
 use crate::netlink::{Kind, RequestSocket, RouteNetlinkMessage, name_of, parent_of, request_links};
+use crate::resources::shortage;
 use crate::units::IfName;
 
 /// An interface as far as a configuration must know it.
@@ -38,7 +39,10 @@ impl Link {
 
 /// The interfaces of our own network namespace; none when the kernel does not answer.
 pub(super) fn here() -> Links {
-    let found = RequestSocket::open().and_then(|mut socket| all(&mut socket)).unwrap_or_default();
+    let found = RequestSocket::open()
+        .and_then(|mut socket| all(&mut socket))
+        .inspect_err(shortage::record)
+        .unwrap_or_default();
     let names = names(&found);
     found.iter().filter_map(|message| Some((name_of(message)?.to_owned(), link(message, &names)))).collect()
 }
@@ -47,8 +51,9 @@ pub(super) fn here() -> Links {
 pub(super) fn inside(name: &str) -> Option<Links> {
     let file = File::open(Path::new("/run/netns").join(name)).ok()?;
     // A thread of its own enters it and ends there; this one stays where it is.
-    let thread = std::thread::spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| here()));
-    thread.join().ok().flatten()
+    let thread = std::thread::Builder::new()
+        .spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| here()));
+    thread.inspect_err(shortage::record).ok()?.join().ok().flatten()
 }
 
 /// What the kernel says of each.

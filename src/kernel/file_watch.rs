@@ -21,12 +21,13 @@ use nix::sys::statfs::{
     AFS_SUPER_MAGIC, CGROUP2_SUPER_MAGIC, CODA_SUPER_MAGIC, DEBUGFS_MAGIC, FUSE_SUPER_MAGIC, FsType,
     NFS_SUPER_MAGIC, OCFS2_SUPER_MAGIC, PROC_SUPER_MAGIC, SMB_SUPER_MAGIC, SYSFS_MAGIC, statfs,
 };
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tracing::{info, warn};
 
 use super::sys::Watched;
 use super::{now, rest_until};
 use crate::config::model::TrackFile;
+use crate::resources::{blocking, shortage};
 use crate::track::number_in_file;
 use crate::units::Instant;
 use crate::units::any_bytes::path_of;
@@ -64,7 +65,8 @@ pub struct FileWatch {
 #[derive(Debug)]
 struct Look {
     is_untold: bool,
-    text: Vec<u8>,
+    /// `None` if the file could not be opened for lack of resources.
+    text: Option<Vec<u8>>,
 }
 
 #[derive(Debug)]
@@ -163,7 +165,7 @@ impl FileWatch {
         for folder in 0..self.folders.len() {
             let files = self.files.iter().filter(|known| known.folder == folder);
             let (paths, teller) = (files.map(|known| known.path.clone()).collect::<Vec<_>>(), teller.clone());
-            spawn_blocking(move || {
+            blocking::spawn_or_run(move || {
                 paths.iter().for_each(|path| drop(look_at(path)));
                 // Nobody hears of one that answers too late.
                 let _ = teller.send(folder);
@@ -205,7 +207,7 @@ impl FileWatch {
             if self.wants_a_look(&self.files[file]) {
                 self.files[file].is_looked_at = true;
                 let path = self.files[file].path.clone();
-                self.looks.spawn_blocking(move || (file, look_at(&path)));
+                self.looks.spawn(blocking::spawn_or_run(move || (file, look_at(&path))));
             }
         }
         self.next_try = now() + RETRY;
@@ -277,10 +279,11 @@ impl FileWatch {
         self.take_look(file, look);
     }
 
-    /// A file that is missing or cannot be read is 0; one beyond 32 bits says nothing.
+    /// A missing or unreadable file counts as 0. A number beyond 32 bits or a resource shortage leaves the value unchanged.
     fn take_look(&mut self, file: usize, Look { is_untold, text }: Look) {
         let known = &mut self.files[file];
         known.is_untold = is_untold;
+        let Some(text) = text else { return };
         let number = number_in_file(&text);
         let said = std::mem::replace(&mut known.invalid, number.is_none().then(|| text.clone()));
         match number {
@@ -304,13 +307,10 @@ impl FileWatch {
 pub fn write_initial_contents(files: &[TrackFile]) {
     let (teller, ends) = mpsc::channel::<()>();
     for file in files.iter().filter(|file| file.initial.is_some()) {
-        let (file, teller) = (file.clone(), teller.clone());
-        let write = move || {
-            write_initial_content(&file);
-            drop(teller);
-        };
-        if let Err(error) = thread::Builder::new().spawn(write) {
-            warn!("cannot initialise tracked files: {error}");
+        let write = |(file, _done): (TrackFile, mpsc::Sender<()>)| write_initial_content(&file);
+        let job = (file.clone(), teller.clone());
+        if let Err((job, _)) = blocking::spawn_dedicated(thread::Builder::new(), job, write) {
+            write(job);
         }
     }
     drop(teller);
@@ -337,7 +337,17 @@ fn write_initial_content(file: &TrackFile) {
 }
 
 fn look_at(path: &str) -> Look {
-    Look { is_untold: is_untold(&path_of(path)), text: content(path).unwrap_or_default() }
+    match OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path_of(path)) {
+        Err(error) if shortage::is_shortage(&error) => {
+            shortage::report(format_args!("Cannot read tracked file {path}, keeping its last value"), &error);
+            // Poll the file, because no inotify event announces the end of the shortage.
+            Look { is_untold: true, text: None }
+        }
+        opened => Look {
+            is_untold: is_untold(&path_of(path)),
+            text: Some(opened.and_then(content).unwrap_or_default()),
+        },
+    }
 }
 
 /// Whether a file may change, or come back, without a notice of its folder.
@@ -392,8 +402,7 @@ fn open() -> Option<Watched<Inotify>> {
 }
 
 /// Does not wait, whatever stands at that path.
-fn content(path: &str) -> io::Result<Vec<u8>> {
-    let file: File = OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path_of(path))?;
+fn content(file: File) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     file.take(MOST).read_to_end(&mut text)?;
     Ok(text)

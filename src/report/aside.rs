@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::lossy::Outlet;
+use crate::resources::blocking;
 
 /// Lines that may wait, at most 4 MB; of more the later ones are lost.
 const ROOM: usize = 1000;
@@ -25,13 +26,13 @@ pub(super) struct Aside<O> {
 
 impl<O: Outlet + Send + 'static> Aside<O> {
     /// # Errors
-    /// The kernel's refusal of a thread; then `outlet` is lost.
-    pub(super) fn new(mut outlet: O) -> io::Result<Self> {
+    /// The thread cannot be created. `outlet` is returned with the error.
+    pub(super) fn new(outlet: O) -> Result<Self, (O, io::Error)> {
         let (lines, waiting) = sync_channel::<Vec<u8>>(ROOM);
         let (end, over) = sync_channel(1);
         let refused = Arc::<AtomicU64>::default();
         let count = refused.clone();
-        let work = move || {
+        let work = move |mut outlet: O| {
             for line in waiting {
                 if !outlet.offer(&line) {
                     count.fetch_add(1, Ordering::Relaxed);
@@ -40,7 +41,11 @@ impl<O: Outlet + Send + 'static> Aside<O> {
             // Nobody may want it any more.
             drop(end.send(outlet));
         };
-        thread::Builder::new().name("log".to_owned()).stack_size(STACK).spawn(work)?;
+        blocking::spawn_dedicated(
+            thread::Builder::new().name("log".to_owned()).stack_size(STACK),
+            outlet,
+            work,
+        )?;
         Ok(Self { lines, refused, over })
     }
 
@@ -69,6 +74,7 @@ mod tests {
     use super::*;
 
     /// Writes when the lock is free, and never the word `no`.
+    #[derive(Debug)]
     struct Disk(Arc<Mutex<Vec<String>>>);
 
     impl Outlet for Disk {

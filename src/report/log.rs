@@ -16,7 +16,7 @@ use nix::sys::prctl::set_dumpable;
 use serde::{Deserialize, Serialize};
 use tracing::span::{Attributes, Id};
 use tracing::subscriber::{SetGlobalDefaultError, set_global_default};
-use tracing::{Event, Level, Metadata, Subscriber, error, warn};
+use tracing::{Event, Level, Metadata, Subscriber, error};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::registry::{LookupSpan, Registry};
@@ -29,6 +29,7 @@ use super::log_file::LogFile;
 use super::lossy::{Lossy, Outlet};
 use super::stamp::Stamp;
 use super::syslog::Syslog;
+use crate::resources::shortage;
 
 /// What is logged, and where to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -257,7 +258,10 @@ impl LogHandle {
         let file = self.outlets().file.take();
         match file.map(|file| Aside::new(file.into_inner())).transpose() {
             Ok(aside) => self.outlets().aside = aside.map(Lossy::new),
-            Err(error) => warn!("nothing more is written to the log file: {error}"),
+            Err((file, error)) => {
+                self.outlets().file = Some(Lossy::new(file));
+                shortage::report("Cannot create a thread, writing the log file directly", &error);
+            }
         }
         LogAside(self.clone())
     }

@@ -5,9 +5,10 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::task::{Context, Poll, ready};
 use std::thread;
 use std::time::Duration;
@@ -66,6 +67,42 @@ pub(crate) fn spawn_or_run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 
         job();
     }
     task
+}
+
+/// Resolves a host name on a pool thread. An address literal needs no thread.
+///
+/// # Errors
+/// The name cannot be resolved, or no thread is available.
+pub(crate) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(address) = host.parse::<IpAddr>() {
+        return Ok(vec![SocketAddr::new(address, port)]);
+    }
+    let name = (host.to_owned(), port);
+    Ok(try_spawn(move || name.to_socket_addrs())?.await?.collect())
+}
+
+/// Runs `work(state)` on a dedicated thread, outside the pool.
+///
+/// # Errors
+/// The thread cannot be created. `state` is returned, so that the caller can retry or continue without the thread.
+pub(crate) fn spawn_dedicated<S: Send + 'static>(
+    builder: thread::Builder,
+    state: S,
+    work: impl FnOnce(S) + Send + 'static,
+) -> Result<(), (S, io::Error)> {
+    let (sender, receiver) = mpsc::channel();
+    if let Err(error) = create_thread(builder, move || receiver.recv().map_or((), work)) {
+        return Err((state, error));
+    }
+    // The thread keeps the receiver until it has the state.
+    drop(sender.send(state));
+    Ok(())
+}
+
+fn create_thread(builder: thread::Builder, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    #[cfg(test)]
+    exhaustion::check()?;
+    builder.spawn(work).map(drop)
 }
 
 /// The result of work that has been started. Dropping it does not cancel the work. A panic is propagated to the awaiting task.
@@ -134,10 +171,8 @@ impl Pool {
     }
 
     fn add_thread(self: &Arc<Self>) -> io::Result<()> {
-        #[cfg(test)]
-        exhaustion::check()?;
         let pool = Arc::clone(self);
-        thread::Builder::new().name("blocking".to_owned()).spawn(move || pool.work()).map(drop)
+        create_thread(thread::Builder::new().name("blocking".to_owned()), move || pool.work())
     }
 
     fn work(&self) {
@@ -167,7 +202,7 @@ pub(crate) mod exhaustion {
 
     thread_local!(static EXHAUSTED: Cell<bool> = const { Cell::new(false) });
 
-    /// While set, the pool of the calling thread cannot grow.
+    /// While set, the calling thread cannot create threads.
     pub(crate) fn set(exhausted: bool) {
         EXHAUSTED.set(exhausted);
     }
@@ -180,7 +215,6 @@ pub(crate) mod exhaustion {
 #[cfg(test)]
 mod tests {
     use std::pin::pin;
-    use std::sync::mpsc;
 
     use futures_util::FutureExt;
 

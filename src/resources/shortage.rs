@@ -1,8 +1,11 @@
 //! Recognizes and logs errors that are caused by a temporary shortage of local resources.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::fmt::Display;
 use std::io;
+use std::iter::successors;
 use std::panic::Location;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -21,9 +24,10 @@ pub(crate) fn is_shortage(error: &io::Error) -> bool {
     cause(error).is_some()
 }
 
-/// Returns the exhausted resource and the limits to check, if `error` is a shortage.
+/// Returns the exhausted resource and the limits to check, if `error` or one of its sources is a shortage.
 pub(crate) fn cause(error: &io::Error) -> Option<&'static str> {
-    match error.raw_os_error()? {
+    let mut chain = successors(Some(error as &(dyn Error + 'static)), |&error| error.source());
+    match chain.find_map(|error| error.downcast_ref::<io::Error>()?.raw_os_error())? {
         libc::EAGAIN => Some("out of PIDs or threads (check TasksMax, ulimit -u and kernel.pid_max)"),
         libc::ENOMEM => Some("out of memory"),
         libc::EMFILE => Some("out of file descriptors (check LimitNOFILE or ulimit -n)"),
@@ -46,6 +50,19 @@ pub(crate) fn report(message: impl Display, error: &io::Error) {
         logged.insert(Location::caller(), Instant::now());
         warn!("{message}: {}", describe(error));
     }
+}
+
+thread_local!(static RECORDED: Cell<Option<&'static str>> = const { Cell::new(None) });
+
+/// Records a shortage for the enclosing [`detect`]. For lookups whose result cannot express a temporary failure.
+pub(crate) fn record(error: &io::Error) {
+    RECORDED.set(cause(error).or(RECORDED.get()));
+}
+
+/// Runs `work`. Returns its result, and the cause of a [`record`]ed shortage that makes the result unreliable.
+pub(crate) fn detect<T>(work: impl FnOnce() -> T) -> (T, Option<&'static str>) {
+    RECORDED.set(None);
+    (work(), RECORDED.take())
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ fn the_end_of_a_process_is_noticed() {
         terminate_delay: Duration::ZERO,
         fork_delay: Duration::ZERO,
     };
-    let (mut watch, told) = ProcessWatch::start(&[block], ReceiveBuffer::default()).unwrap();
+    let (mut watch, told) = ProcessWatch::start(&[block], ReceiveBuffer::default());
     assert_eq!(told.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
     sleeper.kill().unwrap();
     sleeper.wait().unwrap();

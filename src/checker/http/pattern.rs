@@ -2,12 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
-
 use super::head::Framing;
 use crate::checker::fault::Fault;
 use crate::checker::libraries::{NoResult, Search, are_patterns_known};
 use crate::config::model::virtual_server::Url;
+use crate::resources::blocking;
 use crate::units::any_bytes::bytes_of;
 
 /// Bytes that are buffered for one search. A longer response is searched in overlapping windows.
@@ -140,12 +139,11 @@ impl Subject {
             kibibytes: url.regex_stack.map_or(0, |(_, most)| most / 1024).max(MEMORY),
             until: Instant::now() + timeout,
         };
-        match spawn_blocking(move || search.run()).await {
-            Ok(Ok(found)) => Ok(found),
-            Ok(Err(NoResult::Text(why))) => Err(Fault::Server(format!("the page cannot be searched: {why}"))),
-            Ok(Err(NoResult::Pattern(why))) => Err(Fault::Host(why)),
-            Err(_) => Err(Fault::Host("the search was cancelled".to_owned())),
-        }
+        let search = blocking::try_spawn(move || search.run()).map_err(|error| Fault::not_started(&error))?;
+        search.await.map_err(|error| match error {
+            NoResult::Text(why) => Fault::Server(format!("the page cannot be searched: {why}")),
+            NoResult::Pattern(why) => Fault::Host(why),
+        })
     }
 }
 

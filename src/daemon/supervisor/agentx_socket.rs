@@ -2,15 +2,13 @@
 //! "Agent specification" in snmpcmd(1).
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
-use std::thread;
 
 use tokio::net::{TcpStream, UdpSocket, UnixStream};
-use tokio::sync::oneshot;
 
 use crate::config::model::Snmp;
-use crate::daemon::process::signals;
+use crate::resources::blocking;
 use crate::units::Family;
 
 /// The well-known AgentX port (RFC 2741, section 8.1.1).
@@ -116,6 +114,7 @@ async fn connect_ip(protocol: Protocol, family: Family, host: &str, port: u16) -
     Err(last_error)
 }
 
+#[expect(clippy::disallowed_methods, reason = "connecting to an address needs no lookup")]
 async fn connect_socket(protocol: Protocol, address: SocketAddr) -> io::Result<OwnedFd> {
     match protocol {
         Protocol::Tcp => Ok(TcpStream::connect(address).await?.into_std()?.into()),
@@ -143,12 +142,7 @@ async fn resolve(family: Family, host: &str, port: u16) -> io::Result<Vec<Socket
     if let Some(address) = literal {
         return Ok(vec![SocketAddr::new(address, port)]);
     }
-    // A detached thread, because the runtime would wait for a blocking task, and so for a dead name server, at exit.
-    let (sender, receiver) = oneshot::channel();
-    let name = (host.to_owned(), port);
-    let lookup = move || drop(sender.send(name.to_socket_addrs()));
-    signals::held_back_for(|| thread::Builder::new().name("resolver".to_owned()).spawn(lookup))?;
-    Ok(receiver.await.map_err(io::Error::other)??.collect())
+    blocking::resolve(host, port).await
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use tokio::net::UnixStream;
-use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 
 use super::bfd::Before;
@@ -28,6 +27,7 @@ use crate::control::{Changed, Outcome, tell_outcome};
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::{exec, os, signals};
 use crate::notify::FifoFiles;
+use crate::resources::blocking;
 
 /// Time for the kernel to end a worker that was killed.
 const LAST_BREATH: Duration = Duration::from_secs(1);
@@ -128,8 +128,16 @@ impl Heritage {
         if !has_hung_up(&socket, Duration::ZERO) {
             let _ = kill(worker, Signal::SIGKILL);
         }
-        let end = spawn_blocking(move || waitpid(worker, None).is_ok() || has_hung_up(&socket, LAST_BREATH));
-        if !tokio::time::timeout(LAST_BREATH, end).await.is_ok_and(|ended| ended.unwrap_or(false)) {
+        let end = blocking::spawn_or_run(move || {
+            // Polled first, because that has a timeout and this may run on the supervisor's own thread.
+            let has_exited = has_hung_up(&socket, LAST_BREATH);
+            if has_exited {
+                // After a rollback it is not a child of this process.
+                let _ = waitpid(worker, None);
+            }
+            has_exited
+        });
+        if tokio::time::timeout(LAST_BREATH, end).await != Ok(true) {
             warn!("the worker of {} is still there", self.before.version);
         }
     }

@@ -4,8 +4,6 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-use tracing::error;
-
 use super::protocol::{PackedConfig, Report, WorkerConfig, listeners};
 use super::worker::Worker;
 use crate::config::model::OwnInterface;
@@ -81,9 +79,8 @@ impl Worker {
         self.monitor.set_receive_buffer(&model.global.netlink);
         self.executor.promote_secondaries(self.engine.model(), Some(&model));
         self.executor.tell_through(&listeners(&model.global, &fifos, |fifo| !fifo.virtual_servers_only));
-        match self.watches.restart(&model, files) {
-            Ok(tracked) => tracked.into_iter().for_each(|event| self.handle(event)),
-            Err(error) => error!("what is tracked stays as it was: {error}"),
+        for event in self.watches.restart(&model, files) {
+            self.handle(event);
         }
         self.prepare(&model.own_interfaces());
         self.executor.sockets.want(None);

@@ -1,7 +1,6 @@
 //! Tracked files and processes, and links that are asked for their state, as events.
 
 use std::collections::VecDeque;
-use std::io;
 use std::time::Duration;
 
 use crate::config::model::Model;
@@ -25,41 +24,34 @@ pub(in crate::daemon) struct Watches {
 
 impl Watches {
     /// Begins to watch what `model` tracks; answers how everything stands, to be told before the configuration is run.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a thread.
-    pub(in crate::daemon) fn start(model: &Model) -> io::Result<(Self, Vec<Event<'static>>)> {
+    pub(in crate::daemon) fn start(model: &Model) -> (Self, Vec<Event<'static>>) {
         Self::with_files(model, FileWatch::start(&model.track_files))
     }
 
     fn with_files(
         model: &Model,
         (files, numbers): (FileWatch, Vec<FileFact>),
-    ) -> io::Result<(Self, Vec<Event<'static>>)> {
-        let (processes, counts) =
-            ProcessWatch::start(&model.track_processes, model.global.netlink.processes)?;
+    ) -> (Self, Vec<Event<'static>>) {
+        let (processes, counts) = ProcessWatch::start(&model.track_processes, model.global.netlink.processes);
         let events = numbers.into_iter().map(of_file).chain(counts.into_iter().map(of_processes));
         let linkbeats = Linkbeats::new(&model.linkbeats);
         let (next_beat, answers) = (kernel::now() + BEAT, VecDeque::new());
-        Ok((Self { files, processes, linkbeats, next_beat, answers }, events.collect()))
+        (Self { files, processes, linkbeats, next_beat, answers }, events.collect())
     }
 
     /// The same for another configuration, whose files have been read.
-    ///
-    /// # Errors
-    /// As [`Self::start`]; then everything stays as it was.
     pub(in crate::daemon) fn restart(
         &mut self,
         model: &Model,
         files: (FileWatch, Vec<FileFact>),
-    ) -> io::Result<Vec<Event<'static>>> {
+    ) -> Vec<Event<'static>> {
         // What is watched already has been told, and is newer than what was read while the reload waited.
         let (watch, mut numbers) = files;
         numbers.retain(|fact| !self.files.follows(&fact.path));
-        let (begun, mut events) = Self::with_files(model, (watch, numbers))?;
+        let (begun, mut events) = Self::with_files(model, (watch, numbers));
         (self.files, self.processes) = (begun.files, begun.processes);
         events.extend(self.linkbeats.set(&model.linkbeats).into_iter().map(of_link));
-        Ok(events)
+        events
     }
 
     /// What is to be told of a fact of the kernel.

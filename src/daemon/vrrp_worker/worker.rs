@@ -151,7 +151,7 @@ impl Worker {
         executor.tell_through(&listeners(&model.global, &fifos, |fifo| !fifo.virtual_servers_only));
         executor.set_receive_buffer(&model.global.netlink);
         monitor.set_receive_buffer(&model.global.netlink);
-        let (watches, tracked) = Watches::start(&model).doing("follow files and processes")?;
+        let (watches, tracked) = Watches::start(&model);
         let owns_firewall = !model.global.process.without_vrrp;
         let mut worker = Self {
             executor,

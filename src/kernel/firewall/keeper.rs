@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::{io, thread};
 
+use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, trace, warn};
 
@@ -14,6 +15,7 @@ use crate::engine::InstanceId;
 use crate::kernel::nftables::{Notices, Removal};
 use crate::kernel::now;
 use crate::kernel::retry::Retry;
+use crate::resources::blocking;
 use crate::units::{IfName, Instant};
 use crate::vrrp::InterfaceAddress;
 
@@ -41,15 +43,20 @@ pub(super) struct Keeper {
 
 impl Keeper {
     /// # Errors
-    /// The kernel's refusal of a thread.
+    /// The thread or the descriptors of its runtime cannot be created.
     pub(super) fn start(settings: FirewallTable) -> io::Result<Self> {
         let (sender, batches) = mpsc::channel(1);
         let (progress, done) = watch::channel(0);
-        let work = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            Ok(runtime) => runtime.block_on(async { Thread::new(settings, progress).run(batches).await }),
-            Err(error) => error!("the firewall cannot be kept: {error}"),
+        let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+        let work = move |runtime: Runtime| {
+            runtime.block_on(async { Thread::new(settings, progress).run(batches).await })
         };
-        thread::Builder::new().name("firewall".to_owned()).stack_size(STACK).spawn(work)?;
+        let builder = thread::Builder::new().name("firewall".to_owned()).stack_size(STACK);
+        if let Err((runtime, error)) = blocking::spawn_dedicated(builder, runtime, work) {
+            // Dropping a runtime inside another one panics.
+            runtime.shutdown_background();
+            return Err(error);
+        }
         Ok(Self { batches: sender, done })
     }
 

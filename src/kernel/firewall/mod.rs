@@ -21,16 +21,17 @@ use std::{io, mem};
 
 use nix::errno::Errno;
 use nix::ifaddrs::getifaddrs;
-use tracing::error;
 
 use self::entry::Entry;
 use self::keeper::{Change, Keeper};
 use self::tables::{FAMILIES, Tables};
 use super::netlink::Refusal;
 use super::nftables::may_have_tables;
+use super::{now, rest_until};
 use crate::config::model::{FirewallTable, OwnInterface, OwnKind};
 use crate::engine::InstanceId;
-use crate::units::IfName;
+use crate::resources::shortage;
+use crate::units::{IfName, Instant};
 use crate::vrrp::InterfaceAddress;
 
 /// Why the tables are not as they should be.
@@ -71,6 +72,8 @@ pub struct Firewall {
     /// for it, so there are never more than two or three of each.
     waiting: Vec<Change>,
     keeper: Option<Keeper>,
+    /// Changes for which the thread could not be started, and when to retry. No instance waits for them.
+    postponed: Option<(Instant, Vec<Change>)>,
     /// By which it was asked whether anything was left over: whoever closes such a socket waits for nftables.
     looked_for: Option<Tables>,
     /// What was ordered for VMACs.
@@ -89,6 +92,7 @@ impl Firewall {
             settings,
             waiting: Vec::new(),
             keeper: None,
+            postponed: None,
             looked_for: None,
             guarded: HashMap::new(),
             begun: 0,
@@ -174,15 +178,18 @@ impl Firewall {
 
     /// Hands over what waits, if nothing else is being done.
     pub fn begin(&mut self) {
-        if self.waiting.is_empty() || self.begun > self.done {
+        let is_retry_due = self.postponed.as_ref().is_some_and(|(at, _)| *at <= now());
+        if (self.waiting.is_empty() && !is_retry_due) || self.begun > self.done {
             return;
         }
-        let batch = mem::take(&mut self.waiting);
+        let mut batch = self.postponed.take().map(|(_, changes)| changes).unwrap_or_default();
+        batch.append(&mut self.waiting);
         self.begun += 1;
         match self.keeper() {
             Ok(keeper) => keeper.order(batch),
             Err(error) => {
-                error!("packets to addresses that are not accepted are not dropped: {error}");
+                shortage::report("Cannot install the firewall rules, retrying", &error);
+                self.postponed = Some((now() + shortage::RETRY_INTERVAL, batch));
                 self.done = self.begun;
                 self.untold = true;
             }
@@ -202,7 +209,10 @@ impl Firewall {
         match &mut self.keeper {
             Some(keeper) => self.done = keeper.progress().await?,
             None if mem::take(&mut self.untold) => {}
-            None => std::future::pending().await,
+            None => match self.postponed {
+                Some((retry_at, _)) => rest_until(retry_at).await,
+                None => std::future::pending().await,
+            },
         }
         self.begin();
         Ok(())

@@ -17,6 +17,9 @@ use tokio::sync::mpsc;
 use tracing::{info, warn};
 
 use crate::config::model::{ReceiveBuffer, TrackProcess};
+use crate::kernel::{now, rest_until};
+use crate::resources::{blocking, shortage};
+use crate::units::Instant;
 use connector::{Connector, Notice};
 use table::Table;
 
@@ -42,33 +45,50 @@ pub struct ProcessFact {
 pub struct ProcessWatch {
     facts: mpsc::Receiver<ProcessFact>,
     ended: Arc<AtomicBool>,
+    /// The work of a thread that could not be created yet, and when to retry.
+    postponed: Option<(Instant, Job)>,
 }
+
+type Job = Box<dyn FnOnce() + Send>;
 
 impl ProcessWatch {
     /// Subscribes to the kernel's process connector, with `room` for its notices, then counts; without the connector, which
     /// works in the initial namespaces only, processes are counted each second.
     ///
-    /// # Errors
-    /// The kernel's refusal of a thread.
-    pub fn start(blocks: &[TrackProcess], room: ReceiveBuffer) -> io::Result<(Self, Vec<ProcessFact>)> {
+    /// While the thread cannot be created, the counts stay as they are returned here.
+    pub fn start(blocks: &[TrackProcess], room: ReceiveBuffer) -> (Self, Vec<ProcessFact>) {
         let (sender, facts) = mpsc::channel(WAITING);
         let ended = Arc::new(AtomicBool::new(false));
         if blocks.is_empty() {
-            return Ok((Self { facts, ended }, Vec::new()));
+            return (Self { facts, ended, postponed: None }, Vec::new());
         }
         let connector = Connector::open(room).inspect_err(count_instead);
         let mut table = Table::new(blocks);
         table.scan();
-        let counts = table.counts().collect();
+        let counts = if table.is_stale() { Vec::new() } else { table.counts().collect() };
         table.changed().clear();
         let (over, connector) = (Arc::clone(&ended), connector.ok());
-        let follow = move || follow(connector, table, &sender, &over);
-        thread::Builder::new().name("processes".to_owned()).stack_size(STACK).spawn(follow)?;
-        Ok((Self { facts, ended }, counts))
+        let mut watch = Self { facts, ended, postponed: None };
+        watch.spawn(Box::new(move || follow(connector, table, &sender, &over)));
+        (watch, counts)
+    }
+
+    fn spawn(&mut self, job: Job) {
+        let builder = thread::Builder::new().name("processes".to_owned()).stack_size(STACK);
+        if let Err((job, error)) = blocking::spawn_dedicated(builder, job, |job| job()) {
+            shortage::report("track_process: cannot create a thread, keeping the last counts", &error);
+            self.postponed = Some((now() + shortage::RETRY_INTERVAL, job));
+        }
     }
 
     /// Waits for the next fact; for ever when there is nothing to follow. Cancel-safe.
     pub async fn next(&mut self) -> ProcessFact {
+        while let Some((retry_at, _)) = self.postponed {
+            rest_until(retry_at).await;
+            if let Some((_, job)) = self.postponed.take() {
+                self.spawn(job);
+            }
+        }
         match self.facts.recv().await {
             Some(fact) => fact,
             None => std::future::pending().await,
@@ -103,6 +123,7 @@ fn follow(
                 thread::sleep(PERIOD);
                 table.scan();
             }
+            Some(Ok(())) if table.is_stale() => table.scan(),
             Some(Ok(())) => {}
             Some(Err(error)) => {
                 warn!("track_process: counting processes each second from now on: {error}");
@@ -190,8 +211,7 @@ mod tests {
     async fn processes_are_counted_as_they_come_and_go() {
         let sleeper = Sleeper::new("tka");
         let first = sleeper.spawn();
-        let (mut watch, told) =
-            ProcessWatch::start(&[block(&sleeper.name)], ReceiveBuffer::default()).unwrap();
+        let (mut watch, told) = ProcessWatch::start(&[block(&sleeper.name)], ReceiveBuffer::default());
         assert_eq!(told.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
         let second = sleeper.spawn();
         assert_eq!(count(&mut watch).await, 2);

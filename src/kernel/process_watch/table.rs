@@ -2,10 +2,12 @@
 
 use std::collections::HashMap;
 use std::fs;
+use std::io;
 use std::sync::Arc;
 
 use super::ProcessFact;
 use crate::config::model::TrackProcess;
+use crate::resources::shortage;
 use crate::track::{is_process, looks_at_command_line};
 
 /// The blocks and the processes that they ask for.
@@ -15,12 +17,14 @@ pub(super) struct Table {
     /// Blocks that want each process; others have no entry.
     wanted_by: HashMap<u32, Vec<usize>>,
     changed: Vec<ProcessFact>,
+    /// A resource shortage has prevented an update, so the next scan must report every count.
+    is_stale: bool,
 }
 
 impl Table {
     pub(super) fn new(blocks: &[TrackProcess]) -> Self {
         let blocks = blocks.iter().map(|block| (Arc::new(block.clone()), 0)).collect();
-        Self { blocks, wanted_by: HashMap::new(), changed: Vec::new() }
+        Self { blocks, wanted_by: HashMap::new(), changed: Vec::new(), is_stale: false }
     }
 
     /// How many processes each block has.
@@ -33,13 +37,31 @@ impl Table {
         &mut self.changed
     }
 
-    /// Looks at every process there is.
+    /// Whether the counts may be outdated until the next successful [`Self::scan`].
+    pub(super) fn is_stale(&self) -> bool {
+        self.is_stale
+    }
+
+    /// Counts all processes again. A resource shortage leaves the counts unchanged.
     pub(super) fn scan(&mut self) {
-        let Ok(entries) = fs::read_dir("/proc") else { return };
+        match self.try_scan() {
+            Ok(()) if std::mem::take(&mut self.is_stale) => self.changed = self.counts().collect(),
+            Ok(()) => {}
+            Err(error) => self.mark_stale(&error),
+        }
+    }
+
+    fn mark_stale(&mut self, error: &io::Error) {
+        shortage::report("track_process: cannot read /proc, keeping the last counts", error);
+        self.is_stale = true;
+    }
+
+    fn try_scan(&mut self) -> io::Result<()> {
+        let Some(entries) = unless_gone(fs::read_dir("/proc"))? else { return Ok(()) };
         let mut wanted_by = HashMap::new();
         for entry in entries.flatten() {
             let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-            let blocks = self.blocks_that_want(pid);
+            let blocks = self.blocks_that_want(pid)?;
             if !blocks.is_empty() {
                 wanted_by.insert(pid, blocks);
             }
@@ -52,12 +74,15 @@ impl Table {
         for (block, count) in counts.into_iter().enumerate() {
             self.set(block, count);
         }
+        Ok(())
     }
 
     /// Looks at one process again.
     pub(super) fn look_at(&mut self, pid: u32) {
-        let blocks = self.blocks_that_want(pid);
-        self.put(pid, blocks);
+        match self.blocks_that_want(pid) {
+            Ok(blocks) => self.put(pid, blocks),
+            Err(error) => self.mark_stale(&error),
+        }
     }
 
     /// A new process runs what its parent runs.
@@ -93,21 +118,32 @@ impl Table {
         }
     }
 
-    fn blocks_that_want(&self, pid: u32) -> Vec<usize> {
-        let Some(name) = name_of(pid) else { return Vec::new() };
+    fn blocks_that_want(&self, pid: u32) -> io::Result<Vec<usize>> {
+        let stat = unless_gone(fs::read(format!("/proc/{pid}/stat")))?;
+        let Some(name) = stat.as_deref().and_then(name_in) else { return Ok(Vec::new()) };
         let reads = self.blocks.iter().any(|(block, _)| looks_at_command_line(block));
-        let line =
-            if reads { fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default() } else { Vec::new() };
+        let line = if reads {
+            unless_gone(fs::read(format!("/proc/{pid}/cmdline")))?.unwrap_or_default()
+        } else {
+            Vec::new()
+        };
         let wants = |(at, (block, _)): (usize, &(Arc<TrackProcess>, u32))| {
             is_process(block, &name, &line).then_some(at)
         };
-        self.blocks.iter().enumerate().filter_map(wants).collect()
+        Ok(self.blocks.iter().enumerate().filter_map(wants).collect())
     }
 }
 
-/// The kernel's name of a process that runs; `None` when it has ended, even if nobody has waited for it yet.
-fn name_of(pid: u32) -> Option<Vec<u8>> {
-    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+/// Keeps only the errors of a resource shortage. Any other error means that the process has exited or is hidden.
+fn unless_gone<T>(read: io::Result<T>) -> io::Result<Option<T>> {
+    match read {
+        Err(error) if shortage::is_shortage(&error) => Err(error),
+        read => Ok(read.ok()),
+    }
+}
+
+/// The process name in the contents of `/proc/PID/stat`; `None` for a zombie.
+fn name_in(stat: &[u8]) -> Option<Vec<u8>> {
     let (open, close) =
         (stat.iter().position(|byte| *byte == b'(')?, stat.iter().rposition(|byte| *byte == b')')?);
     let ended = matches!(stat.get(close + 2), Some(b'Z' | b'X'));

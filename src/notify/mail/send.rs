@@ -11,6 +11,7 @@ use tracing::{debug, warn};
 use super::dialogue::{Dialogue, Next, Rejection};
 use super::envelope::Mail;
 use crate::config::model::MailServer;
+use crate::resources::blocking;
 use crate::units::any_bytes::bytes_of;
 
 /// Longest line of a reply; RFC 5321 §4.5.3.1.5 says 512.
@@ -42,15 +43,19 @@ impl SendError {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "connecting to an address needs no lookup")]
+async fn connect(server: &MailServer) -> io::Result<TcpStream> {
+    let addresses = blocking::resolve(&server.host, server.port).await?;
+    TcpStream::connect(addresses.as_slice()).await
+}
+
 /// Looks the relay up, connects and speaks; each step may take `patience`. Whoever has the mail, or will never have it, is
 /// no recipient of another attempt.
-///
-/// Must run within a runtime that may have a thread for looking up names.
 ///
 /// # Errors
 /// Why not all have it that may.
 pub(super) async fn send(server: &MailServer, patience: Duration, mail: &mut Mail) -> Result<(), SendError> {
-    let stream = within(patience, TcpStream::connect((server.host.as_str(), server.port))).await?;
+    let stream = within(patience, connect(server)).await?;
     debug!("Remote SMTP server [{}]:{} connected.", server.host, server.port);
     let mut stream = BufReader::new(stream);
     let mut dialogue = Dialogue::new(mail);

@@ -11,6 +11,7 @@ use tracing::warn;
 use super::file::replace;
 use super::place::default_folder;
 use super::{DumpFile, Subject, text};
+use crate::resources::{blocking, shortage};
 use crate::units::any_bytes::{bytes_of, readable};
 
 /// Writes dumps, one after the other. The thread lives as long as there is something to write.
@@ -40,10 +41,13 @@ impl DumpWriter {
         if mem::replace(&mut queue.runs, true) {
             return;
         }
-        let shared = self.0.clone();
-        if let Err(error) = thread::Builder::new().name("dump".to_owned()).spawn(move || shared.work()) {
-            warn!("no dump is written: {error}");
-            *queue = Queue::default();
+        drop(queue);
+        let builder = thread::Builder::new().name("dump".to_owned());
+        if let Err((shared, error)) =
+            blocking::spawn_dedicated(builder, self.0.clone(), |shared| shared.work())
+        {
+            shortage::report("Cannot create a thread, writing the dump directly", &error);
+            shared.work();
         }
     }
 
