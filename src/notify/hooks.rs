@@ -286,7 +286,7 @@ impl Hooks {
             let settle = || {
                 let _ = settled.send(id);
             };
-            let mut starts = pin!(starter.start_with(group, permission, args, variables, [None, None]));
+            let mut starts = pin!(starter.start_retrying(group, permission, args, variables));
             let started = match timeout(Self::STARTING, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {

@@ -6,14 +6,17 @@
 //! also lets signals through, which a daemon that starts holds back.
 
 use std::ffi::{OsStr, OsString};
-use std::io;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use nix::unistd::{Gid, Uid, setgid, setgroups, setuid};
+use nix::unistd::{Gid, Uid, dup2_stdout, setgid, setgroups, setuid};
 
 use super::inherited::Inherited;
 use super::{Identity, ScriptPermission, agent_environment};
+use crate::resources::shortage;
 
 /// First argument that asks for this role.
 pub const SCRIPT_ROLE: &str = "__script";
@@ -29,6 +32,10 @@ const MISUSED: u8 = 125;
 /// Carries out the words after [`SCRIPT_ROLE`]; returns only when that failed, with the status to exit with.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     let Some(Wish { identity, inherited, is_agent, words }) = parse(args) else { return MISUSED };
+    let report = match (!identity.is_own()).then(take_report_pipe).transpose() {
+        Ok(report) => report,
+        Err(error) => return failed(&error, Some(io::stdout())),
+    };
     super::spawn::leave_to_the_oom_killer(&"self");
     // One that cannot be had is no reason to run nothing.
     let _ = inherited.take();
@@ -44,9 +51,27 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
         }
         command.args(args).exec()
     };
-    let error = exec(Command::new(program).arg0(name));
+    let mut error = exec(Command::new(program).arg0(name));
     if error.raw_os_error() == Some(libc::ENOEXEC) {
-        let _ = exec(Command::new(super::spawn::SHELL).arg(program));
+        error = exec(Command::new(super::spawn::SHELL).arg(program));
+    }
+    failed(&error, report)
+}
+
+/// For another user's program, standard output is a pipe to the daemon. Moves it to a descriptor that `execve` closes.
+fn take_report_pipe() -> io::Result<File> {
+    let pipe = io::stdout().as_fd().try_clone_to_owned()?;
+    dup2_stdout(File::options().write(true).open("/dev/null")?)?;
+    Ok(pipe.into())
+}
+
+/// Reports a resource shortage to the daemon, which cannot tell this role's exit status from the program's.
+fn failed(error: &io::Error, report: Option<impl Write>) -> u8 {
+    if let Some(mut report) = report
+        && let Some(errno) = error.raw_os_error().filter(|_| shortage::is_shortage(error))
+    {
+        // The daemon may have exited.
+        let _ = report.write_all(&errno.to_be_bytes()).and_then(|()| report.flush());
     }
     CANNOT_EXECUTE
 }

@@ -12,10 +12,13 @@ use std::sync::{Arc, LazyLock};
 
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
+use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
+use tokio::time::sleep;
 
 use super::inherited::Inherited;
 use super::{ScriptPermission, role};
+use crate::resources::shortage;
 use crate::units::any_bytes::word_of;
 
 /// Runs files that are no executable format of the kernel.
@@ -99,15 +102,38 @@ pub(super) fn leave_to_the_oom_killer(process: &dyn Display) {
 }
 
 impl Leader {
-    /// Starts the cleared program with `args`; nothing of it reaches our input or output.
+    /// Starts the permitted program with `args` and with its standard streams on `/dev/null`. Retries for as long as the host
+    /// lacks the resources.
     ///
     /// # Errors
-    /// The system's reason, when no process could be started.
-    pub(crate) fn start<'a>(
-        permission: &ScriptPermission,
-        args: impl IntoIterator<Item = &'a str>,
-    ) -> io::Result<Self> {
-        Self::start_in(Group::default(), permission, args, &[], [None, None])
+    /// The program cannot be started for another reason.
+    pub(crate) async fn start(permission: &ScriptPermission, args: &[String]) -> io::Result<Self> {
+        loop {
+            let args = args.iter().map(String::as_str);
+            let start = async {
+                Self::start_in(Group::default(), permission, args, &[], [None, None])?.executed().await
+            };
+            match start.await {
+                Err(error) if shortage::is_shortage(&error) => {
+                    let script = permission.called.display();
+                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+                }
+                started => return started,
+            }
+            sleep(shortage::RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Waits until the script role has executed the program of another user.
+    ///
+    /// # Errors
+    /// A resource shortage made `execve` fail. That is where the kernel enforces the user's `RLIMIT_NPROC`.
+    pub(super) async fn executed(mut self) -> io::Result<Self> {
+        let Some(mut report) = self.child.stdout.take() else { return Ok(self) };
+        let Ok(errno) = report.read_i32().await else { return Ok(self) };
+        self.group.fate.id.store(0, Ordering::SeqCst);
+        self.child.wait().await?;
+        Err(io::Error::from_raw_os_error(errno))
     }
 
     /// The same as the leader of this group, with these variables in its environment, with something to read and somebody who
@@ -146,13 +172,21 @@ impl Leader {
             let words = role::arguments(permission, inherited);
             let words: Vec<&OsStr> =
                 words.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
-            return Self::spawn(Path::new(OWN_EXECUTABLE), None, &words, variables, files);
+            let output = if permission.identity.is_own() { Stdio::null() } else { Stdio::piped() };
+            return Self::spawn(Path::new(OWN_EXECUTABLE), None, &words, variables, files, output);
         }
-        match Self::spawn(&permission.program, Some(&permission.called), args, variables, files) {
+        match Self::spawn(
+            &permission.program,
+            Some(&permission.called),
+            args,
+            variables,
+            files,
+            Stdio::null(),
+        ) {
             Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
                 let program = permission.program.as_os_str();
                 let words: Vec<&OsStr> = [program].into_iter().chain(args.iter().copied()).collect();
-                Self::spawn(Path::new(SHELL), None, &words, variables, files)
+                Self::spawn(Path::new(SHELL), None, &words, variables, files, Stdio::null())
             }
             started => started,
         }
@@ -165,6 +199,7 @@ impl Leader {
         args: &[&OsStr],
         variables: &[(String, String)],
         files: [Option<&File>; 2],
+        output: Stdio,
     ) -> io::Result<Child> {
         let mut command = Command::new(program);
         if let Some(name) = name {
@@ -174,7 +209,7 @@ impl Leader {
         let [input, errors] = files.map(|file| file.map(File::try_clone).transpose());
         command
             .stdin(input?.map_or_else(Stdio::null, Stdio::from))
-            .stdout(Stdio::null())
+            .stdout(output)
             .stderr(errors?.map_or_else(Stdio::null, Stdio::from));
         for name in DANGEROUS {
             command.env_remove(name);

@@ -6,22 +6,24 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::{sleep, timeout};
 
 use super::ScriptPermission;
 use super::spawn::{Group, Leader};
-use crate::resources::blocking;
+use crate::resources::{blocking, shortage};
 
 /// Starts one process after the other, in the order in which they were asked for.
 #[derive(Clone, Debug)]
 pub(crate) struct Starter {
     turn: Arc<Semaphore>,
+    /// Held by the script that is being retried. Later scripts queue for it, which preserves their order.
+    retrying: Arc<Mutex<()>>,
 }
 
 impl Default for Starter {
     fn default() -> Self {
-        Self { turn: Arc::new(Semaphore::new(1)) }
+        Self { turn: Arc::new(Semaphore::new(1)), retrying: Arc::default() }
     }
 }
 
@@ -63,6 +65,41 @@ impl Starter {
         };
         let started = blocking::try_spawn(start)?.await;
         drop(turn);
-        started
+        started?.executed().await
+    }
+
+    /// Starts a notify script. While the host lacks the resources for that, it retries: a state change is reported only once.
+    ///
+    /// # Errors
+    /// The script cannot be started for another reason.
+    pub(crate) async fn start_retrying(
+        &self,
+        group: Group,
+        permission: ScriptPermission,
+        args: Vec<String>,
+        variables: Vec<(String, String)>,
+    ) -> io::Result<Leader> {
+        let is_queued = self.retrying.try_lock().is_err();
+        let mut place = if is_queued { Some(self.retrying.lock().await) } else { None };
+        loop {
+            let start = self.start_with(
+                group.clone(),
+                permission.clone(),
+                args.clone(),
+                variables.clone(),
+                [None, None],
+            );
+            match start.await {
+                Err(error) if shortage::is_shortage(&error) => {
+                    let script = permission.called.display();
+                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+                }
+                started => return started,
+            }
+            if place.is_none() {
+                place = Some(self.retrying.lock().await);
+            }
+            sleep(shortage::RETRY_INTERVAL).await;
+        }
     }
 }

@@ -74,7 +74,7 @@ impl Scripts {
             let (task_group, script) = (group.clone(), command_line.clone());
             let args = command.argv.iter().skip(1).cloned().collect();
             let task = self.tasks.spawn(async move {
-                match starter.start(task_group, permission, args, None).await {
+                match starter.start_retrying(task_group, permission, args, Vec::new()).await {
                     // The exit status is not used.
                     Ok(mut leader) => drop(leader.ended().await),
                     Err(error) => warn!("Script {script} cannot be started: {error}"),

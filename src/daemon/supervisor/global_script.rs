@@ -23,16 +23,17 @@ pub(in crate::daemon) async fn run(
     permissions: &mut ScriptPermissions,
     enough: impl Future<Output = ()>,
 ) {
-    let words = script.command.argv.iter().skip(1).map(String::as_str);
+    let words = script.command.argv.get(1..).unwrap_or_default();
     let permission = match permissions.get(&script.command) {
         Ok(permission) => permission,
         Err(refusal) => return warn!("{keyword} {} {refusal} - disabling", script.command.argv.join(" ")),
     };
     info!("Running {keyword} {}", permission.called.display());
     systemd::extend(script.timeout + GRACE);
-    let mut leader = match Leader::start(permission, words) {
-        Ok(leader) => leader,
-        Err(error) => return error!("{keyword} could not be started: {error}"),
+    let mut leader = match tokio::time::timeout(script.timeout, Leader::start(permission, words)).await {
+        Ok(Ok(leader)) => leader,
+        Ok(Err(error)) => return error!("{keyword} could not be started: {error}"),
+        Err(_) => return error!("{keyword} could not be started within {} s", script.timeout.as_secs()),
     };
     let group = leader.group();
     tokio::select! {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use crate::config::model::Command;
@@ -63,9 +63,20 @@ struct Script {
 }
 
 impl Script {
-    async fn run(&self, told: oneshot::Receiver<Duration>) {
-        let arguments = self.arguments.iter().map(String::as_str);
-        let mut leader = match Leader::start(&self.permission, arguments) {
+    async fn run(&self, mut told: oneshot::Receiver<Duration>) {
+        // A start that merely takes a moment is not cancelled: the script must still read the last lines.
+        let cancelled = async {
+            sleep(Reader::GRACE).await;
+            (&mut told).await
+        };
+        let started = tokio::select! {
+            biased;
+            started = Leader::start(&self.permission, &self.arguments) => started,
+            _ = cancelled => {
+                return warn!("FIFO script {} could not be started before the reload or shutdown", self.words);
+            }
+        };
+        let mut leader = match started {
             Ok(leader) => leader,
             Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.words),
         };
