@@ -11,3 +11,5 @@ pub const WRONG_WORDS: u8 = 2;
 pub const PERMISSION: u8 = 4;
 /// `-t` and `--check-config`: something was reported, from an unknown keyword to a deprecated one.
 pub const REPORTED: u8 = 5;
+/// A child process lacked PIDs, threads, memory or descriptors (`EX_TEMPFAIL`). Only its supervisor sees this status.
+pub const SHORTAGE: u8 = 75;

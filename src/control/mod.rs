@@ -45,7 +45,7 @@ pub use identity::Identity;
 pub use order::Order;
 pub use outcome_text::outcome_of;
 pub use pools::is_called;
-pub use server::{Service, serve, serve_remote};
+pub use server::{Service, serve, serve_privileged, serve_remote};
 pub use server_order::{ServerDuty, ServerWish};
 pub use snmp::Agent;
 #[cfg(any(test, fuzzing))]

@@ -6,13 +6,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::Utc;
+use nix::unistd::geteuid;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, broadcast, mpsc, watch};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tracing::warn;
 
 use super::dbus::InstanceEvent;
 use super::http::{self, Answer};
@@ -23,6 +23,7 @@ use super::view::{Change, Node};
 use super::visitors::{Visit, Visitor, Visitors};
 use super::{Changed, Description, board, metrics, page};
 use crate::config::model::MetricNames;
+use crate::resources::shortage;
 use crate::virtual_server::{Part, Turn};
 use crate::vrrp::Rejection;
 
@@ -255,10 +256,24 @@ impl Service {
 
 /// Answers whoever connects, for ever. Needs a `LocalSet`.
 pub async fn serve(service: Rc<Service>, listener: UnixListener) {
+    accept_local(service, listener, None).await;
+}
+
+/// Like [`serve`], but reads requests only from root and from the user of this process. Other users get `refusal`.
+pub async fn serve_privileged(service: Rc<Service>, listener: UnixListener, refusal: String) {
+    accept_local(service, listener, Some(refusal)).await;
+}
+
+async fn accept_local(service: Rc<Service>, listener: UnixListener, refusal: Option<String>) {
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => {
+            Ok((mut stream, _)) => {
                 let user = stream.peer_cred().map_or(u32::MAX, |who| who.uid());
+                if let Some(refusal) = refusal.as_ref().filter(|_| user != 0 && user != geteuid().as_raw()) {
+                    let answer = pages::refusal(503, "busy", refusal);
+                    spawn_local(async move { http::write(&mut stream, &answer).await });
+                    continue;
+                }
                 // At once: nobody may think that there is no visitor.
                 let visit = service.visitors.admit(Visitor::User(user));
                 let service = service.clone();
@@ -292,7 +307,7 @@ pub async fn serve_remote(service: Rc<Service>, listener: TcpListener) {
 }
 
 async fn not_accepted(error: &io::Error) {
-    warn!("cannot answer who asks: {error}");
+    shortage::report("Cannot accept a status request, retrying", error);
     sleep(Duration::from_secs(1)).await;
 }
 

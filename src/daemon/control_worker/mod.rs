@@ -5,10 +5,12 @@
 //! Never here: other orders, secrets.
 
 mod bus;
+mod embedded;
 mod looks;
 mod master_agent;
 mod pools;
 pub(super) mod protocol;
 mod worker;
 
+pub(super) use embedded::EmbeddedServer;
 pub(super) use worker::{give_up_privileges, nobody, run};

@@ -89,7 +89,7 @@ async fn work() -> io::Result<()> {
     follow(&service, agent, &mut news, &mut questions).await
 }
 
-fn begin(service: &Service, start: Start) {
+pub(super) fn begin(service: &Service, start: Start) {
     let Start { description, history, daemon, bfd_problems, .. } = start;
     set_clock(service);
     service.describe(description);
@@ -103,7 +103,7 @@ fn begin(service: &Service, start: Start) {
     os::give_memory_back();
 }
 
-async fn follow(
+pub(super) async fn follow(
     service: &Rc<Service>,
     agent: Option<MasterAgent>,
     news: &mut Receiver<News>,

@@ -11,6 +11,16 @@ pub(in crate::daemon) trait Doing<T> {
 
 impl<T> Doing<T> for io::Result<T> {
     fn doing(self, what: impl Display) -> io::Result<T> {
-        self.map_err(|error| io::Error::new(error.kind(), format!("cannot {what}: {error}")))
+        self.map_err(|error| {
+            io::Error::new(error.kind(), Failed { operation: what.to_string(), source: error })
+        })
     }
+}
+
+/// Keeps the system's error as its source, so that a resource shortage can still be recognized.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {operation}: {source}")]
+struct Failed {
+    operation: String,
+    source: io::Error,
 }

@@ -7,7 +7,7 @@ use tracing::error;
 use super::os;
 use crate::cli::{ProgramName, exit};
 use crate::report::{LogHandle, LogSettings, start_log};
-use crate::resources::blocking;
+use crate::resources::{blocking, shortage};
 use crate::script::{do_without_huge_pages, open_as_many_as_allowed};
 
 /// Does `work` on one thread and answers the exit status; `what` the log calls it.
@@ -30,9 +30,10 @@ pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let worked = runtime.and_then(|runtime| runtime.block_on(work(log)));
     let Err(error) = worked else { return exit::OK };
-    error!("the {what} cannot go on: {error}");
+    error!("the {what} cannot go on: {}", shortage::describe(&error));
     match error.kind() {
         io::ErrorKind::PermissionDenied => exit::PERMISSION,
+        _ if shortage::is_shortage(&error) => exit::SHORTAGE,
         _ => exit::FATAL,
     }
 }

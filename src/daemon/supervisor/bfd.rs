@@ -14,7 +14,6 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
-use tokio::task::spawn_blocking;
 use tracing::error;
 
 use super::handover::OpenBfd;
@@ -28,6 +27,7 @@ use crate::daemon::process::role::Role;
 use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
 use crate::kernel;
 use crate::report::{Dump, LogSettings};
+use crate::resources::{blocking, shortage};
 
 /// How long both may take to end.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -146,7 +146,7 @@ impl Bfd {
                 Some(member)
             }
             Err(error) => {
-                error!("cannot start the BFD process: {error}");
+                shortage::report("Cannot start the BFD process, retrying", &error);
                 self.restarts.put_off(kernel::now());
                 None
             }
@@ -247,7 +247,7 @@ impl Bfd {
             let _ = kill(pid, Signal::SIGKILL);
         }
         drop(socket);
-        spawn_blocking(move || waitpid(pid, None));
+        tokio::spawn(blocking::run(move || waitpid(pid, None)));
     }
 
     /// Leaves everything to another program, while the process speaks on.

@@ -34,6 +34,7 @@ use crate::engine::{Balanced, Unserved};
 use crate::kernel;
 use crate::notify::Alert;
 use crate::report::{Dump, LogSettings};
+use crate::resources::shortage;
 use crate::virtual_server::{Part, Place, ServerOrder, ServerTask, Turn};
 use crate::vrrp::State;
 
@@ -317,12 +318,10 @@ impl Checkers {
                 Some(Wanted::Note(pid))
             }
             Err(error) => {
-                error!("cannot start the healthcheck process: {error}");
+                shortage::report("Cannot start the healthcheck process, retrying", &error);
                 self.served = before;
-                if self.died(Duration::ZERO) {
-                    // Another attempt at once would find as little room.
-                    self.restarts.put_off(kernel::now());
-                }
+                self.has_failed = true;
+                self.restarts.put_off(kernel::now());
                 None
             }
         }

@@ -16,13 +16,14 @@ use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
 
 use super::command_line::CommandLine;
-use crate::cli::{MessageFormat, Options, told};
+use crate::cli::{MessageFormat, Options, exit, told};
 use crate::config::model::{GlobalDefs, InstanceKey, Model, VirtualServer, VrrpInstance};
 use crate::config::{Fingerprint, Origin, Problem, Reading, read_for_daemon};
 use crate::daemon::process::os;
 use crate::daemon::vrrp_worker::instances::Instances;
 use crate::daemon::vrrp_worker::protocol::{Pool, Pools, StoredConfig};
 use crate::notify::Envelope;
+use crate::resources::shortage;
 use crate::script::ScriptPermissions;
 use crate::units::IfName;
 use crate::units::any_bytes::bytes_of;
@@ -85,6 +86,8 @@ pub(in crate::daemon) struct Findings {
     pub(in crate::daemon) permissions: ScriptPermissions,
     pub(in crate::daemon) envelope: Envelope,
     refusal: Option<Refusal>,
+    /// It was rejected because of a resource shortage, so reading it again may succeed.
+    pub(in crate::daemon) hit_shortage: bool,
     /// Lines for the log, in the order of the file, and whether each is a reason for the refusal.
     remarks: Vec<(String, bool)>,
 }
@@ -162,7 +165,9 @@ impl Wanted {
 
     /// Reads it. `then` is called between that and the look-ups.
     pub(in crate::daemon) fn read(self, then: impl FnOnce()) -> Findings {
-        let mut reading = read_for_daemon(&self.given.request(), &self.prior.texts, &self.prior.interfaces);
+        let (mut reading, shortage) = shortage::detect(|| {
+            read_for_daemon(&self.given.request(), &self.prior.texts, &self.prior.interfaces)
+        });
         let origins = std::mem::take(&mut reading.origins);
         let global = reading.model.as_ref().map(|model| model.global.clone()).unwrap_or_default();
         let mut remarks: Vec<(String, bool)> =
@@ -198,6 +203,13 @@ impl Wanted {
             let reason = || Refusal { status: 0, reason: Some("the configuration is empty".to_owned()) };
             if is_reload && model == Model::default() { Err(reason()) } else { Ok(model) }
         });
+        // An agent or an interface that could not be queried would be treated as missing.
+        let judged = shortage.map_or(judged, |cause| {
+            Err(Refusal {
+                status: exit::FATAL,
+                reason: Some(format!("cannot check it, the host is {cause}")),
+            })
+        });
         remarks.extend(unwritten.into_iter().map(|line| (line, false)));
         then();
         let (model, refusal) = match judged {
@@ -224,6 +236,7 @@ impl Wanted {
             permissions,
             envelope,
             refusal,
+            hit_shortage: shortage.is_some(),
             remarks,
         }
     }

@@ -21,6 +21,7 @@ use super::connections::Connections;
 use super::doors::Doors;
 use crate::config::model::{Model, Snmp};
 use crate::control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
+use crate::daemon::control_worker::EmbeddedServer;
 use crate::daemon::control_worker::protocol::{News, Peer, Question, Start};
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::os;
@@ -28,6 +29,7 @@ use crate::daemon::process::respawn::Restarts;
 use crate::daemon::process::role::Role;
 use crate::kernel;
 use crate::report::LogSettings;
+use crate::resources::shortage;
 use crate::virtual_server::{Part, Place, Turn};
 use crate::vrrp::Rejection;
 
@@ -39,6 +41,8 @@ pub(in crate::daemon) struct Control {
     log: LogSettings,
     doors: Doors,
     child: Option<Child<News, Question>>,
+    /// Replaces the child while it cannot be forked.
+    embedded: Option<EmbeddedServer>,
     /// The other end of its standard output, for descriptors.
     descriptors: Option<UnixStream>,
     /// It is to be there also while nobody asks.
@@ -71,6 +75,7 @@ impl Control {
             log,
             doors,
             child: None,
+            embedded: None,
             descriptors: None,
             always: false,
             connections: Connections::default(),
@@ -96,32 +101,36 @@ impl Control {
             // The next one listens at all of them, and only there.
             self.end_process();
         }
-        if self.child.is_some() {
+        if self.child.is_some() || self.embedded.is_some() {
             self.tell(&News::Configuration(Description::of(model, node)));
         }
     }
 
     fn end_process(&mut self) {
         self.child.take().iter_mut().for_each(Child::kill);
+        self.embedded = None;
         self.connections.forget();
         self.restarts = Restarts::default();
     }
 
     /// Lets a process answer for a daemon that runs this.
     pub(in crate::daemon) fn start(&mut self, model: &Model, node: &str) {
+        let description = Description::of(model, node);
+        let (history, daemon, bfd_problems) = (self.history.clone(), self.daemon, self.bfd_problems.clone());
+        let start = |is_local| Start { is_local, description, history, daemon, bfd_problems };
         match self.spawn() {
             Ok((mut child, is_local)) => {
-                let description = Description::of(model, node);
-                let (history, daemon) = (self.history.clone(), self.daemon);
-                let bfd_problems = self.bfd_problems.clone();
-                child.order(&News::Start(Start { is_local, description, history, daemon, bfd_problems }));
+                child.order(&News::Start(start(is_local)));
                 self.child = Some(child);
             }
             Err(error) => {
-                error!("cannot start the control process: {error}");
-                if self.died(Duration::ZERO) {
-                    // Another attempt at once would find as little room.
-                    self.restarts.put_off(kernel::now());
+                shortage::report("Cannot start the control process, retrying", &error);
+                self.restarts.put_off(kernel::now());
+                let (is_local, sockets) = self.doors.hand_over();
+                if is_local && let Some(local) = sockets.first() {
+                    let refusal =
+                        format!("vrrpd cannot start its control process: {}", shortage::describe(&error));
+                    self.embedded = EmbeddedServer::new(*local, start(true), refusal).ok();
                 }
             }
         }
@@ -222,10 +231,22 @@ impl Control {
 
     fn tell(&mut self, news: &News) {
         self.child.iter_mut().for_each(|child| child.order(news));
+        if let Some(embedded) = &mut self.embedded {
+            embedded.send(news);
+        }
     }
 
     /// Waits for somebody who asks. Cancel-safe.
     pub(in crate::daemon) async fn next(&mut self) -> Asked {
+        while let Some(embedded) = &mut self.embedded {
+            match embedded.next().await {
+                Some(Question::Instances(first)) => return Asked::Instances(first),
+                Some(Question::Servers(from)) => return Asked::Servers(from),
+                // SNMP and D-Bus are served only by the unprivileged process.
+                Some(Question::Order(_) | Question::Connect(_)) => {}
+                None => self.embedded = None,
+            }
+        }
         loop {
             let event = match (&mut self.child, self.restarts.at()) {
                 (Some(child), _) => tokio::select! {
@@ -246,7 +267,7 @@ impl Control {
                 (None, None) => match self.doors.knock().await {
                     Ok(()) => return Asked::Somebody,
                     Err(error) => {
-                        error!("cannot see who asks: {error}");
+                        shortage::report("Cannot wait for status requests, retrying", &error);
                         self.restarts.put_off(kernel::now());
                         continue;
                     }

@@ -19,6 +19,7 @@ use crate::cli::exit;
 use crate::daemon::process::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::{self, Role};
 use crate::daemon::systemd;
+use crate::resources::shortage;
 use crate::script::do_without_huge_pages;
 
 /// How long a reading may take: files of 50,000 instances take some seconds, name services that do not answer most of
@@ -46,7 +47,7 @@ enum Word {
 /// Why there is no answer.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::daemon) enum ReadError {
-    #[error("cannot start the process that reads the configuration: {0}")]
+    #[error("cannot start the process that reads the configuration: {}", shortage::describe(.0))]
     NotStarted(#[from] io::Error),
     #[error("{0} takes more than {time} s", time = .1.as_secs())]
     TooLong(&'static str, Duration),

@@ -2,14 +2,20 @@
 //! meanwhile.
 
 use std::future::pending;
+use std::time::Duration;
 
 use super::configuration::{Findings, Wanted};
 use super::reader::{ReadError, Reader};
 use super::reload_marker::ReloadMarker;
 use crate::cli::Options;
 use crate::daemon::vrrp_worker::protocol::StoredConfig;
+use crate::kernel;
 use crate::notify::FifoFiles;
-use crate::units::IfName;
+use crate::resources::shortage;
+use crate::units::{IfName, Instant};
+
+/// Delay before a reload that failed because of a resource shortage is repeated.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How far a reload has come, with what that state needs.
 #[derive(Default)]
@@ -71,6 +77,8 @@ pub(in crate::daemon) struct Requests {
     /// The last reading was given up for the one that follows, which is not: else a large file would never be read
     /// while reloads are asked for every few seconds.
     gave_up: bool,
+    /// When to repeat the last reload, if it failed because of a resource shortage.
+    retry_at: Option<Instant>,
 }
 
 impl Requests {
@@ -94,8 +102,16 @@ impl Requests {
         let marker = ReloadMarker::make(&current.global);
         self.readings = self.readings.wrapping_add(1);
         let wanted = Wanted::for_reload(options, &current.global, self.readings).after(current);
-        match Reader::start(wanted.with_known_interfaces(known_interfaces)) {
+        let wanted = wanted.with_known_interfaces(known_interfaces);
+        self.retry_at = None;
+        match Reader::start(wanted.clone()) {
             Ok(reader) => Reload::Reading(Box::new(reader), marker),
+            // Only when PIDs are exhausted: without memory or descriptors the supervisor could not read it either.
+            Err(ReadError::NotStarted(error)) if error.raw_os_error() == Some(libc::EAGAIN) => {
+                shortage::report("Cannot fork, reading the configuration in the main process", &error);
+                wanted.settle();
+                Reload::Read(Box::new(Ok(wanted.read(|| {}))), marker)
+            }
             Err(error) => Reload::Read(Box::new(Err(error)), marker),
         }
     }
@@ -119,6 +135,23 @@ impl Requests {
     /// The file was read, or that was given up for the next reading.
     pub(in crate::daemon) fn answered(&mut self, answer: &Result<Findings, ReadError>) {
         self.gave_up = matches!(answer, Err(ReadError::GivenUp(_)));
+        let hit_shortage = match answer {
+            Ok(findings) => findings.hit_shortage,
+            Err(error) => matches!(error, ReadError::NotStarted(error) if shortage::is_shortage(error)),
+        };
+        self.retry_at = hit_shortage.then(|| kernel::now() + RETRY_INTERVAL);
+    }
+
+    /// Whether the last reload failed because of a resource shortage and will be repeated.
+    pub(in crate::daemon) fn will_retry(&self) -> bool {
+        self.retry_at.is_some()
+    }
+
+    /// Waits until a failed reload is to be repeated; forever if there is none. Cancel-safe.
+    pub(in crate::daemon) async fn retry_due(&mut self) {
+        let Some(at) = self.retry_at else { return pending().await };
+        tokio::time::sleep(at.since(kernel::now())).await;
+        self.retry_at = None;
     }
 
     /// Whether the last reading was given up.

@@ -105,7 +105,9 @@ impl Supervisor<'_> {
             info!("the configuration is read anew for the next reload{reason}");
             self.waiting.reload_given_up();
         } else {
-            let line = format!("the new configuration is not usable; the old one stays in force{reason}");
+            let retry = if self.requests.will_retry() { "; the reload will be retried" } else { "" };
+            let line =
+                format!("the new configuration is not usable; the old one stays in force{reason}{retry}");
             error!("{line}");
             self.answer_reload(Some(&line));
             self.control.reloaded(false);

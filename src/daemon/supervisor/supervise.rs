@@ -40,6 +40,7 @@ use crate::engine::{Balanced, InstanceId};
 use crate::kernel::{self, DeadlineTimer, LocalIgmp};
 use crate::notify::{Alerts, FifoFiles, Mailer};
 use crate::report::{Dump, DumpFile, DumpWriter, LogAside, LogHandle};
+use crate::resources::shortage;
 use crate::units::Instant;
 use crate::vrrp::{Notice, Past};
 
@@ -219,6 +220,7 @@ impl Supervisor<'_> {
             },
             () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => Wake::Respawn,
             () = self.scheduled_reload.due() => Wake::Reload,
+            () = self.requests.retry_due() => Wake::Reload,
             () = self.reload.ready(&mut self.fifos) => Wake::Prepared,
             result = self.upgrade.tried() => Wake::Tried(result),
             _ = self.next_look.expired() => Wake::Look,
@@ -315,10 +317,11 @@ impl Supervisor<'_> {
                 info!("Startup complete");
                 self.vrrp.has_served = true;
                 if let Some(heritage) = self.heritage.take() {
-                    heritage.tell();
+                    // The worker first: until it is confirmed, it leaves the VIPs to the rollback process if this one dies.
                     self.vrrp.child.order(&Order::Stay);
                     // Not before: it would give the table up if this program ended.
                     self.checkers.start().into_iter().for_each(|wanted| self.serve(wanted));
+                    heritage.tell();
                     os::give_memory_back();
                 }
                 systemd::ready();
@@ -376,7 +379,9 @@ impl Supervisor<'_> {
             return self.start_successor(self.past());
         }
         error!("the worker ended unexpectedly: {status}");
-        if let Some(code @ (1 | 2 | 4)) = status.code()
+        let hit_shortage = status.code() == Some(exit::SHORTAGE.into());
+        let code = if hit_shortage { Some(exit::FATAL.into()) } else { status.code() };
+        if let Some(code @ (1 | 2 | 4)) = code
             && !self.vrrp.has_served
         {
             // It cannot even begin, and says why.
@@ -387,6 +392,10 @@ impl Supervisor<'_> {
             error!("the worker is not started again");
             self.clear_away();
             return Err(exit::FATAL);
+        }
+        if hit_shortage {
+            self.postpone_worker();
+            return Ok(());
         }
         // Somebody told it to stop: it gave everything up, and its hooks have said so.
         let past = if status.success() { Vec::new() } else { self.past() };
@@ -410,6 +419,14 @@ impl Supervisor<'_> {
         }
     }
 
+    /// The host lacks the resources for a worker. That is no crash loop, so the supervisor retries without limit. It removes
+    /// the VIPs meanwhile, because the peers get no adverts and take over.
+    fn postpone_worker(&mut self) {
+        self.clear_away();
+        self.pid_files.note(None);
+        self.vrrp.restarts.put_off(kernel::now());
+    }
+
     pub(super) fn start_successor(&mut self, past: Vec<Past>) -> Result<(), u8> {
         self.vrrp.restarts.begun();
         if let Some(config) = self.reload.take_running() {
@@ -430,6 +447,11 @@ impl Supervisor<'_> {
                 self.pid_files.note(self.vrrp.child.pid());
                 self.control.worker_started();
                 self.let_run(past);
+                Ok(())
+            }
+            Err(error) if shortage::is_shortage(&error) => {
+                shortage::report("Cannot start the VRRP process, retrying", &error);
+                self.postpone_worker();
                 Ok(())
             }
             Err(error) => {
