@@ -24,6 +24,8 @@
 //! Programs that embed the daemon may rely on [`main`], [`units`], [`packet`], and on what reads a configuration in
 //! [`config`]. Everything else is open for tests alone (feature `rooms`) and changes as it likes.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod config;
 pub mod packet;
 pub mod units;
