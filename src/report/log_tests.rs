@@ -2,7 +2,7 @@
 
 use super::*;
 use std::os::unix::net::UnixDatagram;
-use tracing::{debug, error, info, info_span, subscriber, trace};
+use tracing::{debug, error, info, info_span, subscriber, trace, warn};
 
 /// Runs `act` with a log and returns what the system log received, without the time of day.
 fn logged(detail: u8, act: impl FnOnce()) -> Vec<String> {
