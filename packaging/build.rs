@@ -19,6 +19,10 @@ fn main() {
     if env::var_os(SYMBOLS).is_none() {
         link("-Wl,--strip-all");
     }
+    // Ordering the functions of an unoptimised build takes the linker most of a minute, and gains nothing.
+    if env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+        return;
+    }
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let order = script("order/functions.ld");
     if links_with(&order, &out).unwrap_or(false) {
