@@ -88,6 +88,7 @@ library!(OpenSsl, "libssl.so.3", "libssl3 or libssl3t64", "SSL_GET", {
     SSL_get0_param(Pointer) -> Pointer;
     SSL_get_verify_result(Pointer) -> c_long;
     X509_VERIFY_PARAM_set1_ip_asc(Pointer, *const c_char) -> c_int;
+    X509_VERIFY_PARAM_set1_host(Pointer, *const c_char, usize) -> c_int;
     X509_verify_cert_error_string(c_long) -> *const c_char;
     BIO_s_mem() -> Pointer;
     BIO_new(Pointer) -> Pointer;
@@ -301,6 +302,13 @@ impl TlsSession {
         unsafe {
             (library.X509_VERIFY_PARAM_set1_ip_asc)((library.SSL_get0_param)(ssl), address.as_ptr()) == 1
         }
+    }
+
+    /// Requires a certificate for this host name. Returns whether OpenSSL accepts the name.
+    pub(super) fn expect_host(&self, name: &CStr) -> bool {
+        let Self { library, ssl, .. } = *self;
+        // SAFETY: the session is valid and copies the name. Length 0 means that the name is NUL-terminated.
+        unsafe { (library.X509_VERIFY_PARAM_set1_host)((library.SSL_get0_param)(ssl), name.as_ptr(), 0) == 1 }
     }
 
     /// Why the certificate of the server does not count, if that is so.

@@ -20,21 +20,23 @@ impl Verified {
         TlsContext::verifying(files).map(Self)
     }
 
-    /// Says `words` to the server that has this address, and gives all that it answers. `exchange` sends bytes to it, if there are
-    /// any, and gives what it says next: nothing when it has closed the connection.
+    /// Sends `words` and returns the whole response. The certificate must be valid for `server`, an IP address or a host name;
+    /// a host name is also sent as SNI. `exchange` sends its argument and returns the next bytes received, or none at the end.
     ///
     /// # Errors
     /// Why there is no answer, or none that counts.
     pub fn ask(
         &self,
-        server: IpAddr,
+        server: &str,
         words: &[u8],
         exchange: &mut dyn FnMut(&[u8]) -> io::Result<Vec<u8>>,
     ) -> Result<Vec<u8>, String> {
-        let mut session = TlsSession::new(&self.0, None)?;
-        let address = CString::new(server.to_string()).map_err(|error| error.to_string())?;
-        if !session.expect(&address) {
-            return Err(format!("OpenSSL knows no address {server}"));
+        let is_name = server.parse::<IpAddr>().is_err();
+        let identity = CString::new(server).map_err(|error| error.to_string())?;
+        let mut session = TlsSession::new(&self.0, is_name.then_some(&*identity))?;
+        let is_set = if is_name { session.expect_host(&identity) } else { session.expect(&identity) };
+        if !is_set {
+            return Err(format!("OpenSSL cannot verify a certificate for {server}"));
         }
         let tls = |why: String| format!("TLS: {why}");
         while session.handshake().map_err(|why| tls(session.distrust().unwrap_or(why)))? == Progress::Wait {
@@ -78,19 +80,27 @@ mod tests {
             command.args(words.split(' ')).current_dir(&folder).stderr(Stdio::null());
             command
         };
-        for (name, address) in [("right", "127.0.0.1"), ("wrong", "127.0.0.2")] {
+        for (name, address) in
+            [("right", "IP:127.0.0.1"), ("wrong", "IP:127.0.0.2"), ("named", "DNS:etcd.test")]
+        {
             let make = format!(
-                "req -x509 -newkey rsa:2048 -nodes -keyout {name}.key -out {name} -subj /CN=store -addext subjectAltName=IP:{address}"
+                "req -x509 -newkey rsa:2048 -nodes -keyout {name}.key -out {name} -subj /CN=store -addext subjectAltName={address}"
             );
             assert!(openssl(&make).status().expect("openssl is installed").success());
         }
-        for (shown, ca, why) in [
-            ("right", Some("right"), None),
-            ("right", Some("wrong"), Some("self-signed certificate")),
-            ("right", None, Some("self-signed certificate")),
-            ("wrong", Some("wrong"), Some("IP address mismatch")),
+        for (server_name, shown, ca, why) in [
+            ("127.0.0.1", "right", Some("right"), None),
+            ("127.0.0.1", "right", Some("wrong"), Some("self-signed certificate")),
+            ("127.0.0.1", "right", None, Some("self-signed certificate")),
+            ("127.0.0.1", "wrong", Some("wrong"), Some("IP address mismatch")),
+            // The server presents the certificate `named` only to a client that sends its name as SNI.
+            ("etcd.test", "right", Some("named"), None),
+            ("other.test", "right", Some("right"), Some("hostname mismatch")),
         ] {
-            let serve = format!("s_server -accept 127.0.0.1:0 -www -cert {shown} -key {shown}.key");
+            let serve = format!(
+                "s_server -accept 127.0.0.1:0 -www -cert {shown} -key {shown}.key -servername etcd.test -cert2 named \
+                 -key2 named.key"
+            );
             let mut server = openssl(&serve).stdout(Stdio::piped()).spawn().unwrap();
             let mut lines = BufReader::new(server.stdout.take().unwrap()).lines();
             let address = lines.find_map(|line| Some(line.unwrap().strip_prefix("ACCEPT ")?.to_owned()));
@@ -98,7 +108,7 @@ mod tests {
             let ca = ca.map(|name| folder.path().join(name).display().to_string());
             let verified = Verified::new(&TlsClient { ca, ..TlsClient::default() }).unwrap();
             let mut sent = Vec::new();
-            let heard = verified.ask("127.0.0.1".parse().unwrap(), b"GET / HTTP/1.0\r\n\r\n", &mut |words| {
+            let heard = verified.ask(server_name, b"GET / HTTP/1.0\r\n\r\n", &mut |words| {
                 sent.extend_from_slice(words);
                 stream.write_all(words)?;
                 let mut part = vec![0; 4096];

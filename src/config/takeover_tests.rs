@@ -148,6 +148,18 @@ fn a_lease_knows_its_store() {
 }
 
 #[test]
+fn an_etcd_endpoint_may_be_a_host_name_that_does_not_resolve() {
+    let text = backup().replace("10.0.0.11", "Etcd-1.invalid.").replace("[2001:db8::1]", "127.0.0.1");
+    let (reading, problems) = on_small_host(&text);
+    assert!(problems.contains("`etcd` is not encrypted") && reading.exit_status() == 0, "{problems}");
+    let model = reading.for_start().unwrap();
+    let lease = model.takeovers[0].lease.as_ref().unwrap();
+    let hosts: Vec<_> = lease.hosts.iter().map(|host| (host.name.as_str(), host.port)).collect();
+    assert_eq!((&hosts[..], lease.servers.len()), (&[("etcd-1.invalid.", 2379)][..], 1));
+    assert_eq!(on_small_host(&text.replace("Etcd-1.invalid.", "localhost")).1, "");
+}
+
+#[test]
 fn a_lease_leaves_the_choice_whether_an_address_comes_back() {
     for (lines, preempts) in [
         ("state BACKUP\n    nopreempt\n", false),
@@ -176,7 +188,11 @@ fn a_lease_that_would_protect_less_than_was_asked_for_ends_a_start_and_a_reload(
         ("on_store_loss release", "on_store_lost release", "did you mean `on_store_loss`?"),
         ("etcd", "#", "has a `lease` without `etcd`"),
         ("http://10", "https://10", "asks some servers by https:// and others by http://"),
-        ("10.0.0.11", "store.example", "expected https://ADDRESS:PORT or http://ADDRESS:PORT"),
+        ("10.0.0.11", "10.0.0.256", "expected https://HOST:PORT or http://HOST:PORT"),
+        ("10.0.0.11:2379", "store.example", "expected https://HOST:PORT"),
+        ("10.0.0.11", "user@store.example", "expected https://HOST:PORT"),
+        ("10.0.0.11", "store..example", "expected https://HOST:PORT"),
+        ("http://10.0.0.11", "https://store.example", "asks some servers by https:// and others by http://"),
         ("ttl 10", "ttl 3", "expected 4 to 60"),
         ("ttl 10", "ttl 61", "expected 4 to 60"),
         ("ttl 10", "ca_file /etc/ssl/ca.pem", "with `ca_file`, which counts for https:// alone"),

@@ -382,16 +382,23 @@ impl Board {
                 })
             }),
             needs_lease: status.needs_lease,
-            lacks_lease: status.lacks.as_ref().map(|(since, why)| self.no_lease(*since, why.to_string())),
-            store_fault: status.store_fault.as_ref().map(|(since, why)| self.no_lease(*since, why.clone())),
+            lacks_lease: status
+                .lacks
+                .as_ref()
+                .map(|(since, why)| self.no_lease(status, *since, why.to_string())),
+            store_fault: status
+                .store_fault
+                .as_ref()
+                .map(|(since, why)| self.no_lease(status, *since, why.clone())),
             waits_for_fence: status.waits_for_fence.as_ref().map(|remark| self.of_fence(remark)),
             fence_fault: status.fence_fault.as_ref().map(|remark| self.of_fence(remark)),
             has_hooks: status.has_hooks,
         })
     }
 
-    fn no_lease(&self, since: units::Instant, detail: String) -> Box<NoLease> {
-        Box::new(NoLease { detail, since: self.time(since) })
+    fn no_lease(&self, status: &InstanceStatus, since: units::Instant, detail: String) -> Box<NoLease> {
+        let no_master = status.lacks.is_some() && status.state != State::Master && !status.is_preempting;
+        Box::new(NoLease { detail, since: self.time(since), no_master })
     }
 
     fn of_fence(&self, Remark { since, node, detail }: &Remark) -> Box<FenceRemark> {

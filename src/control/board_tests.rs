@@ -107,6 +107,7 @@ fn the_successor_of_a_worker_does_not_hide_since_when_and_why() {
         pending: None,
         needs_lease: false,
         lacks: None,
+        is_preempting: false,
         store_fault: None,
         waits_for_fence: None,
         fence_fault: None,

@@ -153,7 +153,7 @@ pub(super) fn why(why: &Why) -> String {
             "It waits for service {service} to {task}, since {since}, until {until} at the latest."
         );
     }
-    if let Some(NoLease { detail, since }) = instance.lacks_lease.as_deref() {
+    if let Some(NoLease { detail, since, .. }) = instance.lacks_lease.as_deref() {
         let (detail, since) = (plain(detail), clock(&since.0));
         let _ = if instance.state == "master" {
             writeln!(text, "It serves without its lease since {since}: {detail}.")
@@ -161,7 +161,7 @@ pub(super) fn why(why: &Why) -> String {
             writeln!(text, "It would serve, and waits for its lease since {since}: {detail}.")
         };
     }
-    if let Some(NoLease { detail, since }) = unheard(instance) {
+    if let Some(NoLease { detail, since, .. }) = unheard(instance) {
         let (detail, since) = (plain(detail), clock(&since.0));
         let _ = writeln!(text, "It could not get its lease: since {since} {STORE}: {detail}.");
     }
@@ -263,6 +263,9 @@ pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) 
         } else if let Some(remark) = &instance.waits_for_fence {
             worst = 2;
             found.push(format!("{name} waits for {}", fence(remark)));
+        } else if let Some(fault) = instance.store_fault.as_ref().filter(|fault| fault.no_master) {
+            worst = 2;
+            found.push(format!("{name} has no master and cannot get its lease: {}", plain(&fault.detail)));
         } else if let Some(wanted) = wanted.filter(|wanted| **wanted != instance.state) {
             worst = 2;
             found.push(format!("{name} is {}, not {wanted}", instance.state));
@@ -275,6 +278,9 @@ pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) 
         } else if let Some(fault) = &instance.store_fault {
             worst = worst.max(1);
             found.push(format!("{name}: {STORE}: {}", plain(&fault.detail)));
+        } else if let Some(lease) = instance.lacks_lease.as_ref().filter(|lease| lease.no_master) {
+            worst = worst.max(1);
+            found.push(format!("{name} waits for its lease: {}", plain(&lease.detail)));
         } else if let [conflict, ..] = &instance.conflicts[..] {
             worst = worst.max(1);
             found.push(format!("{name}: {}", plain(&conflict.detail)));

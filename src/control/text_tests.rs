@@ -50,8 +50,22 @@ fn node(instances: Vec<Instance>) -> Node {
 
 fn storeless() -> Instance {
     let web = instance("web");
-    let fault = NoLease { detail: "TLS".to_owned(), since: web.since };
+    let fault = NoLease { detail: "TLS".to_owned(), since: web.since, no_master: false };
     Instance { needs_lease: true, takes_over_after: None, store_fault: Some(Box::new(fault)), ..web }
+}
+
+#[test]
+fn an_elected_node_without_its_lease_is_not_ok() {
+    for (has_etcd_error, no_master, expected) in
+        [(true, true, 2), (true, false, 1), (false, true, 1), (false, false, 0)]
+    {
+        let web = instance("web");
+        let reason = Box::new(NoLease { detail: "the cause".to_owned(), since: web.since, no_master });
+        let store_fault = has_etcd_error.then(|| reason.clone());
+        let (line, status) =
+            check(&node(vec![Instance { lacks_lease: Some(reason), store_fault, ..web }]), &[]);
+        assert_eq!((status, line.contains("the cause")), (expected, expected != 0), "{line}");
+    }
 }
 
 #[test]

@@ -130,6 +130,9 @@ pub struct NoLease {
     pub detail: String,
     /// When it began to ask, or found out.
     pub since: Timestamp,
+    /// This node has won the election and receives no adverts, so the VIP is probably on no node.
+    #[serde(default)]
+    pub no_master: bool,
 }
 
 /// Something about switching a node off.

@@ -43,6 +43,9 @@ pub(super) fn follow(
     };
     let mut fencing = before.unwrap_or_else(|| Fencing::new(&settings.name, fences.clone()));
     fencing.reconfigure(fences);
+    if let Some(lease) = &settings.lease {
+        fencing.set_lease_ttl(lease.ttl);
+    }
     Some(fencing)
 }
 

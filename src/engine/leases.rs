@@ -11,7 +11,7 @@ use super::takeovers::Guarded;
 use super::{Action, InstanceId};
 use crate::config::model::{LeaseStore, StoreLoss, VrrpTakeover};
 use crate::fence::Fencing;
-use crate::lease::{Answer, Lease, LeaseId, Obstacle, Probe, Question, QuestionId, Wish};
+use crate::lease::{Answer, Lease, LeaseId, Obstacle, Probe, Question, QuestionId, Timeouts, Wish};
 use crate::takeover::Takeover;
 use crate::units::{Instant, stable_hash};
 use crate::vrrp::{Instance, State, skew};
@@ -31,6 +31,8 @@ pub struct ToStore {
     pub question: Question,
     /// Name of this node if it has a mark that comes and goes with the lease.
     pub mark: Option<String>,
+    /// How long etcd may take to respond.
+    pub timeouts: Timeouts,
 }
 
 /// What a successor must know of the lease of a takeover: its number, and until when the addresses may be here by it.
@@ -137,7 +139,21 @@ impl Permit {
     ) -> Action {
         let mark = self.mark.clone().filter(|_| is_clean || !matches!(question, Question::Return(_)));
         let (takeover, node, store) = (takeover.to_owned(), node.to_owned(), self.store.clone());
-        Action::AskStore(ToStore { takeover, store, node, id, question, mark })
+        let timeouts = match question {
+            Question::Take(_) | Question::Renew(_) => self.lease.timeouts(),
+            _ => self.timeouts(),
+        };
+        Action::AskStore(ToStore { takeover, store, node, id, question, mark, timeouts })
+    }
+
+    /// Returns the timeouts for queries on which no held lease depends.
+    pub(super) fn timeouts(&self) -> Timeouts {
+        Timeouts::for_ttl(self.store.ttl)
+    }
+
+    /// Whether this node holds the lease, and a peer can take over only if etcd grants it a new one.
+    pub(super) fn successor_needs_grant(&self) -> bool {
+        self.lease.is_granted() && self.store.on_loss != StoreLoss::Vrrp
     }
 
     pub(super) fn is_valid(&self) -> bool {
@@ -411,7 +427,7 @@ impl Engine {
 
 /// A number that no lease has had: no two nodes have the same address, and none takes two leases in one nanosecond. The store
 /// takes positive ones.
-fn fresh(parts: &[&[u8]]) -> LeaseId {
+pub(super) fn fresh(parts: &[&[u8]]) -> LeaseId {
     let hash = stable_hash(parts.concat());
     LeaseId((hash >> 1).max(1))
 }

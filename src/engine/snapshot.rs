@@ -86,7 +86,9 @@ pub struct InstanceStatus {
     pub needs_lease: bool,
     /// Why it is not permitted though it is elected, and since when.
     pub lacks: Option<(Instant, Obstacle)>,
-    /// Why the store would not permit it when its turn comes, and since when.
+    /// While it waits for the lease, a lower-priority node is MASTER.
+    pub is_preempting: bool,
+    /// Why etcd does not, or would not, grant the lease, and since when.
     pub store_fault: Option<(Instant, String)>,
     /// The node that may still run its services, so that none starts here.
     pub waits_for_fence: Option<Remark>,
@@ -158,6 +160,7 @@ impl Engine {
                 pending: self.pending(slot),
                 needs_lease: self.needs_lease(slot),
                 lacks: self.lacks(slot).map(|(since, why)| (since, why.clone())),
+                is_preempting: router.instance.replaces().is_some(),
                 store_fault: self.store_fault(slot).cloned(),
                 waits_for_fence,
                 fence_fault,
@@ -189,6 +192,7 @@ fn of_router(router: &Router) -> InstanceSnapshot {
         pending: None,
         needs_lease: false,
         lacks: None,
+        is_preempting: false,
         store_fault: None,
         waits_for_fence: None,
         fence_fault: None,

@@ -2,6 +2,7 @@
 
 use super::Action;
 use super::engine::Engine;
+use super::leases::fresh;
 use super::takeovers::{Guarded, Takeovers};
 use crate::lease::Answer;
 use crate::units::Instant;
@@ -12,25 +13,26 @@ impl Guarded {
         self.permit.as_ref().and_then(|permit| permit.probe.deadline(&permit.lease))
     }
 
-    /// Why its store would be of no use.
+    /// Returns why etcd does not, or would not, grant the lease, and since when.
     pub(super) fn store_fault(&self) -> Option<&(Instant, String)> {
-        self.permit.as_ref()?.probe.fault()
+        let permit = self.permit.as_ref()?;
+        permit.lease.outage().or(permit.probe.fault())
     }
 }
 
 impl Engine {
-    /// Takes the next step with the store of a takeover that does not need it yet.
+    /// Sends the etcd probe of takeover `nth`, if it is due.
     pub(super) fn probe_store(&mut self, now: Instant, nth: usize, out: &mut Vec<Action>) {
+        let node = self.known_as(nth);
+        let unix = (self.unix_at_zero + now.since(Instant::ZERO)).as_nanos().to_ne_bytes();
         let Takeovers { list, leases, .. } = &mut self.takeovers;
         let Some(Guarded { takeover, members, permit: Some(permit), .. }) = list.get_mut(nth) else { return };
         let name = &takeover.settings().name;
         permit.probe.follow(now, members.iter().any(|slot| self.routers[*slot].instance.follows_a_master()));
-        let asked = permit.probe.go_on(now, name, &permit.lease, &mut leases.next_question);
-        let Some(asked) = asked else { return };
-        let node = self.known_as(nth);
-        let one = &self.takeovers.list[nth];
-        let name = &one.takeover.settings().name;
-        out.extend(one.permit.as_ref().map(|permit| permit.to_store(asked, [name, &node], true)));
+        // The probe revokes its lease, so the ID must differ from that of a real lease requested at the same instant.
+        let id = || fresh(&[b"probe", name.as_bytes(), node.as_bytes(), &unix]);
+        let asked = permit.probe.go_on(now, &permit.lease, &mut leases.next_question, id);
+        out.extend(asked.map(|asked| permit.to_store(asked, [name, &node], true)));
     }
 
     /// Whether this is what came of such a try.

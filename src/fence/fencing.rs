@@ -12,7 +12,7 @@ use super::shot::{Ending, Shot};
 use super::{Order, Remark, Task};
 use crate::config::model::Fences;
 use crate::config::nearest;
-use crate::lease::{Answer, Finding, LeaseId, Mark, Question, QuestionId};
+use crate::lease::{Answer, Finding, LeaseId, Mark, Question, QuestionId, Timeouts};
 use crate::takeover::CallId;
 use crate::track::Outcome;
 use crate::units::Instant;
@@ -23,8 +23,8 @@ const REST: Duration = Duration::from_secs(10);
 const AGAIN: Duration = Duration::from_millis(100);
 /// The same when nobody waits for it.
 const SELDOM: Duration = Duration::from_secs(1);
-/// An answer is not waited for any longer.
-const SILENCE: Duration = Duration::from_secs(4);
+/// Time after which a query to etcd counts as failed, at the default TTL.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long an operator waits to hear that the store knows.
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -99,6 +99,7 @@ pub struct Fencing {
     obstacle: Option<(LeaseId, Remark)>,
     /// The store does not say that.
     silence: Option<Remark>,
+    query_timeout: Duration,
     confirmations: Vec<Confirmation>,
     confirmed: Vec<(u32, String, Confirmed)>,
 }
@@ -124,9 +125,15 @@ impl Fencing {
             resigns: false,
             obstacle: None,
             silence: None,
+            query_timeout: QUERY_TIMEOUT,
             confirmations: Vec::new(),
             confirmed: Vec::new(),
         }
+    }
+
+    /// Waits for etcd as long as a lease with this TTL allows.
+    pub fn set_lease_ttl(&mut self, ttl: Duration) {
+        self.query_timeout = QUERY_TIMEOUT + Timeouts::for_ttl(ttl).extension();
     }
 
     /// Goes on with other settings. A try that is under way ends by those it began with.
@@ -211,7 +218,7 @@ impl Fencing {
     /// When to call [`Self::go_on`] again.
     pub fn deadline(&self) -> Option<Instant> {
         let question = match self.asked {
-            Some((.., since)) => Some(since + SILENCE),
+            Some((.., since)) => Some(since + self.query_timeout),
             None => self.wanted().map(|_| self.ask_at),
         };
         let shot = self.shot.as_ref().and_then(Shot::deadline);
@@ -287,7 +294,7 @@ impl Fencing {
             self.own.go_on(now, &self.takeover, node, next_call, out);
         }
         self.unwanted.take_if(|call| call.is_given_up(now, out));
-        if self.asked.is_some_and(|(.., since)| since + SILENCE <= now) {
+        if self.asked.is_some_and(|(.., since)| since + self.query_timeout <= now) {
             self.miss(now);
         }
         self.answer_operators(now);

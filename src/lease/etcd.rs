@@ -5,15 +5,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::error::{self, Kind};
 use super::{Finding, LeaseId, Question, login, marks, requests};
 
 /// An answer: its HTTP status, and what it says.
 pub type Reply = (u16, Value);
-
-/// What etcd says of a lease that has ended.
-const NO_LEASE: &str = "requested lease not found";
-/// What it says of one that it has.
-pub(super) const LEASE_IS_THERE: &str = "lease already exists";
 
 /// What a question is about.
 #[derive(Clone, Copy, Debug)]
@@ -28,30 +24,36 @@ pub struct Subject<'a> {
     pub mark: Option<&'a str>,
 }
 
-/// Whether this is what the etcd of this `cluster` has to say, or any while none is known. Another member is worth a question
-/// when this one has no leader or no JSON gateway, or when something else stands in its place.
+/// Accepts a response if it comes from the etcd `cluster`, or reports an error on which all members agree. A null `cluster`
+/// is set by the first response.
 ///
 /// # Errors
-/// Why it is not.
-pub fn heed(reply: Reply, cluster: &mut Value) -> Result<Reply, String> {
-    let (status, said) = &reply;
-    if *status == 200 {
-        let theirs = &said.get("result").unwrap_or(said)["header"]["cluster_id"];
-        if theirs.is_null() {
-            return Err("an answer that is none of etcd's".to_owned());
-        }
-        if cluster.is_null() {
-            cluster.clone_from(theirs);
-        }
-        // Two of them would give the same address to two nodes.
-        let is_other = cluster != theirs;
-        return if is_other { Err("it belongs to another etcd than before".to_owned()) } else { Ok(reply) };
+/// Another endpoint is worth trying: this one has no leader or no JSON gateway, or is not a member of the cluster.
+pub fn heed((status, body): Reply, cluster: &mut Value) -> Result<Reply, String> {
+    match error::kind(&body) {
+        None if status == 200 => {}
+        None | Some(Kind::Other) => return Err(refused(Ok((status, body)))),
+        // A streaming response can have status 200 and still contain an error.
+        Some(_) => return Ok((status.max(400), body)),
     }
-    if [NO_LEASE, LEASE_IS_THERE].iter().any(|what| says(said, what)) || login::is_meant(&reply) {
-        Ok(reply)
+    let theirs = &body.get("result").unwrap_or(&body)["header"]["cluster_id"];
+    if theirs.is_null() {
+        return Err("an answer that is none of etcd's".to_owned());
+    }
+    if cluster.is_null() {
+        cluster.clone_from(theirs);
+    }
+    // Two clusters would grant the same VIP to two nodes.
+    if cluster == theirs {
+        Ok((status, body))
     } else {
-        Err(refused(Ok(reply)))
+        Err("it belongs to another etcd than before".to_owned())
     }
+}
+
+/// Whether a request to `path` must be committed to the disks of a quorum, which takes longer than a read.
+pub fn is_write(path: &str) -> bool {
+    !matches!(path, "/v3/kv/range" | "/v3/lease/keepalive")
 }
 
 /// Asks a question; `post` sends one request, which is JSON, and brings the answer, or says why there is none.
@@ -66,14 +68,10 @@ pub fn ask(
         Question::Take(id) => take(id, subject, post),
         Question::Renew(id) => renew(id, subject, post),
         Question::Marks | Question::Mark(_) | Question::Unmark(_) => marks::ask(question, subject, post),
-        Question::Return(id) => match marks::forget(id, subject, post)
-            .and_then(|()| post("/v3/lease/revoke", format!(r#"{{"ID":"{}"}}"#, id.0)))
-        {
-            Ok((200, _)) => Ok(Finding::Free),
-            // It has ended by itself.
-            Ok((_, said)) if says(&said, NO_LEASE) => Ok(Finding::Free),
-            other => Err(refused(other)),
-        },
+        Question::Return(id) => {
+            marks::forget(id, subject, post).and_then(|()| revoke(id, post)).map(|()| Finding::Free)
+        }
+        Question::Probe(id) => probe(id, subject, post),
     };
     found.unwrap_or_else(Finding::Unknown)
 }
@@ -110,21 +108,50 @@ fn key_in<'r>(range: &'r Value, subject: Subject<'_>) -> Option<&'r Value> {
     range["kvs"].as_array()?.iter().find(|one| !requests::is_one(one, subject))
 }
 
-fn take(
-    id: LeaseId,
-    subject: Subject<'_>,
-    post: &mut dyn FnMut(&str, String) -> Result<Reply, String>,
-) -> Result<Finding, String> {
-    let (lease, key, node) = (id.0, holder_key(subject), base64(subject.node));
-    let granted = post("/v3/lease/grant", format!(r#"{{"ID":"{lease}","TTL":"{}"}}"#, subject.ttl.as_secs()));
-    let ttl = match granted {
-        Ok((200, granted)) => seconds(&granted).ok_or("a lease without a time")?,
-        // Asked twice, since it was slow: nobody else has this number, and it may be about to end.
-        Ok((_, said)) if says(&said, LEASE_IS_THERE) => {
-            keep_alive(id, post)?.ok_or("the lease has just ended")?
+/// Sends one request and returns the response.
+pub(super) type Post<'p> = &'p mut dyn FnMut(&str, String) -> Result<Reply, String>;
+
+/// Grants a lease and returns its remaining time.
+fn grant(id: LeaseId, ttl: Duration, post: Post<'_>) -> Result<Duration, String> {
+    match post("/v3/lease/grant", format!(r#"{{"ID":"{}","TTL":"{}"}}"#, id.0, ttl.as_secs())) {
+        Ok((200, granted)) => Ok(seconds(&granted).ok_or("a lease without a time")?),
+        // An earlier attempt timed out but took effect, so the lease may be about to expire.
+        Ok((_, body)) if error::kind(&body) == Some(Kind::LeaseExists) => {
+            Ok(keep_alive(id, post)?.ok_or("the lease has just ended")?)
         }
-        other => return Err(refused(other)),
-    };
+        other => Err(refused(other)),
+    }
+}
+
+/// Revokes a lease. One that has expired counts as revoked.
+fn revoke(id: LeaseId, post: Post<'_>) -> Result<(), String> {
+    match post("/v3/lease/revoke", format!(r#"{{"ID":"{}"}}"#, id.0)) {
+        Ok((200, _)) => Ok(()),
+        Ok((_, body)) if error::kind(&body) == Some(Kind::LeaseNotFound) => Ok(()),
+        other => Err(refused(other)),
+    }
+}
+
+/// Sends the requests that acquire the lease, without changing any key. Returns the current holder.
+fn probe(id: LeaseId, subject: Subject<'_>, post: Post<'_>) -> Result<Finding, String> {
+    let holder = look(subject, post)?;
+    grant(id, subject.ttl, post)?;
+    // The comparison never succeeds, but etcd checks permissions and free space for the writes first.
+    let (lease, key, mark) = (id.0, holder_key(subject), marks::with_lease(id, subject));
+    let never = format!(r#"{{"key":"{key}","target":"LEASE","result":"EQUAL","lease":"{lease}"}}"#);
+    let put = format!(r#"{{"request_put":{{"key":"{key}","lease":"{lease}"}}}}"#);
+    let written = post("/v3/kv/txn", format!(r#"{{"compare":[{never}],"success":[{put}{mark}]}}"#));
+    // If this fails, the lease expires by itself, and no key is attached to it.
+    drop(revoke(id, post));
+    match written {
+        Ok((200, _)) => Ok(holder),
+        other => Err(refused(other)),
+    }
+}
+
+fn take(id: LeaseId, subject: Subject<'_>, post: Post<'_>) -> Result<Finding, String> {
+    let (lease, key, node) = (id.0, holder_key(subject), base64(subject.node));
+    let ttl = grant(id, subject.ttl, post)?;
     let is_free = format!(r#"{{"key":"{key}","target":"CREATE","result":"EQUAL","create_revision":"0"}}"#);
     let put = format!(r#"{{"request_put":{{"key":"{key}","value":"{node}","lease":"{lease}"}}}}"#);
     let mark = marks::with_lease(id, subject);
@@ -211,8 +238,11 @@ pub(super) fn refused(answer: Result<Reply, String>) -> String {
         Ok(answer) => answer,
         Err(why) => return why,
     };
-    if let Some(why) = error(&why) {
-        return short(why);
+    if let Some(message) = error::message(&why).map(short) {
+        return match error::kind(&why).and_then(Kind::explanation) {
+            Some(explanation) => format!("{message}: {explanation}"),
+            None => message,
+        };
     }
     // Some things are said in plain words.
     let line = why.as_str().and_then(|text| text.lines().next()).filter(|line| !line.trim().is_empty());
@@ -223,15 +253,6 @@ pub(super) fn refused(answer: Result<Reply, String>) -> String {
 /// What fits into a line of the log: nobody knows who has written it.
 fn short(text: &str) -> String {
     text.chars().filter(|one| !one.is_control()).take(200).collect()
-}
-
-/// Since 3.6 it has another name.
-fn error(said: &Value) -> Option<&str> {
-    said["error"].as_str().or_else(|| said["message"].as_str())
-}
-
-pub(super) fn says(said: &Value, what: &str) -> bool {
-    error(said).is_some_and(|error| error.contains(what))
 }
 
 pub(super) fn holder_key(subject: Subject<'_>) -> String {
@@ -353,6 +374,34 @@ mod tests {
         ] {
             assert_eq!(come_of(question, &answers), want, "{question:?} {answers:?}");
         }
+    }
+
+    #[test]
+    fn a_probe_succeeds_only_if_a_grant_and_a_write_do_and_revokes_its_lease() {
+        let range = ("/v3/kv/range", 200, r#"{"header":{}}"#);
+        let granted = ("/v3/lease/grant", 200, r#"{"TTL":"6"}"#);
+        let written = ("/v3/kv/txn", 200, "{}");
+        let revoked = ("/v3/lease/revoke", 200, "{}");
+        let probe = |answers: &[_]| come_of(Question::Probe(LeaseId(77)), answers);
+        assert_eq!(probe(&[range, granted, written, revoked]), Finding::Free);
+        assert_eq!(probe(&[range, granted, written, ("/v3/lease/revoke", 504, "{}")]), Finding::Free);
+
+        let full = ("/v3/lease/grant", 429, r#"{"message":"etcdserver: mvcc: database space exceeded"}"#);
+        let denied = ("/v3/kv/txn", 403, r#"{"message":"etcdserver: permission denied"}"#);
+        for (answers, cause) in
+            [(&[range, full][..], "NOSPACE"), (&[range, granted, denied, revoked], "readwrite")]
+        {
+            let finding = probe(answers);
+            assert!(matches!(&finding, Finding::Unknown(reason) if reason.contains(cause)), "{finding:?}");
+        }
+    }
+
+    #[test]
+    fn an_error_in_a_stream_with_status_200_is_an_error() {
+        let body =
+            serde_json::json!({"error": {"grpc_code": 16, "message": "etcdserver: invalid auth token"}});
+        let reply = heed((200, body), &mut Value::Null).unwrap();
+        assert!(reply.0 != 200 && login::is_needed(&reply), "{reply:?}");
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 
 use super::alone::Alone;
-use super::{Answer, Asker, Claim, Finding, LeaseId, Obstacle, Question, QuestionId};
+use super::{Answer, Asker, Claim, Finding, LeaseId, Obstacle, Question, QuestionId, Timeouts};
 use crate::config::model::{LeaseStore, StoreLoss};
 use crate::units::Instant;
 
@@ -22,10 +22,11 @@ const RENEWAL: Duration = Duration::from_secs(1);
 const AGAIN: Duration = Duration::from_millis(100);
 /// The same when somebody has had the lease for longer than one that is dead could.
 pub(super) const SELDOM: Duration = Duration::from_secs(1);
-/// An answer is not waited for any longer: whoever asks tries three servers for half a second each.
-const SILENCE: Duration = Duration::from_secs(2);
 /// How much later than promised a store may forget a lease.
 pub(super) const LATENESS: Duration = Duration::from_secs(5);
+
+/// The error for a query that has timed out.
+pub(super) const NO_RESPONSE: &str = "the etcd client process does not respond";
 
 /// What the node wants of its lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +75,10 @@ pub struct Lease {
     pub(super) obstacle: Obstacle,
     /// People were told that another node has the lease for so long.
     is_told: bool,
-    /// The same of a store that does not answer, until it has been of use again.
-    pub(super) is_missed: bool,
+    /// Since when requests to etcd have failed, and the latest error. A read alone does not end it: etcd may be full.
+    pub(super) outage: Option<(Instant, String)>,
+    /// The timeouts of the latest query.
+    timeouts: Timeouts,
     pub(super) alone: Alone,
     /// Who asks for it.
     pub(super) asker: Option<Asker>,
@@ -100,7 +103,8 @@ impl Lease {
             since: Instant::ZERO,
             obstacle: Obstacle::Unasked,
             is_told: false,
-            is_missed: false,
+            outage: None,
+            timeouts: Timeouts::for_ttl(ttl),
             alone: Alone::new(on_loss),
             asker: None,
             unused: None,
@@ -145,7 +149,30 @@ impl Lease {
 
     /// Whether the store is needed and has not been of use.
     pub fn is_silent(&self) -> bool {
-        self.is_missed && self.wants_to_ask()
+        self.outage.is_some() && self.wants_to_ask()
+    }
+
+    /// Whether etcd has granted the lease to this node, and the grant is still valid.
+    pub fn is_granted(&self) -> bool {
+        self.until.is_some() && !self.is_alone()
+    }
+
+    /// Returns the etcd error that keeps this node from holding the lease, and when the errors began.
+    pub fn outage(&self) -> Option<&(Instant, String)> {
+        self.outage.as_ref().filter(|_| self.wants_to_ask() && !self.is_granted())
+    }
+
+    /// Returns the timeouts of the query that [`Self::go_on`] returned last.
+    pub fn timeouts(&self) -> Timeouts {
+        self.timeouts
+    }
+
+    /// Records that the query sent at `asked` has failed.
+    fn record_failure(&mut self, now: Instant, asked: Instant, error: String) {
+        let since = self.outage.as_ref().map_or(now, |(since, _)| *since);
+        self.outage = Some((since, error.clone()));
+        self.obstacle = Obstacle::Silence(error);
+        self.alone.is_missed(asked);
     }
 
     /// Whether another node has had it for longer than one that is dead could, and is not heard here.
@@ -156,7 +183,7 @@ impl Lease {
     /// When to call [`Self::go_on`] again.
     pub fn deadline(&self) -> Option<Instant> {
         let next = match self.asked {
-            Some((.., since)) => Some(since + SILENCE),
+            Some((.., since)) => Some(since + self.timeouts.response()),
             None => self.wants_to_ask().then_some(self.ask_at),
         };
         self.until.into_iter().chain(next).chain(self.alone_at()).min()
@@ -228,7 +255,7 @@ impl Lease {
                         info!("({}) the lease is ours", self.name);
                     }
                     (self.until, self.granted) = (Some(until), ttl);
-                    (self.obstacle, self.is_missed) = (Obstacle::Turn, false);
+                    (self.obstacle, self.outage) = (Obstacle::Turn, None);
                     (self.renewed, self.ask_at) = (answer.sent, answer.sent + RENEWAL);
                     self.is_told = false;
                     self.alone.is_granted(until);
@@ -250,11 +277,10 @@ impl Lease {
             (Question::Request(..), Finding::HeldBy(node)) => self.is_requested(now, node),
             (Question::Request(..), Finding::Free) => self.is_unused(now),
             (_, Finding::Unknown(why)) => {
-                if !std::mem::replace(&mut self.is_missed, true) {
+                if self.outage.is_none() {
                     warn!("({}) the store does not answer: {why}", self.name);
                 }
-                self.obstacle = Obstacle::Silence(why);
-                self.alone.is_missed(asked);
+                self.record_failure(now, asked, why);
                 if self.is_alone() {
                     (self.ask_at, self.renewed) = (now + SELDOM, answer.sent);
                 } else if matches!(question, Question::Request(..)) {
@@ -267,7 +293,8 @@ impl Lease {
             | (Question::Look | Question::Request(..) | Question::Return(_), Finding::Ours(_))
             | (_, Finding::Wanted(..)) => {}
             // Those are no questions of a lease.
-            (Question::Marks | Question::Mark(_) | Question::Unmark(_), _) | (_, Finding::Marked(_)) => {}
+            (Question::Marks | Question::Mark(_) | Question::Unmark(_) | Question::Probe(_), _)
+            | (_, Finding::Marked(_)) => {}
         }
         self.alone.hears_another = false;
     }
@@ -288,7 +315,7 @@ impl Lease {
                 warn!("({}) {node} has the lease, and its adverts are not heard here", self.name);
             }
         }
-        (self.obstacle, self.is_missed) = (Obstacle::Holder(node), false);
+        (self.obstacle, self.outage) = (Obstacle::Holder(node), None);
     }
 
     /// Takes the next step; what is to be asked, if anything. `fresh` makes a number that no lease has ever had.
@@ -314,12 +341,11 @@ impl Lease {
             info!("({}) returning the lease", self.name);
             (self.asked, self.ask_at) = (None, now);
         }
-        if let Some((_, question, asked)) = self.asked.take_if(|(.., since)| *since + SILENCE <= now) {
+        let timeout = self.timeouts.response();
+        if let Some((_, question, asked)) = self.asked.take_if(|(.., since)| *since + timeout <= now) {
             warn!("({}) no answer to {question:?}", self.name);
-            self.obstacle = Obstacle::Silence("whoever asks it does not answer".to_owned());
-            self.is_missed = true;
+            self.record_failure(now, asked, NO_RESPONSE.to_owned());
             self.ask_at = now;
-            self.alone.is_missed(asked);
         }
         self.do_without(now, &mut fresh);
         if self.asked.is_some() || !self.wants_to_ask() || now < self.ask_at {
@@ -339,6 +365,9 @@ impl Lease {
                 Wish::Serve(_) | Wish::Keep | Wish::Leave => Question::Look,
             },
         };
+        // After a reload, the lease that is held may be much shorter than the configured TTL.
+        let timeouts = Timeouts::for_ttl(self.ttl);
+        self.timeouts = self.until.map_or(timeouts, |until| timeouts.within(until.since(now)));
         let number = QuestionId::fresh(next);
         self.asked = Some((number, question, now));
         Some((number, question))

@@ -316,9 +316,10 @@ fn a_successor_goes_on_with_what_its_predecessor_had() {
 fn each_outage_of_the_store_is_told_once_and_one_that_is_full_once_as_well() {
     let mut desk = Desk::held();
     for ms in [1_002, 2_004] {
-        assert!(!desk.lease.is_missed);
+        assert!(!desk.lease.is_silent());
         desk.ask(ms, SERVE, unknown());
-        assert!(desk.lease.is_missed);
+        assert!(desk.lease.is_silent());
+        assert_eq!(desk.lease.outage(), None, "the lease is still valid");
         desk.ask(ms + 102, SERVE, Finding::Ours(TTL));
         desk.lease.ask_at = at(2_004);
     }
@@ -327,7 +328,25 @@ fn each_outage_of_the_store_is_told_once_and_one_that_is_full_once_as_well() {
     desk.ask(2, SERVE, unknown());
     assert_eq!(desk.ask(104, SERVE, Finding::Free), Question::Return(LeaseId(1)));
     assert_eq!(desk.ask(106, SERVE, Finding::Free), Question::Look);
-    assert!(desk.lease.is_missed, "it can be read, which is of no use");
+    assert_eq!(desk.lease.outage(), Some(&(at(4), "no".to_owned())), "a successful read does not end it");
+}
+
+#[test]
+fn timeouts_scale_with_the_ttl_but_leave_time_to_retry_a_renewal() {
+    let long = Duration::from_secs(40);
+    let mut desk = Desk::new();
+    desk.lease.reconfigure(long, StoreLoss::Release);
+    desk.ask(0, SERVE, Finding::Free);
+    let (to, _) = desk.step(2, SERVE).unwrap();
+    assert_eq!(desk.step(9_000, SERVE), None);
+    desk.lease.hear(at(9_000), Answer { to, sent: at(2), finding: Finding::Ours(long) });
+    assert_eq!(desk.lease.until(), Some(at(38_002)));
+
+    // The lease that was granted before this reload still expires after 6 s.
+    let mut desk = Desk::held();
+    desk.lease.reconfigure(long, StoreLoss::Release);
+    desk.step(1_002, SERVE).unwrap();
+    assert_eq!(desk.lease.deadline(), Some(at(3_002)));
 }
 
 #[test]

@@ -1,84 +1,72 @@
-//! What is said to an etcd that has users: a name and a password for a token, which goes with every request until it is over.
+//! Authentication with etcd: a user name and a password are exchanged for a token, which accompanies every request.
 
-use serde::Serialize;
+use serde_json::json;
 
-use super::etcd::{Reply, refused, says};
+use super::error::{self, Kind};
+use super::etcd::{Reply, refused};
 
-/// Where it is asked for a token.
+/// The path of the login request.
 pub const PATH: &str = "/v3/auth/authenticate";
 
-/// What etcd says to a request without a token, or with one that counts no more.
-const WHO_ASKS: [&str; 3] = ["user name is empty", "invalid auth token", "revision of auth store is old"];
-
-/// What it says to a wrong password, wherever it is asked.
-const REFUSED: &str = "authentication failed";
-
-/// What it says to who may not do that.
-const DENIED: &str = "permission denied";
-
-/// Whether this is about who asks, which all members of an etcd see alike.
-pub(super) fn is_meant(reply: &Reply) -> bool {
-    is_needed(reply) || is_denied(reply) || says(&reply.1, REFUSED)
+/// The result of a login to which etcd responded.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Login {
+    /// The token for further requests.
+    Accepted(String),
+    /// Authentication is disabled, so requests must carry no token.
+    NotNeeded,
+    /// etcd's reason for rejecting the login.
+    Rejected(String),
 }
 
-/// Whether the role of who asks does not have all of these keys.
-pub(super) fn is_denied((_, said): &Reply) -> bool {
-    says(said, DENIED)
+/// Whether the user's roles do not cover all keys of the request.
+pub(super) fn is_denied((_, body): &Reply) -> bool {
+    error::kind(body) == Some(Kind::PermissionDenied)
 }
 
-/// Whether etcd wants to know first who asks. One that has no users yet never does.
-pub fn is_needed((_, said): &Reply) -> bool {
-    WHO_ASKS.iter().any(|what| says(said, what))
+/// Whether the request must be repeated with a new token.
+pub fn is_needed((_, body): &Reply) -> bool {
+    error::kind(body) == Some(Kind::LoginRequired)
 }
 
-/// Asks for a token; `post` sends one request.
+/// Logs in. `post` sends one request.
 ///
 /// # Errors
-/// Why there is none.
+/// etcd did not respond.
 pub fn log_in(
     name: &str,
     password: &str,
     post: impl FnOnce(&str, &str) -> Result<Reply, String>,
-) -> Result<String, String> {
-    #[derive(Serialize)]
-    struct Login<'a> {
-        name: &'a str,
-        password: &'a str,
+) -> Result<Login, String> {
+    let reply = post(PATH, &json!({"name": name, "password": password}).to_string())?;
+    if error::kind(&reply.1) == Some(Kind::AuthDisabled) {
+        return Ok(Login::NotNeeded);
     }
-    let words = serde_json::to_vec(&Login { name, password }).map_err(|error| error.to_string())?;
-    let reply = post(PATH, &String::from_utf8_lossy(&words))?;
-    let token = reply.1["token"].as_str().filter(|_| reply.0 == 200);
-    // It becomes a line of a request.
-    let token = token.filter(|token| token.bytes().all(|byte| byte.is_ascii_graphic())).map(str::to_owned);
-    token.ok_or_else(|| refused(Ok(reply)))
+    // The token becomes an HTTP header, so it must not contain line breaks.
+    let is_valid = |token: &&str| reply.0 == 200 && token.bytes().all(|byte| byte.is_ascii_graphic());
+    let token = reply.1["token"].as_str().filter(is_valid).map(str::to_owned);
+    Ok(token.map_or_else(|| Login::Rejected(refused(Ok(reply))), Login::Accepted))
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-
     use super::*;
 
     #[test]
-    fn etcd_is_told_who_asks_when_it_wants_to_know() {
-        for (status, said, wants) in [
-            (400, r#"{"error":"etcdserver: user name is empty","code":3}"#, true),
-            (401, r#"{"message":"etcdserver: invalid auth token","code":16}"#, true),
-            (403, r#"{"error":"etcdserver: permission denied","code":7}"#, false),
-            (200, r#"{"header":{}}"#, false),
+    fn a_login_yields_a_token_or_the_reason_for_its_rejection() {
+        let rejected = |reason: &str| Login::Rejected(reason.to_owned());
+        for (status, body, expected) in [
+            (200, json!({"token": "YMHP.16"}), Login::Accepted("YMHP.16".to_owned())),
+            (200, json!({"token": "a\r\nb: c"}), rejected("HTTP status 200")),
+            (400, json!({"error": "authentication failed"}), rejected("authentication failed")),
+            (412, json!({"error": "etcdserver: authentication is not enabled"}), Login::NotNeeded),
         ] {
-            assert_eq!(is_needed(&(status, serde_json::from_str(said).unwrap())), wants, "{said}");
-        }
-        let come_of = |status: u16, said: &str| {
-            log_in("vrrpd", "a \"word\"", |path, words| {
+            let login = log_in("vrrpd", "a \"word\"", |path, request| {
                 assert_eq!(path, "/v3/auth/authenticate");
-                assert_eq!(words, r#"{"name":"vrrpd","password":"a \"word\""}"#);
-                Ok((status, serde_json::from_str::<Value>(said).unwrap()))
-            })
-        };
-        assert_eq!(come_of(200, r#"{"token":"YMHP.16"}"#), Ok("YMHP.16".to_owned()));
-        assert_eq!(come_of(200, r#"{"token":"a\r\nb: c"}"#), Err("HTTP status 200".to_owned()));
-        let wrong = r#"{"error":"etcdserver: authentication failed, invalid user ID or password"}"#;
-        assert!(come_of(400, wrong).unwrap_err().contains("invalid user ID or password"));
+                assert_eq!(request, r#"{"name":"vrrpd","password":"a \"word\""}"#);
+                Ok((status, body))
+            });
+            assert_eq!(login, Ok(expected));
+        }
     }
 }

@@ -5,6 +5,7 @@
 //! Never here: the election, sockets, clocks, random numbers.
 
 mod alone;
+mod error;
 pub mod etcd;
 #[expect(clippy::module_inception, reason = "the room is named after its one owner")]
 mod lease;
@@ -12,6 +13,7 @@ pub mod login;
 mod marks;
 mod probe;
 mod requests;
+mod timeouts;
 
 use std::fmt;
 use std::net::IpAddr;
@@ -21,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub use lease::{Lease, Wish};
 pub use probe::Probe;
+pub use timeouts::Timeouts;
 
 use crate::units::{Instant, Priority};
 
@@ -86,6 +89,8 @@ pub enum Question {
     Mark(LeaseId),
     /// Who had that lease does not any more.
     Unmark(LeaseId),
+    /// Like `Look`, but also tests that the lease could be acquired: grants a lease with this ID and revokes it again.
+    Probe(LeaseId),
 }
 
 impl Question {

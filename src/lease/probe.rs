@@ -1,42 +1,54 @@
-//! A node that waits tries its store before its turn comes: a wrong certificate, password or address is to be known by then.
+//! Tests regularly that etcd would grant the lease, so that a wrong certificate, password, role or endpoint, or a full etcd,
+//! is reported before a failover depends on it.
 
 use std::time::Duration;
 
 use tracing::{info, warn};
 
-use super::{Answer, Finding, Lease, Obstacle, Question, QuestionId};
+use super::lease::NO_RESPONSE;
+use super::{Answer, Finding, Lease, LeaseId, Obstacle, Question, QuestionId, Timeouts};
 use crate::units::Instant;
 
-/// Between two tries.
+/// Time between successful probes.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// From one that came to nothing to the next: by then an etcd has elected its leader.
-const AGAIN: Duration = Duration::from_secs(5);
-/// An answer is not waited for any longer.
-const SILENCE: Duration = Duration::from_secs(2);
+/// Time from a failed probe to the next. An etcd leader election is over by then.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What is known of a store that nobody needs yet.
+/// The probes of one lease. They run on a backup and on the holder, and pause while the node acquires or returns the lease.
 #[derive(Clone, Debug)]
 pub struct Probe {
-    asked: Option<(QuestionId, Instant)>,
-    /// When to ask next.
-    ask_at: Instant,
-    /// The last try came to nothing.
-    is_doubted: bool,
+    /// The probe in progress and its deadline.
+    pending: Option<(QuestionId, Instant)>,
+    next_at: Instant,
+    is_paused: bool,
+    /// The previous attempt failed, so the next failure is reported.
+    has_failed: bool,
     fault: Option<(Instant, String)>,
-    /// How often in a row nobody had the lease. Once means little: the master may have changed just then.
+    /// The latest result, unless [`Self::request`] has discarded it.
+    result: Option<Result<(), String>>,
+    /// Consecutive probes that found the lease free. A single one may have coincided with a failover.
     free: u8,
-    /// A master is heard.
+    /// This node receives adverts from a master.
     follows: bool,
 }
 
 impl Default for Probe {
     fn default() -> Self {
-        Self { asked: None, ask_at: Instant::ZERO, is_doubted: false, fault: None, free: 0, follows: false }
+        Self {
+            pending: None,
+            next_at: Instant::ZERO,
+            is_paused: false,
+            has_failed: false,
+            fault: None,
+            result: None,
+            free: 0,
+            follows: false,
+        }
     }
 }
 
 impl Probe {
-    /// Why the store would be of no use, and since when that is known.
+    /// Returns why etcd would not grant the lease, and since when, after two consecutive failures.
     pub fn fault(&self) -> Option<&(Instant, String)> {
         self.fault.as_ref()
     }
@@ -49,105 +61,123 @@ impl Probe {
     /// A master is heard, or none. That the lease was free before one came says nothing about that one.
     pub fn follow(&mut self, now: Instant, follows: bool) {
         if !std::mem::replace(&mut self.follows, follows) && follows && self.free > 0 {
-            (self.free, self.ask_at) = (0, now);
+            (self.free, self.next_at) = (0, now);
         }
     }
 
-    /// The store, or how it is asked, is another one.
+    /// Discards the probe in progress and starts another, because the etcd settings have changed.
     pub fn ask_again(&mut self) {
-        (self.asked, self.ask_at) = (None, Instant::ZERO);
+        (self.pending, self.next_at) = (None, Instant::ZERO);
     }
 
-    /// When to call [`Self::go_on`] again for this lease.
+    /// Requests a new [`Self::result`]. A probe starts at once, unless one is in progress.
+    pub fn request(&mut self, now: Instant) {
+        (self.result, self.next_at) = (None, now);
+    }
+
+    /// Returns the latest result, or `None` while a requested probe is outstanding.
+    pub fn result(&self) -> Option<&Result<(), String>> {
+        self.result.as_ref()
+    }
+
+    /// Returns when [`Self::go_on`] is due.
     pub fn deadline(&self, lease: &Lease) -> Option<Instant> {
-        let next = self.asked.map_or(self.ask_at, |(_, since)| since + SILENCE);
-        is_idle(lease).then_some(next)
+        may_probe(lease).then_some(self.pending.map_or(self.next_at, |(_, deadline)| deadline))
     }
 
-    /// What is to be asked, if anything, beside the lease of this takeover: nothing while that has questions of its own.
+    /// Returns the probe to send, if one is due. `fresh` returns a lease ID that has never been used.
     pub fn go_on(
         &mut self,
         now: Instant,
-        takeover: &str,
         lease: &Lease,
         next: &mut u32,
+        fresh: impl FnOnce() -> LeaseId,
     ) -> Option<(QuestionId, Question)> {
-        if !is_idle(lease) {
-            (self.asked, self.is_doubted, self.ask_at, self.free) = (None, lease.is_silent(), now, 0);
-            if is_heard(lease) {
-                self.ask_at = now + INTERVAL;
-                self.is_of_use(takeover);
+        let takeover = &lease.name;
+        if !may_probe(lease) {
+            (self.pending, self.next_at, self.free) = (None, now, 0);
+            (self.is_paused, self.has_failed) = (true, lease.is_silent());
+            if is_answered(lease) {
+                self.clear_fault(takeover);
             }
             return None;
         }
-        if self.asked.take_if(|(_, since)| *since + SILENCE <= now).is_some() {
-            self.fails(now, takeover, "whoever asks it does not answer".to_owned());
+        // Acquiring the lease has proved everything that a probe would.
+        if std::mem::take(&mut self.is_paused) && lease.is_granted() {
+            self.record_success(now + INTERVAL, takeover);
         }
-        if self.asked.is_some() || now < self.ask_at {
+        if self.pending.take_if(|(_, deadline)| *deadline <= now).is_some() {
+            self.record_failure(now, takeover, NO_RESPONSE.to_owned());
+        }
+        if self.pending.is_some() || now < self.next_at {
             return None;
         }
         let id = QuestionId::fresh(next);
-        self.asked = Some((id, now));
-        Some((id, Question::Look))
+        self.pending = Some((id, now + Timeouts::for_ttl(lease.ttl).response()));
+        Some((id, Question::Probe(fresh())))
     }
 
-    /// The store has answered; whether that was asked here.
+    /// Processes a response. Returns whether it belongs to this probe.
     pub fn hear(&mut self, now: Instant, takeover: &str, answer: &Answer) -> bool {
-        if self.asked.take_if(|(id, _)| *id == answer.to).is_none() {
+        if self.pending.take_if(|(id, _)| *id == answer.to).is_none() {
             return false;
         }
-        if let Finding::Unknown(why) = &answer.finding {
-            self.fails(now, takeover, why.clone());
+        if let Finding::Unknown(error) = &answer.finding {
+            self.record_failure(now, takeover, error.clone());
         } else {
             self.free = if answer.finding == Finding::Free { self.free.saturating_add(1) } else { 0 };
-            self.ask_at = now + if self.free == 1 { AGAIN } else { INTERVAL };
-            self.is_of_use(takeover);
+            self.record_success(now + if self.free == 1 { RETRY_INTERVAL } else { INTERVAL }, takeover);
         }
         true
     }
 
-    fn is_of_use(&mut self, takeover: &str) {
-        self.is_doubted = false;
+    fn record_success(&mut self, next_at: Instant, takeover: &str) {
+        (self.result, self.next_at, self.has_failed) = (Some(Ok(())), next_at, false);
+        self.clear_fault(takeover);
+    }
+
+    fn clear_fault(&mut self, takeover: &str) {
         if self.fault.take().is_some() {
             info!("({takeover}) the store answers again");
         }
     }
 
-    fn fails(&mut self, now: Instant, takeover: &str, why: String) {
-        if !std::mem::replace(&mut self.is_doubted, true) {
-            self.ask_at = now + AGAIN;
+    fn record_failure(&mut self, now: Instant, takeover: &str, error: String) {
+        (self.result, self.next_at) = (Some(Err(error.clone())), now + RETRY_INTERVAL);
+        if !std::mem::replace(&mut self.has_failed, true) {
             return;
         }
-        self.ask_at = now + INTERVAL;
         match &mut self.fault {
-            Some((_, known)) => *known = why,
+            Some((_, known)) => *known = error,
             None => {
-                warn!("({takeover}) the store does not answer: {why}; this node could not get its lease");
-                self.fault = Some((now, why));
+                warn!("({takeover}) the store does not answer: {error}; this node could not get its lease");
+                self.fault = Some((now, error));
             }
         }
     }
 }
 
-/// Whether the node wants nothing of its store.
-fn is_idle(lease: &Lease) -> bool {
-    lease.deadline().is_none()
+/// Whether the node holds the lease or does not need it.
+fn may_probe(lease: &Lease) -> bool {
+    lease.is_granted() || lease.deadline().is_none()
 }
 
-/// Whether the node knows from its store how its lease stands. While it only waits for the end of a question nobody can tell.
-fn is_heard(lease: &Lease) -> bool {
-    !lease.is_silent()
-        && match lease.obstacle() {
-            Some((_, obstacle)) => !matches!(obstacle, Obstacle::Unasked | Obstacle::Silence(_)),
-            None => lease.until().is_some() && !lease.is_alone(),
-        }
+/// Whether the node is waiting for the lease and etcd responds to its queries.
+fn is_answered(lease: &Lease) -> bool {
+    let is_known =
+        |(_, obstacle): (_, &Obstacle)| !matches!(obstacle, Obstacle::Unasked | Obstacle::Silence(_));
+    !lease.is_silent() && lease.obstacle().is_some_and(is_known)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::config::model::StoreLoss;
-    use crate::lease::{LeaseId, Wish};
+    use crate::lease::Wish;
+
+    fn fresh() -> LeaseId {
+        LeaseId(9)
+    }
 
     const fn at(seconds: u64) -> Instant {
         Instant::from_nanos((1_000 + seconds) * 1_000_000_000)
@@ -163,14 +193,14 @@ mod tests {
             (60, unknown("an election"), None, 65),
             (65, Finding::HeldBy("10.0.0.1".to_owned()), None, 125),
             (125, unknown("a certificate"), None, 130),
-            (130, unknown("a certificate"), Some((130, "a certificate")), 190),
-            (190, unknown("a password"), Some((130, "a password")), 250),
-            (250, Finding::HeldBy("10.0.0.1".to_owned()), None, 310),
+            (130, unknown("a certificate"), Some((130, "a certificate")), 135),
+            (135, unknown("a password"), Some((130, "a password")), 140),
+            (140, Finding::HeldBy("10.0.0.1".to_owned()), None, 200),
         ] {
             let before = at(seconds) - Duration::from_nanos(1);
-            assert!(seconds == 0 || probe.go_on(before, "web", &lease, &mut questions).is_none());
-            let (to, question) = probe.go_on(at(seconds), "web", &lease, &mut questions).unwrap();
-            assert_eq!(question, Question::Look);
+            assert!(seconds == 0 || probe.go_on(before, &lease, &mut questions, fresh).is_none());
+            let (to, question) = probe.go_on(at(seconds), &lease, &mut questions, fresh).unwrap();
+            assert_eq!(question, Question::Probe(fresh()));
             assert!(!probe.hear(
                 at(seconds),
                 "web",
@@ -183,10 +213,10 @@ mod tests {
             );
             assert_eq!(probe.deadline(&lease), Some(at(next)));
         }
-        probe.go_on(at(310), "web", &lease, &mut questions).unwrap();
-        assert_eq!(probe.deadline(&lease), Some(at(312)));
-        assert_eq!(probe.go_on(at(312), "web", &lease, &mut questions), None);
-        assert_eq!(probe.deadline(&lease), Some(at(317)), "no answer is none");
+        probe.go_on(at(200), &lease, &mut questions, fresh).unwrap();
+        assert_eq!(probe.deadline(&lease), Some(at(202)));
+        assert_eq!(probe.go_on(at(202), &lease, &mut questions, fresh), None);
+        assert_eq!(probe.deadline(&lease), Some(at(207)), "no answer is none");
     }
 
     #[test]
@@ -200,12 +230,32 @@ mod tests {
             (2, Finding::HeldBy("10.0.0.1".to_owned()), false),
         ] {
             let (to, _) = lease.go_on(at(seconds), serve, &mut questions, || LeaseId(1)).unwrap();
-            assert_eq!(probe.go_on(at(seconds), "web", &lease, &mut questions), None);
+            assert_eq!(probe.go_on(at(seconds), &lease, &mut questions, fresh), None);
             assert!(probe.fault().is_some());
             lease.hear(at(seconds), Answer { to, sent: at(seconds), finding });
-            assert_eq!(probe.go_on(at(seconds), "web", &lease, &mut questions), None);
+            assert_eq!(probe.go_on(at(seconds), &lease, &mut questions, fresh), None);
             assert_eq!((probe.fault().is_some(), probe.deadline(&lease)), (is_faulty, None));
         }
+    }
+
+    #[test]
+    fn the_holder_probes_a_minute_after_its_grant_or_on_request() {
+        let (mut probe, mut questions) = (Probe::default(), 0);
+        let ttl = Duration::from_secs(60);
+        let mut lease = Lease::new("web", ttl, StoreLoss::Release);
+        for finding in [Finding::Free, Finding::Ours(ttl)] {
+            let (to, _) = lease.go_on(at(0), Wish::Serve(Duration::ZERO), &mut questions, fresh).unwrap();
+            assert_eq!(probe.go_on(at(0), &lease, &mut questions, fresh), None);
+            lease.hear(at(0), Answer { to, sent: at(0), finding });
+        }
+        assert_eq!(probe.go_on(at(0), &lease, &mut questions, fresh), None);
+        assert_eq!(probe.deadline(&lease), Some(at(60)));
+
+        probe.request(at(1));
+        let (to, _) = probe.go_on(at(1), &lease, &mut questions, fresh).unwrap();
+        assert_eq!(probe.result(), None);
+        probe.hear(at(9), "web", &Answer { to, sent: at(1), finding: Finding::Unknown("full".to_owned()) });
+        assert_eq!(probe.result(), Some(&Err("full".to_owned())));
     }
 
     #[test]
@@ -215,7 +265,7 @@ mod tests {
         probe.fault = Some((at(0), "a certificate".to_owned()));
         for wish in [Wish::Serve(Duration::ZERO), Wish::Leave] {
             lease.go_on(at(1), wish, &mut questions, || LeaseId(1));
-            assert_eq!(probe.go_on(at(1), "web", &lease, &mut questions), None);
+            assert_eq!(probe.go_on(at(1), &lease, &mut questions, fresh), None);
             assert!(probe.fault().is_some(), "{wish:?}");
         }
     }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde_json::Value;
 use tracing::info;
 
-use super::etcd::{LEASE_IS_THERE, Reply, Subject, base64, holder, holder_key, plain, refused, says};
+use super::error::{self, Kind};
+use super::etcd::{Post, Subject, base64, holder, holder_key, plain, refused};
 use super::lease::{LATENESS, Lease, SELDOM, Wish};
 use super::{Asker, Claim, Finding, LeaseId, Obstacle, login};
 use crate::config::model::StoreLoss;
@@ -49,7 +50,7 @@ impl Lease {
             info!("({}) {node} has the lease, and is asked to leave", self.name);
         }
         (self.obstacle, self.ask_at) = (Obstacle::Asked(node), now + AGAIN);
-        (self.is_missed, self.unused) = (false, None);
+        (self.outage, self.unused) = (None, None);
     }
 
     /// Nobody has the lease, though a worse node serves. It may have lost it a moment ago, or serve on while it does not reach the
@@ -63,11 +64,9 @@ impl Lease {
         let is_over = is_replaced && now.since(since) > self.ttl + LATENESS;
         (self.obstacle, self.ask_at) =
             if is_over { (Obstacle::Turn, now) } else { (Obstacle::Unused(is_replaced), now + SELDOM) };
-        self.is_missed = false;
+        self.outage = None;
     }
 }
-
-type Post<'p> = &'p mut dyn FnMut(&str, String) -> Result<Reply, String>;
 
 /// Asks who has the lease to leave, if anybody has it.
 pub(super) fn ask(
@@ -80,7 +79,7 @@ pub(super) fn ask(
     match post("/v3/lease/grant", format!(r#"{{"ID":"{lease}","TTL":"{LASTS}"}}"#)) {
         Ok((200, _)) => {}
         // Asked twice, since it was slow.
-        Ok((_, said)) if says(&said, LEASE_IS_THERE) => {}
+        Ok((_, said)) if error::kind(&said) == Some(Kind::LeaseExists) => {}
         other => return Err(refused(other)),
     }
     let is_held =

@@ -11,8 +11,6 @@ use crate::lease::{Answer, Asker, Finding, LeaseId, Mark, Question};
 use crate::units::{IfIndex, Instant};
 use crate::vrrp::InterfaceAddress;
 
-/// Who asks has tried every member by then.
-const PATIENCE: Duration = Duration::from_millis(1_500);
 /// How long one question may be under way and still have an effect.
 const LATEST: Duration = Duration::from_secs(4);
 /// How long a request that somebody leaves is known.
@@ -34,6 +32,10 @@ pub struct Store {
     pub cut: Vec<usize>,
     /// Nobody reaches it.
     pub is_away: bool,
+    /// The NOSPACE alarm is active: leases are renewed and revoked, but none is granted.
+    pub is_full: bool,
+    /// Extra time that every query takes.
+    pub latency: Duration,
     /// Until when it elects a leader.
     electing_until: Option<Instant>,
     /// With their ends, and for how long each was granted.
@@ -52,7 +54,7 @@ impl Store {
     /// Whether it answers every host, and in time.
     pub fn serves_all(&self, now: Instant) -> bool {
         let elects = self.electing_until.is_some_and(|until| until > now);
-        !self.is_away && !elects && self.cut.is_empty() && self.trouble == 0
+        !self.is_away && !self.is_full && !elects && self.cut.is_empty() && self.trouble == 0
     }
 
     /// What it answers; time goes by for everybody but a frozen host.
@@ -62,6 +64,11 @@ impl Store {
         self.requests.retain(|(.., ends)| *ends > now);
         let holder = self.holders.iter().find(|(takeover, ..)| *takeover == asked.takeover);
         match asked.question {
+            Question::Take(_) | Question::Request(..) | Question::Mark(_) | Question::Probe(_)
+                if self.is_full =>
+            {
+                Finding::Unknown("etcd is full".to_owned())
+            }
             Question::Return(id) => {
                 self.marks.retain(|(_, mark)| mark.lease != id || asked.mark.is_none());
                 self.leases.retain(|(known, ..)| *known != id);
@@ -105,7 +112,7 @@ impl Store {
                 self.requests.extend(asker.map(|asker| (asked.takeover.clone(), asker, now + REQUEST)));
                 finding.unwrap_or(Finding::Free)
             }
-            Question::Look if holder.is_none() => {
+            Question::Look | Question::Probe(_) if holder.is_none() => {
                 let known_as = |asker: &Asker| asker.address.to_string();
                 let has_asked = self
                     .requests
@@ -114,9 +121,11 @@ impl Store {
                 let best = best(&self.requests, asked).filter(|_| !has_asked);
                 best.map_or(Finding::Free, |asker| Finding::HeldBy(known_as(&asker)))
             }
-            Question::Look | Question::Request(..) | Question::Take(_) | Question::Renew(_) => {
-                holder.map_or(Finding::Free, |(.., node)| Finding::HeldBy(node.clone()))
-            }
+            Question::Look
+            | Question::Probe(_)
+            | Question::Request(..)
+            | Question::Take(_)
+            | Question::Renew(_) => holder.map_or(Finding::Free, |(.., node)| Finding::HeldBy(node.clone())),
         }
     }
 }
@@ -171,11 +180,15 @@ impl<W: Witness> Lan<W> {
             false => Duration::from_micros(500) + random.up_to(Duration::from_millis(5)),
         };
         if !random.chance(self.store.trouble) {
-            self.push(self.now + way, host, Coming::Question(Box::new(asked.clone()), worker, sent));
+            self.push(
+                self.now + way + self.store.latency,
+                host,
+                Coming::Question(Box::new(asked.clone()), worker, sent),
+            );
         }
         let finding = Finding::Unknown("no answer".to_owned());
         let silence = Fact::StoreAnswered(worker, Answer { to: asked.id, sent, finding });
-        self.push(self.now + PATIENCE, host, Coming::Fact(silence));
+        self.push(self.now + asked.timeouts.total(), host, Coming::Fact(silence));
     }
 
     pub(super) fn store_hears(&mut self, host: usize, asked: &ToStore, worker: u32, sent: Instant) {

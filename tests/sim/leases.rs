@@ -86,7 +86,7 @@ pub(crate) fn leased_with(on_loss: StoreLoss, priority: u8, lines: &str) -> Mode
     let lines = format!(" state BACKUP\n nopreempt\n{lines}");
     let mut model = model(&instance("VI", 51, "eth0", priority, &lines));
     let servers = vec!["192.0.2.1:2379".parse().unwrap()];
-    let store = LeaseStore { servers, ttl: TTL, on_loss, access: StoreAccess::default() };
+    let store = LeaseStore { servers, hosts: Vec::new(), ttl: TTL, on_loss, access: StoreAccess::default() };
     model.takeovers.push(VrrpTakeover {
         name: "VI".to_owned(),
         members: vec!["VI".to_owned()],

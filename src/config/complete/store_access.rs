@@ -15,7 +15,7 @@ pub(super) fn complete(
     draft: &LeaseDraft,
     context: &mut Context<'_>,
 ) -> StoreAccess {
-    let LeaseDraft { servers, encrypted, tls, user, password_file, .. } = draft;
+    let LeaseDraft { servers, hosts, encrypted, tls, user, password_file, .. } = draft;
     let is_encrypted = *encrypted > 0;
     let files = [
         ("ca_file", &tls.ca, "CERTIFICATE"),
@@ -23,7 +23,7 @@ pub(super) fn complete(
         ("key_file", &tls.key, "PRIVATE KEY"),
     ];
     let mut wrong = |what: &str| report(lease, what, None, context);
-    if is_encrypted && *encrypted < servers.len() {
+    if is_encrypted && *encrypted < servers.len() + hosts.len() {
         wrong("has a `lease` that asks some servers by https:// and others by http://");
     }
     let needless = files.iter().find(|(_, path, _)| path.is_some()).filter(|_| !is_encrypted);

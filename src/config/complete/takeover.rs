@@ -123,7 +123,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
     let place = draft.place;
     let here = Located::new(name.value.clone(), place);
     let access = store_access::complete(&here, &draft.value, context);
-    let LeaseDraft { knows_store, servers, knows_loss, on_loss, ttl, .. } = draft.value;
+    let LeaseDraft { knows_store, servers, hosts, knows_loss, on_loss, ttl, .. } = draft.value;
     if !knows_store {
         report(&here, "has a `lease` without `etcd`, which says where", None, context);
     }
@@ -136,7 +136,9 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
         let what = "is short: while etcd elects a leader the addresses are given up".to_owned();
         context.problems.add(short.place, Fault::Remark { keyword: "ttl", what });
     }
-    if !access.is_encrypted && servers.iter().any(|server| !server.ip().is_loopback()) {
+    let is_remote = servers.iter().any(|server| !server.ip().is_loopback())
+        || hosts.iter().any(|host| host.name.trim_end_matches('.') != "localhost");
+    if !access.is_encrypted && is_remote {
         let what = if access.user.is_some() {
             "is not encrypted: who can listen in on the way has the password, and can take the addresses away"
         } else {
@@ -146,7 +148,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
         context.problems.add(place, Fault::Remark { keyword: "etcd", what });
     }
     let ttl = Duration::from_secs(ttl.map_or(USUAL_TTL, |ttl| ttl.value).into());
-    Arc::new(LeaseStore { servers, ttl, on_loss, access })
+    Arc::new(LeaseStore { servers, hosts, ttl, on_loss, access })
 }
 
 fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService> {

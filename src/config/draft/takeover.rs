@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::located::Located;
-use crate::config::model::{Agent, FenceAction, OnFail, StoreLoss, TlsClient};
+use crate::config::model::{Agent, FenceAction, HostPort, OnFail, StoreLoss, TlsClient};
 
 /// A `vrrp_service` block.
 #[derive(Debug)]
@@ -55,9 +55,11 @@ pub(in crate::config) struct FenceDraft {
 pub(in crate::config) struct LeaseDraft {
     /// Somebody has said where it is.
     pub(in crate::config) knows_store: bool,
-    /// `etcd`.
+    /// `etcd` endpoints given as IP addresses.
     pub(in crate::config) servers: Vec<SocketAddr>,
-    /// So many of them by `https://`.
+    /// `etcd` endpoints given as host names.
+    pub(in crate::config) hosts: Vec<HostPort>,
+    /// Number of endpoints with `https://`.
     pub(in crate::config) encrypted: usize,
     /// `ca_file`, `cert_file`, `key_file`.
     pub(in crate::config) tls: TlsClient,

@@ -1,7 +1,5 @@
 //! `vrrp_takeover`: what runs before the addresses of an instance or a sync group come, and after.
 
-use std::net::SocketAddr;
-
 use super::fence::{self, FENCE};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::table::{Keyword, Table};
@@ -9,7 +7,7 @@ use super::vrrp_service::read;
 use crate::config::context::Context;
 use crate::config::draft::{Draft, LeaseDraft, Listed, Located, TakeoverDraft};
 use crate::config::fault::Fault;
-use crate::config::model::{LeaseStore, StoreLoss};
+use crate::config::model::{HostPort, LeaseStore, StoreLoss};
 use crate::config::text::Word;
 use crate::config::tree::Statement;
 
@@ -32,15 +30,10 @@ pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
 pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
     "vrrp_takeover/lease",
     &[
-        Row::words("etcd", "http[s]://<address>:<port> ...", |d, line| {
+        Row::words("etcd", "http[s]://<host>:<port> ...", |d, line| {
             // A mistake is told here, and ends a start in any case.
             lease(d).knows_store = true;
-            for word in line.arguments() {
-                let (is_encrypted, address) = server(word)?;
-                lease(d).servers.push(address);
-                lease(d).encrypted += usize::from(is_encrypted);
-            }
-            Ok(())
+            line.arguments().iter().try_for_each(|word| add_endpoint(lease(d), word))
         })
         .bare_is_error(),
         Row::words("on_store_loss", "release|keep|vrrp", |d, line| {
@@ -91,17 +84,35 @@ fn one(place: &mut Option<String>, line: &Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// Whether it is asked within TLS, and where. A name would have to be looked up when the store is needed most.
-fn server(word: &Word) -> Result<(bool, SocketAddr), Rejected> {
-    let (is_encrypted, rest) = match word.strip_prefix("https://") {
-        Some(rest) => (true, Some(rest)),
-        None => (false, word.strip_prefix("http://")),
+/// Adds one URL of an `etcd` line. Host names are not resolved here, so that reading a configuration never needs DNS.
+fn add_endpoint(lease: &mut LeaseDraft, word: &Word) -> Set {
+    let invalid = || expected(word, "https://HOST:PORT or http://HOST:PORT, as https://10.0.0.11:2379");
+    let (scheme, authority) = word.split_once("://").ok_or_else(invalid)?;
+    if !matches!(scheme, "http" | "https") {
+        return Err(invalid());
+    }
+    let authority = authority.trim_end_matches('/');
+    match authority.parse() {
+        Ok(address) => lease.servers.push(address),
+        Err(_) => lease.hosts.push(host_port(authority).ok_or_else(invalid)?),
+    }
+    lease.encrypted += usize::from(scheme == "https");
+    Ok(())
+}
+
+/// Parses `NAME:PORT`.
+fn host_port(authority: &str) -> Option<HostPort> {
+    let (name, port) = authority.rsplit_once(':')?;
+    let relative = name.strip_suffix('.').unwrap_or(name);
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
     };
-    let address = rest.and_then(|rest| rest.trim_end_matches('/').parse().ok());
-    let address = address.map(|address| (is_encrypted, address));
-    address.ok_or_else(|| {
-        expected(word, "https://ADDRESS:PORT or http://ADDRESS:PORT, as https://10.0.0.11:2379")
-    })
+    // A name such as 10.0.11 or 10.0.0.256 is a mistyped address.
+    let is_numeric = relative.rsplit('.').next()?.bytes().all(|byte| byte.is_ascii_digit());
+    let port = port.parse().ok().filter(|port| *port != 0)?;
+    let is_valid = relative.len() <= 253 && relative.split('.').all(is_label) && !is_numeric;
+    is_valid.then(|| HostPort { name: name.to_ascii_lowercase(), port })
 }
 
 /// Reads a block.

@@ -67,7 +67,9 @@ pub use script::{Account, Command, NotifyScripts};
 pub use snmp::Snmp;
 pub use statics::Statics;
 pub use sync_group::SyncGroup;
-pub use takeover::{Agent, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, VrrpService, VrrpTakeover};
+pub use takeover::{
+    Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, VrrpService, VrrpTakeover,
+};
 pub use track::{InitialContent, Linkbeat, ParameterMatch, TrackFile, TrackProcess, Tracked, UpDownDelay};
 pub use virtual_server::{VirtualServer, VirtualServerGroup};
 pub use vrrp_instance::{

@@ -127,8 +127,11 @@ pub enum StoreLoss {
 /// A `lease` block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseStore {
-    /// `etcd`: members of one cluster, at least one.
+    /// `etcd`: the endpoints given as IP addresses. Together with `hosts` there is at least one, all of one cluster.
     pub servers: Vec<SocketAddr>,
+    /// `etcd`: the endpoints given as host names.
+    #[serde(default)]
+    pub hosts: Vec<HostPort>,
     /// `ttl`: how long after the last sign of a node others may take over, 4 to 60 s.
     pub ttl: Duration,
     /// `on_store_loss`.
@@ -142,6 +145,15 @@ pub struct LeaseStore {
 impl LeaseStore {
     /// Seconds of the longest `ttl`.
     pub const LONGEST: u8 = 60;
+}
+
+/// An etcd endpoint given as a host name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostPort {
+    /// The host name in lower case, with its trailing dot if it has one.
+    pub name: String,
+    /// The TCP port.
+    pub port: u16,
 }
 
 /// How a store and those who ask it know each other.

@@ -40,6 +40,7 @@ fn status(state: State) -> InstanceStatus {
         pending: None,
         needs_lease: false,
         lacks: None,
+        is_preempting: false,
         store_fault: None,
         waits_for_fence: None,
         fence_fault: None,

@@ -1,9 +1,14 @@
-//! The process that asks a store for the lease of one takeover. It has no privileges, and ends with the worker.
+//! The etcd client process of one takeover. It runs without privileges and exits with the VRRP worker.
 //!
-//! In: questions of the worker, one after the other. Out: what the store said, and when it was asked.
-//! Never here: what follows from an answer.
+//! In: the worker's queries, one at a time. Out: etcd's responses, and what a successor of this process must know.
+//! Never here: decisions that follow from a response.
 
+pub(super) mod cache;
+mod client;
+pub(super) mod protocol;
+mod resolver;
 mod secrets;
+mod transport;
 mod worker;
 
 pub(super) use worker::run;

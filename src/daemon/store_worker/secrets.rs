@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::checker::Verified;
 use crate::config::decode_password;
-use crate::config::model::StoreAccess;
+use crate::config::model::{StoreAccess, StoreUser};
 use crate::units::Instant;
 
 /// Who replaces a certificate and its key does so one after the other.
@@ -21,8 +21,15 @@ const AGE: Duration = Duration::from_secs(12 * 60 * 60);
 pub(super) struct Secrets {
     /// For `https`.
     pub(super) tls: Option<Verified>,
-    /// A user with the password.
-    pub(super) user: Option<(String, String)>,
+    /// For an etcd with authentication.
+    pub(super) credentials: Option<Credentials>,
+}
+
+/// The configured user and the content of its password file.
+pub(super) struct Credentials {
+    pub(super) user: StoreUser,
+    /// An error matters only when etcd asks for a login.
+    pub(super) password: Result<String, String>,
 }
 
 /// Files that are watched without the right to read them.
@@ -37,17 +44,18 @@ pub(super) struct Watched {
 }
 
 impl Secrets {
-    /// Reads everything; else what is wrong with which file.
+    /// Reads the files. Fails if one of the TLS files is unusable.
     pub(super) fn read(access: &StoreAccess) -> Result<Self, String> {
         let tls = access.is_encrypted.then(|| Verified::new(&access.tls)).transpose()?;
-        let user = access.user.as_ref().map(|user| {
+        let credentials = access.user.clone().map(|user| {
             let path = &user.password_file;
-            let bytes = read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
             let password =
-                decode_password(bytes).ok_or_else(|| format!("{path} is empty or not Unicode text"))?;
-            Ok::<_, String>((user.name.clone(), password))
+                read(path).map_err(|error| format!("cannot read {path}: {error}")).and_then(|bytes| {
+                    decode_password(bytes).ok_or_else(|| format!("{path} is empty or not Unicode text"))
+                });
+            Credentials { user, password }
         });
-        Ok(Self { tls, user: user.transpose()? })
+        Ok(Self { tls, credentials })
     }
 }
 
@@ -95,7 +103,6 @@ fn stamp(metadata: &Metadata) -> [i64; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::model::StoreUser;
 
     #[test]
     fn files_are_read_again_when_they_are_refused_or_old_though_none_has_changed() {

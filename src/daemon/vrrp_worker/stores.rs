@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 use std::io;
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_all;
@@ -11,18 +12,18 @@ use tokio::time::{sleep, timeout};
 use tracing::{error, warn};
 
 use super::tokens::Tokens;
-use crate::config::model::StoreAccess;
+use crate::config::model::LeaseStore;
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::role::Role;
+use crate::daemon::store_worker::cache::StoreCache;
+use crate::daemon::store_worker::protocol::{Report, Request};
 use crate::engine::ToStore;
 use crate::kernel;
-use crate::lease::{Answer, Finding, Question, QuestionId};
+use crate::lease::{Answer, Finding, Question};
 use crate::resources::blocking::{self, Task};
 use crate::resources::shortage;
 use crate::units::Instant;
 
-/// A process that has not answered for so long is replaced when it is asked again: the address goes after 4 s.
-const PATIENCE: Duration = Duration::from_millis(1_900);
 /// Between two starts.
 const PAUSE: Duration = Duration::from_secs(1);
 /// How long the end of the daemon waits for a store to hear that a lease is returned. A mark that goes with it is worth the time
@@ -44,33 +45,57 @@ pub(super) struct Stores {
     /// No process is started before.
     start_at: Instant,
     pub(super) tokens: Tokens,
+    pub(super) cache: StoreCache,
 }
 
 impl Default for Stores {
     fn default() -> Self {
-        let (clients, returned, marked) = (Vec::new(), Vec::new(), Vec::new());
-        let tokens = Tokens::default();
-        Self { clients, returned, marked, unasked: VecDeque::new(), start_at: Instant::ZERO, tokens }
+        Self {
+            clients: Vec::new(),
+            returned: Vec::new(),
+            marked: Vec::new(),
+            unasked: VecDeque::new(),
+            start_at: Instant::ZERO,
+            tokens: Tokens::default(),
+            cache: StoreCache::default(),
+        }
     }
 }
 
-/// An answer, with the token of a lease that is ours.
-type Said = (Answer, Option<u64>);
-type Process = Child<ToStore, Said>;
+type Process = Child<Request, Report>;
+
+/// The queries that one client process handles. Each kind has its own process, so that a renewal never waits for the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    Lease,
+    FencingRecords,
+    Probe,
+}
+
+impl Purpose {
+    fn of(question: Question) -> Self {
+        match question {
+            Question::Probe(_) => Self::Probe,
+            _ if question.is_about_marks() => Self::FencingRecords,
+            _ => Self::Lease,
+        }
+    }
+}
 
 struct Client {
     takeover: String,
-    /// It asks about marks, and no renewal of the lease waits for it.
-    is_for_marks: bool,
-    /// It has read the files of this one.
-    access: StoreAccess,
+    purpose: Purpose,
+    /// The settings of the latest query. The process has read the files named in `access`.
+    store: Arc<LeaseStore>,
+    /// The process has answered at least one query.
+    has_answered: bool,
     /// Beside the adverts: to start a process takes the longer the more this one has in memory.
     starting: Option<Task<io::Result<Process>>>,
     process: Option<Process>,
     /// Questions for one that has not started yet.
-    waiting: Vec<ToStore>,
+    waiting: Vec<Request>,
     /// What it has yet to answer.
-    open: Vec<(QuestionId, Question, Instant)>,
+    open: Vec<(ToStore, Instant)>,
 }
 
 impl Client {
@@ -79,8 +104,9 @@ impl Client {
         let start = || Child::start("store", &Role::Store, Stdio::null());
         Self {
             takeover: question.takeover.clone(),
-            is_for_marks: question.question.is_about_marks(),
-            access: question.store.access.clone(),
+            purpose: Purpose::of(question.question),
+            store: question.store.clone(),
+            has_answered: false,
             starting: Some(blocking::spawn_or_run(start)),
             process: None,
             waiting: Vec::new(),
@@ -88,16 +114,17 @@ impl Client {
         }
     }
 
-    fn ask(&mut self, question: ToStore) {
-        self.open.push((question.id, question.question, kernel::now()));
+    fn ask(&mut self, request: Request) {
+        self.store = request.query.store.clone();
+        self.open.push((request.query.clone(), kernel::now()));
         match &mut self.process {
-            Some(process) => process.order(&question),
-            None => self.waiting.push(question),
+            Some(process) => process.order(&request),
+            None => self.waiting.push(request),
         }
     }
 
     /// Fails if the process cannot be started. Cancel-safe.
-    async fn next(&mut self) -> io::Result<ChildEvent<Said>> {
+    async fn next(&mut self) -> io::Result<ChildEvent<Report>> {
         if let Some(starting) = &mut self.starting {
             let started = starting.await;
             self.starting = None;
@@ -134,8 +161,9 @@ impl Stores {
             self.marked.retain(|one| one.question != question.question);
             self.marked.extend(question.mark.is_some().then(|| question.clone()));
         }
-        match self.client(now, &question) {
-            Ok(client) => client.ask(question),
+        let request = self.cache.request(question);
+        match self.client(now, &request.query) {
+            Ok(client) => client.ask(request),
             Err(error) => {
                 let finding = Finding::Unknown(format!("no process can ask it: {error}"));
                 self.unasked.push_back(Answer { to: id, sent: now, finding });
@@ -146,11 +174,11 @@ impl Stores {
     fn client(&mut self, now: Instant, question: &ToStore) -> io::Result<&mut Client> {
         let (takeover, access) = (&question.takeover, &question.store.access);
         // What it was asked last by other settings will not be answered; it ends by itself.
-        self.clients.retain(|client| client.takeover != *takeover || client.access == *access);
-        let hangs =
-            |client: &Client| client.open.first().is_some_and(|(.., since)| now.since(*since) >= PATIENCE);
-        let is_for_marks = question.question.is_about_marks();
-        let is_it = |client: &Client| client.takeover == *takeover && client.is_for_marks == is_for_marks;
+        self.clients.retain(|client| client.takeover != *takeover || client.store.access == *access);
+        let is_overdue = |(query, sent): &(ToStore, Instant)| now.since(*sent) >= query.timeouts.hang();
+        let hangs = |client: &Client| client.open.first().is_some_and(is_overdue);
+        let purpose = Purpose::of(question.question);
+        let is_it = |client: &Client| client.takeover == *takeover && client.purpose == purpose;
         if let Some(place) = self.clients.iter().position(is_it) {
             if !hangs(&self.clients[place]) {
                 return Ok(&mut self.clients[place]);
@@ -178,15 +206,10 @@ impl Stores {
             let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
             let (event, place, _) = select_all(next).await;
             match event {
-                Ok(ChildEvent::Report((answer, token))) => {
-                    token
-                        .into_iter()
-                        .for_each(|token| self.tokens.note(&self.clients[place].takeover, token));
-                    self.clients[place].open.retain(|(id, ..)| *id != answer.to);
-                    if answer.finding == Finding::Free {
-                        self.marked.retain(|one| one.id != answer.to);
+                Ok(ChildEvent::Report(report)) => {
+                    if let Some(answer) = self.handle_report(place, report) {
+                        return answer;
                     }
-                    return answer;
                 }
                 Ok(ChildEvent::Ended(status)) => self.has_ended(place, status),
                 Err(error) => self.start_failed(place, &error),
@@ -194,33 +217,67 @@ impl Stores {
         }
     }
 
+    /// Returns the answer to a query, if the report is one.
+    fn handle_report(&mut self, place: usize, report: Report) -> Option<Answer> {
+        let Client { takeover, store, open, has_answered, .. } = &mut self.clients[place];
+        match report {
+            Report::Answer(answer, token) => {
+                if let Some(token) = token {
+                    self.tokens.note(takeover, token);
+                }
+                *has_answered = true;
+                open.retain(|(query, _)| query.id != answer.to);
+                if answer.finding == Finding::Free {
+                    self.marked.retain(|one| one.id != answer.to);
+                }
+                return Some(answer);
+            }
+            Report::Resolved(name, addresses) => self.cache.record_addresses(takeover, name, addresses),
+            Report::LoggedIn(password) => self.cache.record_password(takeover, store, password),
+            Report::Warning(text) => self.cache.warn(kernel::now(), takeover, &text),
+        }
+        None
+    }
+
     /// Fails the pending requests. The next request tries to start the process again.
     fn start_failed(&mut self, place: usize, error: &io::Error) {
         let Client { takeover, open, .. } = self.clients.remove(place);
         shortage::report(format_args!("({takeover}) Cannot start the etcd client process, retrying"), error);
         let reason = format!("cannot start the etcd client process: {}", shortage::describe(error));
-        let answer = |(to, _, sent)| Answer { to, sent, finding: Finding::Unknown(reason.clone()) };
-        self.unasked.extend(open.into_iter().map(answer));
+        self.fail(open, &reason);
     }
 
-    /// One that nobody has asked for a while ends by itself.
+    /// Handles the exit of a process. It exits by itself when it is idle or its files have changed.
     fn has_ended(&mut self, place: usize, status: ExitStatus) {
-        let (now, Client { takeover, open, .. }) = (kernel::now(), self.clients.remove(place));
+        let Client { takeover, open, has_answered, .. } = self.clients.remove(place);
         if !status.success() {
             warn!("({takeover}) the process that asks the store has died: {status}");
-            self.start_at = now + PAUSE;
+            self.start_at = kernel::now() + PAUSE;
+        } else if has_answered {
+            // These queries were sent while it was exiting, so it never read them.
+            return open.into_iter().for_each(|(query, _)| self.send(query));
         }
-        let finding = || Finding::Unknown("the process that asks it has died".to_owned());
-        self.unasked.extend(open.into_iter().map(|(to, _, sent)| Answer { to, sent, finding: finding() }));
+        self.fail(open, "the etcd client process has died");
+    }
+
+    fn fail(&mut self, queries: Vec<(ToStore, Instant)>, reason: &str) {
+        for (query, sent) in queries {
+            self.unasked.push_back(Answer {
+                to: query.id,
+                sent,
+                finding: Finding::Unknown(reason.to_owned()),
+            });
+        }
     }
 
     /// At the end of the daemon: lets stores know what is returned.
     pub(super) async fn finish(&mut self) {
         self.addresses_are_gone();
         let patience = self.marked.iter().map(|one| one.store.ttl).max().unwrap_or(LAST_WORDS);
+        let hang_timeout = self.marked.iter().map(|one| one.timeouts.hang()).max().unwrap_or(Duration::MAX);
         let all = async {
             // One that hangs is replaced when it is asked again.
-            while timeout(PATIENCE, self.last_answers()).await.is_err() || !self.marked.is_empty() {
+            while timeout(hang_timeout, self.last_answers()).await.is_err() || !self.marked.is_empty() {
                 sleep(AGAIN).await;
                 std::mem::take(&mut self.marked).into_iter().for_each(|question| self.send(question));
             }
@@ -240,7 +297,7 @@ impl Stores {
     /// Those on which it depends when others can take over: a lease may have been granted that nobody wants any more.
     async fn last_answers(&mut self) {
         let matters = |question: &Question| matches!(question, Question::Take(_) | Question::Return(_));
-        while self.clients.iter().flat_map(|client| &client.open).any(|(_, question, _)| matters(question)) {
+        while self.clients.iter().flat_map(|client| &client.open).any(|(query, _)| matters(&query.question)) {
             self.next().await;
         }
     }
@@ -249,19 +306,32 @@ impl Stores {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lease::LeaseId;
+    use crate::config::model::{StoreAccess, StoreLoss};
+    use crate::lease::{LeaseId, QuestionId, Timeouts};
 
     #[tokio::test]
     async fn the_end_of_the_daemon_waits_only_for_answers_that_matter_to_others() {
         for (question, is_awaited) in [(Question::Look, false), (Question::Return(LeaseId(7)), true)] {
+            let (ttl, on_loss, access) = (Duration::from_secs(6), StoreLoss::Release, StoreAccess::default());
+            let store = Arc::new(LeaseStore { servers: Vec::new(), hosts: Vec::new(), ttl, on_loss, access });
+            let query = ToStore {
+                takeover: "web".to_owned(),
+                store: store.clone(),
+                node: "192.0.2.1".to_owned(),
+                id: QuestionId(1),
+                question,
+                mark: None,
+                timeouts: Timeouts::for_ttl(ttl),
+            };
             let client = Client {
                 takeover: "web".to_owned(),
-                is_for_marks: false,
-                access: StoreAccess::default(),
+                purpose: Purpose::Lease,
+                store,
+                has_answered: false,
                 starting: None,
                 process: None,
                 waiting: Vec::new(),
-                open: vec![(QuestionId(1), question, kernel::now())],
+                open: vec![(query, kernel::now())],
             };
             let mut stores = Stores { clients: vec![client], ..Stores::default() };
             assert_eq!(timeout(LAST_WORDS / 2, stores.finish()).await.is_err(), is_awaited, "{question:?}");

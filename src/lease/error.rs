@@ -1,0 +1,118 @@
+//! Errors in the responses of etcd's JSON gateway, whose shape depends on the version and on the request.
+//!
+//! | Request | 3.4 and early 3.5 | Later |
+//! |--|--|--|
+//! | Unary | `{"error":"…","code":3}` | `{"message":"…","code":3}` |
+//! | Streaming (keepalive) | `{"error":{"message":"…","grpc_code":3}}` | `{"error":{"message":"…","code":3}}` |
+
+use serde_json::Value;
+
+/// gRPC status codes that etcd uses for one cause only.
+const PERMISSION_DENIED: u64 = 7;
+const UNAUTHENTICATED: u64 = 16;
+
+/// The errors that vrrpd distinguishes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// The lease has expired or was revoked.
+    LeaseNotFound,
+    /// A lease with this ID has been granted before.
+    LeaseExists,
+    /// The request has no token, or one that has expired or was invalidated.
+    LoginRequired,
+    /// The user name or the password is wrong.
+    LoginRejected,
+    /// The cluster has no authentication, so it refuses logins.
+    AuthDisabled,
+    /// The user's roles do not cover the keys.
+    PermissionDenied,
+    /// The NOSPACE alarm is active: etcd renews and revokes leases, but grants none.
+    NoSpace,
+    /// Any other error. It may concern only the member that responded.
+    Other,
+}
+
+const MESSAGES: [(&str, Kind); 9] = [
+    ("requested lease not found", Kind::LeaseNotFound),
+    ("lease already exists", Kind::LeaseExists),
+    ("user name is empty", Kind::LoginRequired),
+    ("invalid auth token", Kind::LoginRequired),
+    ("revision of auth store is old", Kind::LoginRequired),
+    ("authentication failed", Kind::LoginRejected),
+    ("authentication is not enabled", Kind::AuthDisabled),
+    ("permission denied", Kind::PermissionDenied),
+    ("database space exceeded", Kind::NoSpace),
+];
+
+fn status(body: &Value) -> &Value {
+    if body["error"].is_object() { &body["error"] } else { body }
+}
+
+/// Returns etcd's error message, if `body` has one.
+pub(super) fn message(body: &Value) -> Option<&str> {
+    let status = status(body);
+    status["error"].as_str().or_else(|| status["message"].as_str())
+}
+
+/// Classifies the error in `body`, if there is one.
+pub(super) fn kind(body: &Value) -> Option<Kind> {
+    let (status, message) = (status(body), message(body));
+    let known = MESSAGES.iter().find(|(text, _)| message.is_some_and(|message| message.contains(text)));
+    match (known, status["code"].as_u64().or_else(|| status["grpc_code"].as_u64())) {
+        (Some((_, kind)), _) => Some(*kind),
+        (None, Some(UNAUTHENTICATED)) => Some(Kind::LoginRequired),
+        (None, Some(PERMISSION_DENIED)) => Some(Kind::PermissionDenied),
+        (None, _) => message.map(|_| Kind::Other),
+    }
+}
+
+impl Kind {
+    /// Returns the cause and the remedy, where etcd's message does not make them clear.
+    pub(super) fn explanation(self) -> Option<&'static str> {
+        match self {
+            Self::NoSpace => Some(
+                "etcd is full (alarm NOSPACE) and grants no lease; compact and defragment it, then run `etcdctl alarm disarm`",
+            ),
+            Self::PermissionDenied => Some("the etcd user needs readwrite permission on the prefix /vrrpd/"),
+            Self::LeaseNotFound
+            | Self::LeaseExists
+            | Self::LoginRequired
+            | Self::LoginRejected
+            | Self::AuthDisabled
+            | Self::Other => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn every_error_shape_is_classified() {
+        for (code, text, expected) in [
+            (3, "etcdserver: user name is empty", Kind::LoginRequired),
+            (16, "etcdserver: invalid auth token", Kind::LoginRequired),
+            (3, "etcdserver: revision of auth store is old", Kind::LoginRequired),
+            (16, "a future wording", Kind::LoginRequired),
+            (7, "a future wording", Kind::PermissionDenied),
+            (3, "etcdserver: authentication failed, invalid user ID or password", Kind::LoginRejected),
+            (8, "etcdserver: mvcc: database space exceeded", Kind::NoSpace),
+            (8, "etcdserver: too many requests", Kind::Other),
+        ] {
+            for body in [
+                json!({"error": text, "code": code}),
+                json!({"message": text, "code": code}),
+                json!({"error": {"message": text, "code": code}}),
+                json!({"error": {"message": text, "grpc_code": code, "http_code": 400}}),
+            ] {
+                assert_eq!((kind(&body), message(&body)), (Some(expected), Some(text)), "{body}");
+            }
+        }
+        for body in [json!({"header": {}}), json!({"error": null}), json!("text"), json!([1])] {
+            assert_eq!(kind(&body), None, "{body}");
+        }
+    }
+}
