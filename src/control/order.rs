@@ -35,6 +35,9 @@ pub enum Order {
         /// Give the addresses up at once.
         #[serde(default)]
         release: bool,
+        /// Move the VIP even if a service fails to stop. Omitted when false, because older daemons reject unknown fields.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        force: bool,
         /// Undo an earlier one.
         #[serde(default)]
         back: bool,
@@ -95,8 +98,10 @@ impl Order {
             Self::Fenced { names } if names.is_empty() => return Err("a node is to be named".to_owned()),
             Self::Fenced { names } => (names, false),
             Self::Announce { names, all } => (names, *all),
-            Self::Switchover { back: true, release, lasts, .. } if *release || lasts.is_some() => {
-                return Err("what comes back needs no --release and no --for".to_owned());
+            Self::Switchover { back: true, release, force, lasts, .. }
+                if *release || *force || lasts.is_some() =>
+            {
+                return Err("--back cannot be combined with --release, --force or --for".to_owned());
             }
             Self::Switchover { names, all, .. } => (names, *all),
             Self::Maintenance { reason, .. } if reason.len() > REASON => {

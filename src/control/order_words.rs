@@ -14,7 +14,7 @@ pub(super) const VERBS: [(&str, &str); 7] = [
     ("reload", "[--json]"),
     ("upgrade", "[--json]"),
     ("announce", "NAME...|--all [--json]"),
-    ("switchover", "NAME...|--all [--back | [--release] [--for TIME]] [--json]"),
+    ("switchover", "NAME...|--all [--back | [--release] [--force] [--for TIME]] [--json]"),
     (
         "maintenance",
         "on|off NAME...|--all [--reason TEXT] [--for TIME | --until-boot] [--release] [--force] [--json]",
@@ -37,7 +37,7 @@ pub(super) fn parse(verb: &str, words: &[OsString]) -> Result<(Order, bool), Str
         "reload" => return Err("it is the whole configuration that is read again".to_owned()),
         "fenced" => Order::Fenced { names },
         "announce" => Order::Announce { names, all },
-        "switchover" => Order::Switchover { names, all, release, back, lasts },
+        "switchover" => Order::Switchover { names, all, release, force, back, lasts },
         _ => {
             let on = match names.first().map(String::as_str) {
                 Some("on") => true,
@@ -70,7 +70,7 @@ impl Words {
         let options: &[&str] = match verb {
             "reload" | "upgrade" | "fenced" => &["--json"],
             "announce" => &["--json", "--all"],
-            "switchover" => &["--json", "--all", "--back", "--release", "--for"],
+            "switchover" => &["--json", "--all", "--back", "--release", "--force", "--for"],
             _ => &["--json", "--all", "--release", "--force", "--until-boot", "--for", "--reason"],
         };
         let mut read = Self::default();
@@ -132,6 +132,7 @@ mod tests {
             "fenced node1 node2",
             "switchover web",
             "switchover web --release --for 2h",
+            "switchover web --force",
             "switchover --back web",
             "maintenance on web --reason kernel --for=30m",
             "maintenance on --all --until-boot --force",
@@ -148,6 +149,11 @@ mod tests {
     }
 
     #[test]
+    fn a_plain_switchover_has_no_field_that_the_released_daemon_rejects() {
+        assert!(!order("switchover web").unwrap().request().1.contains("force"));
+    }
+
+    #[test]
     fn an_order_that_says_too_much_or_too_little_is_none() {
         for line in [
             "reload web",
@@ -158,6 +164,7 @@ mod tests {
             "fenced",
             "fenced --all",
             "switchover web --back --for 2h",
+            "switchover web --back --force",
             "switchover web --for",
             "switchover web --for 0",
             "switchover web --for 2x",

@@ -1,9 +1,9 @@
 //! What came of an order, in words.
 
 use super::steer::{Outcome, Refused};
-use crate::engine::{Ending, Heard, Steered};
+use crate::engine::{Abort, Ending, FailedService, Heard, Steered, WayBack};
 use crate::fence::Confirmed;
-use crate::vrrp::{Duty, State};
+use crate::vrrp::State;
 
 /// Done is what was done for all that were meant.
 pub fn outcome_of(steered: &Steered) -> Outcome {
@@ -33,10 +33,17 @@ fn is_done(ending: &Ending) -> bool {
         Ending::Announced
         | Ending::HandedOver(..)
         | Ending::InMaintenance(_)
+        | Ending::InMaintenanceUnverified(_)
+        | Ending::ForcedOut(_)
         | Ending::TakesPart(..)
         | Ending::Fenced(_, Confirmed::Done | Confirmed::Unmarked)
         | Ending::Serves => true,
+        Ending::Unconfirmed { is_conclusive, .. } => *is_conclusive,
+        Ending::LeftRunning { is_accepted, .. } => *is_accepted,
         Ending::TooSoon
+        | Ending::Undone(..)
+        | Ending::NotStarted(_)
+        | Ending::Cancelled
         | Ending::NotMaster(..)
         | Ending::NobodyCame(..)
         | Ending::NoStore
@@ -61,19 +68,64 @@ fn sentence(name: &str, ending: &Ending) -> String {
             format!("{name} is {state} here; {from} serves it, so run this there")
         }
         Ending::NotMaster(state, None) => format!("{name} is {state} here, and no other node is heard"),
-        Ending::HandedOver(heard, gap, duty) => {
+        Ending::HandedOver(heard, gap, way_back) => {
             let how = if gap.is_zero() {
                 "the address was served throughout".to_owned()
             } else {
                 format!("nobody did for {:.3} s", gap.as_secs_f64())
             };
-            let then = match duty {
-                Duty::Maintenance => {
-                    format!("{name} is in maintenance here until `vrrpd maintenance off {name}`")
-                }
-                _ => format!("It stays there; `vrrpd switchover --back {name}` brings it back"),
+            let peer = node(*heard);
+            format!("{peer} serves {name}; {how}. {}.", way_back_text(name, &peer, *way_back))
+        }
+        Ending::Unconfirmed { peer, is_conclusive, way_back } => {
+            let meaning = if *is_conclusive {
+                "It has advertised for longer than their timeouts, so a failed start would have shown by now"
+            } else {
+                "With `on_fail retry` it advertises even if a start fails"
             };
-            format!("{} serves {name}; {how}. {then}.", node(*heard))
+            format!(
+                "{peer} is MASTER for {name}, but its confirmation that the services have started did not arrive. {meaning}; \
+                 check `vrrpd status` there. {}.",
+                way_back_text(name, &peer.to_string(), *way_back)
+            )
+        }
+        Ending::Undone(abort, is_up) => {
+            let state = if *is_up {
+                "this node is MASTER, with the VIP and all services"
+            } else {
+                "the VIP or a service is not up on this node yet, so check `vrrpd status`"
+            };
+            let advice = match abort {
+                Abort::StopFailed(_) | Abort::StopTimedOut => {
+                    "Fix the service and try again, or add --force to risk running it on both nodes"
+                }
+                Abort::NoPeer => "Check that vrrpd runs on the other node and is not in FAULT or maintenance",
+                Abort::PeerFailed(_) => "`vrrpd status` on that node shows the cause",
+            };
+            format!("{name}: {}. The command was undone: {state}. {advice}.", abort_text(abort))
+        }
+        Ending::ForcedOut(abort) => {
+            format!(
+                "{name} is in maintenance because of --force, but {}; no node is known to hold the VIP",
+                abort_text(abort)
+            )
+        }
+        Ending::LeftRunning { error, .. } => {
+            format!("{name}: {} and may still be running on this node", stop_error_text(error.as_ref()))
+        }
+        Ending::NotStarted(Some(FailedService { service, failure })) => {
+            format!(
+                "{name} became MASTER here, but service {service} failed to start ({failure}); check `vrrpd status`"
+            )
+        }
+        Ending::NotStarted(None) => {
+            format!("{name} became MASTER here, but its services have not started; check `vrrpd status`")
+        }
+        Ending::Cancelled => {
+            format!("{name}: cancelled by a later command before a peer had started the services")
+        }
+        Ending::InMaintenanceUnverified(peer) => {
+            format!("{name} is in maintenance; {peer} is MASTER, and `vrrpd status` there shows its services")
         }
         Ending::NobodyCame(time, was_released) => {
             let hint = if *was_released {
@@ -121,6 +173,38 @@ fn sentence(name: &str, ending: &Ending) -> String {
         },
         Ending::NoFence => "no vrrp_takeover here has a `fence`".to_owned(),
         Ending::Gone => format!("{name} has left the configuration meanwhile"),
+    }
+}
+
+fn way_back_text(name: &str, peer: &str, way_back: WayBack) -> String {
+    match way_back {
+        WayBack::MaintenanceOff => {
+            format!("{name} is in maintenance here until `vrrpd maintenance off {name}`")
+        }
+        WayBack::SwitchoverBack => format!("It stays there; `vrrpd switchover --back {name}` brings it back"),
+        WayBack::SwitchoverOnPeer => {
+            format!("It stays there; `vrrpd switchover {name}` on {peer} brings it back")
+        }
+    }
+}
+
+fn abort_text(abort: &Abort) -> String {
+    match abort {
+        Abort::StopFailed(error) => stop_error_text(error.as_ref()),
+        Abort::StopTimedOut => "the services did not stop within their timeouts".to_owned(),
+        Abort::NoPeer => "no other node took over".to_owned(),
+        Abort::PeerFailed(peer) => {
+            format!(
+                "{peer} took over, but released the VIP or stopped advertising before its services had started"
+            )
+        }
+    }
+}
+
+fn stop_error_text(error: Option<&FailedService>) -> String {
+    match error {
+        Some(FailedService { service, failure }) => format!("service {service} failed to stop ({failure})"),
+        None => "a service that is no longer configured failed to stop".to_owned(),
     }
 }
 

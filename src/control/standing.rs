@@ -68,7 +68,14 @@ pub(super) fn sentences(instance: &Instance) -> String {
     }
     if let Some(one) = &instance.hold {
         let what = one.text("It leaves its addresses to the other node after a switchover");
-        text.push_str(&format!("{what}. `vrrpd switchover --back {name}` brings them here.\n"));
+        let outranks_master =
+            instance.master.as_ref().is_none_or(|master| master.priority < instance.priority);
+        let command = if instance.preempt && outranks_master {
+            format!("`vrrpd switchover --back {name}`")
+        } else {
+            format!("`vrrpd switchover {name}` on that node")
+        };
+        text.push_str(&format!("{what}. {command} brings them here.\n"));
     }
     text
 }

@@ -11,7 +11,7 @@ use crate::fence;
 use crate::takeover;
 use crate::track::ScriptAction;
 use crate::units::{Family, IfIndex, Instant};
-use crate::vrrp::{self, HeldResources};
+use crate::vrrp::{self, Announcement, HeldResources};
 
 /// Number of an instance or of a sync group, which has hooks too; never used again after a reload removed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -52,6 +52,10 @@ pub enum Action {
     /// The kernel is to remove the addresses of this instance by itself shortly before that time, whoever hangs or is dead;
     /// `None` takes that back. It holds for those that are added after the first such order.
     Expire(InstanceId, Option<Instant>),
+    /// Report on the link that the last service of this VIP has started, provided that the kernel has the VIP.
+    AnnounceReady(Announcement),
+    /// [`super::Engine::defended`] has changed although no address was added or removed.
+    RefreshClaimFilter,
     /// An order concerning one check.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
 }

@@ -31,6 +31,7 @@ impl Engine {
             self.is_reloading().then_some(self.pacing.now),
             self.steering.deadline(self.unix_at_zero),
             self.takeovers.deadline(),
+            self.readiness.deadline(),
         ]);
     }
 

@@ -16,6 +16,7 @@ use super::index::Index;
 use super::lost::SWEPT_INTERVAL;
 use super::own_interfaces::{OwnInterfaces, own_address_again};
 use super::pacing::Pacing;
+use super::readiness::Readiness;
 use super::reload::Step;
 use super::removals::Removals;
 use super::schedule::Schedule;
@@ -84,6 +85,7 @@ pub struct Engine {
     /// What operators have ordered.
     pub(super) steering: Steering,
     pub(super) takeovers: Takeovers,
+    pub(super) readiness: Readiness,
     pub(super) orders: Vec<vrrp::Action>,
     pub(super) script_orders: Vec<ScriptAction>,
 }
@@ -163,6 +165,7 @@ impl Engine {
             reload_steps: VecDeque::new(),
             steering: Steering::default(),
             takeovers: Takeovers::default(),
+            readiness: Readiness::default(),
             orders: Vec::new(),
             script_orders: Vec::new(),
         };
@@ -269,7 +272,10 @@ impl Engine {
                 }
             }
             Event::AddressSwept(address) => self.address_swept(now, &address, out),
-            Event::Claimed(interface, claim) => self.claimed(now, interface, &claim, out),
+            Event::Claimed(interface, received) => {
+                self.claimed(now, interface, &received.claim, out);
+                self.record_peer_announcement(interface, &received);
+            }
             Event::RoutingGone(lost) => self.routing_lost(now, &lost, out),
             Event::ScriptStarted(id) => self.script_started(now, id),
             Event::ScriptEnded(id, outcome) => self.script_ended(now, id, outcome, out),
@@ -301,14 +307,11 @@ impl Engine {
         if self.has_takeovers() {
             self.look_after_takeovers(now, out);
         }
-        if self.is_running() {
-            let ordered = out.len();
-            self.look_after_switchovers(now, out);
-            // Who has handed over returns its lease at once: others wait for it, and not for long.
-            if out.len() > ordered && self.has_takeovers() {
-                self.look_after_takeovers(now, out);
-            }
+        // A takeover follows each step of a switchover at once: the peer waits only briefly for the lease to be returned.
+        while self.is_running() && self.look_after_switchovers(now, out) && self.has_takeovers() {
+            self.look_after_takeovers(now, out);
         }
+        self.announce_readiness(now, out);
         self.note_others_due();
     }
 

@@ -11,7 +11,7 @@ use super::{KnownLease, Listen, Ordered, ScriptId, Steer};
 use crate::bfd;
 use crate::config::model::{InstanceKey, Model, OwnInterface, TrackProcess};
 use crate::lease;
-use crate::packet::{Claim, Datagram};
+use crate::packet::{Datagram, ReceivedClaim};
 use crate::takeover::{CallId, Condition};
 use crate::track::{Link, LinkAddress, Outcome};
 use crate::units::IfIndex;
@@ -47,8 +47,8 @@ pub enum Event<'a> {
     AddressGone(LinkAddress),
     /// An address is gone because the kernel removed it with the first one of its subnet: nobody wanted that.
     AddressSwept(LinkAddress),
-    /// Somebody on that interface says that an address is his which [`super::Engine::announced`] has.
-    Claimed(IfIndex, Claim),
+    /// Another host on that interface claims one of the addresses in [`super::Engine::defended`].
+    Claimed(IfIndex, ReceivedClaim),
     /// A route or rule that an action put in place and that is tracked is gone, and not because an action removed it.
     RoutingGone(Box<Routing>),
     /// The process of a run is there: its time counts from now.

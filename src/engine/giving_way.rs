@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tracing::info;
+use tracing::{info, warn};
 
 use super::Action;
 use super::engine::Engine;
@@ -10,6 +10,7 @@ use super::leases::Permit;
 use super::takeovers::Guarded;
 use crate::fence::Fencing;
 use crate::lease::{Asker, Claim};
+use crate::takeover::{Takeover, Task};
 use crate::units::{Instant, Priority};
 use crate::vrrp::State;
 
@@ -28,6 +29,8 @@ pub(super) struct GivingWay {
     back_since: Option<Instant>,
     /// The highest priority that it has had since it serves.
     highest: Option<Priority>,
+    /// A failed stop has aborted an attempt. Each attempt interrupts the services, so there is none until a cleanup.
+    is_blocked: bool,
 }
 
 impl Permit {
@@ -37,19 +40,26 @@ impl Permit {
     }
 }
 
+/// Whether the last failure of a service was a stop, and no cleanup has cleared it.
+fn has_stop_failure(takeover: &Takeover) -> bool {
+    takeover.statuses().filter_map(|status| status.last_failure).any(|failure| failure.task == Task::Stop)
+}
+
 impl Engine {
     /// Looks whether a better node asks for what a takeover serves. While services stop for that one it may die, or lose its store:
     /// then this node serves on.
     pub(super) fn heed_asker(&mut self, now: Instant, nth: usize) {
+        let can_be_fenced = self.takeovers.list.get(nth).is_some_and(Guarded::can_be_fenced);
         let Some(Guarded { takeover, members, permit: Some(permit), fence, .. }) =
             self.takeovers.list.get_mut(nth)
         else {
             return;
         };
         let instances = || members.iter().map(|slot| &self.routers[*slot].instance);
-        let GivingWay { to, back_since, highest } = &mut permit.giving_way;
+        let GivingWay { to, back_since, highest, is_blocked } = &mut permit.giving_way;
         if !instances().any(|member| member.state() == State::Master) {
             (*to, *back_since, *highest) = (None, back_since.map(|_| now), None);
+            *is_blocked = false;
             return;
         }
         let own = instances().map(|member| member.priority()).min();
@@ -60,7 +70,15 @@ impl Engine {
         };
         let (name, asker) = (&takeover.settings().name, permit.lease.asker().filter(is_better));
         if let Some((Asker { address, .. }, seen)) = to {
-            if asker.is_some() {
+            if (takeover.is_blocked() || (takeover.is_at_rest() && takeover.is_littered())) && !can_be_fenced
+            {
+                warn!(
+                    "({name}) not giving way to {address}: a service failed to stop; staying MASTER until \
+                     `vrrpd service NAME cleanup` or a switchover"
+                );
+                *to = None;
+                *is_blocked = true;
+            } else if asker.is_some() {
                 *seen = now;
             } else if now.since(*seen) > PATIENCE {
                 info!("({name}) {address} does not ask for the lease any more: serving on");
@@ -69,6 +87,10 @@ impl Engine {
             return;
         }
         let Some(asker) = asker else { return };
+        *is_blocked = *is_blocked && has_stop_failure(takeover);
+        if (*is_blocked || takeover.is_littered()) && !can_be_fenced {
+            return;
+        }
         // Whose own check has failed does not serve well: the other one is not what is unsteady then.
         let is_urgent = asker.claim.is_ordered || own < *highest;
         let rests = !is_urgent && back_since.is_some_and(|since| now.since(since) < REST);

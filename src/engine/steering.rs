@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::engine::{Engine, Router};
+use super::service_move::{Abort, FailedService};
 use super::switchover::Switchover;
 use super::{Action, InstanceId};
 use crate::config::model::{InstanceKey, Preemption};
@@ -68,6 +69,11 @@ pub enum Task {
         /// Give the addresses up before another node has claimed them: one with `nopreempt` does not otherwise.
         release: bool,
     },
+    /// As [`Self::SwitchOver`], even if a service fails to stop.
+    ForceSwitchOver {
+        /// As for [`Self::SwitchOver`].
+        release: bool,
+    },
     /// Serve again, as the configuration has it.
     Return,
     /// Do not serve any more.
@@ -106,8 +112,34 @@ pub enum Ending {
     TooSoon,
     /// It does not serve; this one does.
     NotMaster(State, Heard),
-    /// This one serves now, after nobody did for so long; what the instance is to do here from now on.
-    HandedOver(Heard, Duration, Duty),
+    /// This peer holds the VIP and has started its services, after an outage of this length.
+    HandedOver(Heard, Duration, WayBack),
+    /// A peer has advertised for longer than the timeouts of its services, but has not confirmed that they started.
+    Unconfirmed {
+        /// The source address of its adverts.
+        peer: IpAddr,
+        /// A failed start would have made the peer release the VIP by now. `on_fail retry` prevents that.
+        is_conclusive: bool,
+        /// How to move the VIP back.
+        way_back: WayBack,
+    },
+    /// The command was undone for this reason; the flag is set if the VIP and all services are up here again.
+    Undone(Abort, bool),
+    /// `maintenance --force` is in effect although no peer completed the takeover.
+    ForcedOut(Abort),
+    /// Precedes the outcome of a move that went on after a failed stop: the service may still run here.
+    LeftRunning {
+        /// The service; `None` stands for one that a reload has removed.
+        error: Option<FailedService>,
+        /// `--force` was given, or the peer fences this node.
+        is_accepted: bool,
+    },
+    /// This node became MASTER, but its services did not start.
+    NotStarted(Option<FailedService>),
+    /// A later command ended the wait for the peer's services.
+    Cancelled,
+    /// The instance is in maintenance and this peer advertises; the state of the peer's services is unknown.
+    InMaintenanceUnverified(IpAddr),
     /// Nobody took over in that time, although the addresses had been released or not: it is still, or again, MASTER.
     NobodyCame(Duration, bool),
     /// Another node could not take over, since the store does not answer: nothing was begun.
@@ -126,6 +158,17 @@ pub enum Ending {
     NoFence,
     /// A reload has removed it meanwhile.
     Gone,
+}
+
+/// The command that lets this node hold the VIP again after a handover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WayBack {
+    /// `maintenance off` on this node.
+    MaintenanceOff,
+    /// `switchover --back` on this node, which then preempts the peer.
+    SwitchoverBack,
+    /// `switchover` on the peer, because this node cannot preempt it, or not without running services on both nodes.
+    SwitchoverOnPeer,
 }
 
 /// What an operator has made of an instance, and his remark on it.
@@ -303,32 +346,47 @@ impl Engine {
             return Ok(slots.into_iter().map(|slot| self.announce_again(now, slot, out)).collect());
         }
         let units = self.units(slots);
-        let busy =
-            units.iter().find(|(_, members)| members.iter().any(|slot| self.is_busy(self.routers[*slot].id)));
+        // The wait for a peer's services can take minutes, so the commands that undo a move may end it.
+        let cancels = matches!(order.task, Task::Return | Task::LeaveMaintenance);
+        let is_busy = |slot: &usize| self.is_busy(self.routers[*slot].id, cancels);
+        let busy = units.iter().find(|(_, members)| members.iter().any(is_busy));
         if let Some((name, _)) = busy {
             return Err(Steered::Busy(name.clone()));
         }
         let all = order.names.is_empty();
         let mut endings = Vec::new();
         for (name, members) in units {
+            if cancels {
+                self.cancel_switchovers(&members, out);
+            }
             let serves = self.serves(&members);
             let ending = match order.task {
                 Task::Announce | Task::ConfirmFenced => continue,
                 // Who lets all go means those that are here.
-                Task::SwitchOver { .. } if !serves && all => continue,
-                Task::SwitchOver { .. } if !serves => Some(self.not_master(&members)),
+                Task::SwitchOver { .. } | Task::ForceSwitchOver { .. } if !serves && all => continue,
+                Task::SwitchOver { .. } | Task::ForceSwitchOver { .. } if !serves => {
+                    Some(self.not_master(&members))
+                }
                 Task::EnterMaintenance { .. } if !serves => {
                     self.set_duty(now, &members, order.with(Duty::Maintenance), out);
-                    Some(Ending::InMaintenance(self.heard(&members)))
+                    Some(match self.heard(&members) {
+                        Some((peer, _)) if self.runs_services(&members) => {
+                            Ending::InMaintenanceUnverified(peer)
+                        }
+                        heard => Ending::InMaintenance(heard),
+                    })
                 }
                 Task::SwitchOver { release } => {
                     self.begin_switchover(now, order, &name, &members, [release, false], Duty::Hold, out)
+                }
+                Task::ForceSwitchOver { release } => {
+                    self.begin_switchover(now, order, &name, &members, [release, true], Duty::Hold, out)
                 }
                 Task::EnterMaintenance { release, force } => {
                     let ways = [release, force];
                     self.begin_switchover(now, order, &name, &members, ways, Duty::Maintenance, out)
                 }
-                Task::Return if serves => Some(Ending::Serves),
+                Task::Return if serves => self.begin_return(now, order, &name, &members),
                 Task::Return if self.duty_of(&members) != Duty::Hold && all => continue,
                 Task::Return if self.duty_of(&members) != Duty::Hold => {
                     Some(Ending::StaysBackup(self.priority(&members), self.heard(&members)))
@@ -341,7 +399,7 @@ impl Engine {
                     if self.duty_of(&members) != Duty::Ordinary {
                         self.set_duty(now, &members, Ordered::default(), out);
                     }
-                    Some(if serves { Ending::Serves } else { self.takes_part(&members) })
+                    Some(if self.is_fully_up(&members) { Ending::Serves } else { self.takes_part(&members) })
                 }
             };
             endings.extend(ending.map(|ending| (name, ending)));
@@ -413,8 +471,10 @@ impl Engine {
         Steered::Unknown(name.to_owned(), nearest(name, instances.chain(groups)).map(ToOwned::to_owned))
     }
 
-    fn is_busy(&self, id: InstanceId) -> bool {
-        self.steering.switchovers.iter().any(|other| other.members.contains(&id))
+    /// Whether an earlier command for this instance blocks a new one, which `cancels` a mere wait for the peer or not.
+    fn is_busy(&self, id: InstanceId, cancels: bool) -> bool {
+        let blocks = |other: &Switchover| other.members.contains(&id) && !(cancels && other.awaits_peer());
+        self.steering.switchovers.iter().any(blocks)
     }
 
     pub(super) fn serves(&self, members: &[usize]) -> bool {

@@ -57,9 +57,10 @@ impl Engine {
         self.instances().flat_map(|instance| instance.announced())
     }
 
-    /// The addresses for which another host's announcement must be reported as [`super::Event::Claimed`].
+    /// The addresses for which another host's announcement must be reported as [`super::Event::Claimed`]: those that a
+    /// master defends, and those that a switchover is moving to a peer.
     pub fn defended(&self) -> impl Iterator<Item = &Announcement> {
-        self.instances().flat_map(|instance| instance.defended())
+        self.instances().flat_map(|instance| instance.defended()).chain(self.moving_vips())
     }
 
     /// An advert that nobody here may hear; common, and no matter unless it has our addresses.
@@ -144,6 +145,7 @@ mod tests {
     use super::super::{Event, Listen, ListenTo};
     use super::*;
     use crate::config::model::Model;
+    use crate::packet::{ClaimKind, ReceivedClaim};
     use crate::track::{Link, LinkAddress};
     use crate::units::{Family, IfName, MacAddr};
     use crate::vrrp;
@@ -186,6 +188,13 @@ mod tests {
         engine
     }
 
+    fn claimed(interface: u32, claim: Claim) -> Event<'static> {
+        Event::Claimed(
+            IfIndex::new(interface).unwrap(),
+            ReceivedClaim { claim, kind: ClaimKind::Announcement },
+        )
+    }
+
     fn announced(actions: &[Action]) -> usize {
         let count = |action: &Action| match action {
             Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) => {
@@ -207,7 +216,7 @@ mod tests {
             ("another address", 2, "10.0.0.102", STRANGER, 0),
         ];
         for (who, interface, address, mac, expected) in cases {
-            let claim = Event::Claimed(IfIndex::new(interface).unwrap(), Claim { address: ip(address), mac });
+            let claim = claimed(interface, Claim { address: ip(address), mac });
             assert_eq!(announced(&tell(&mut master(), 1, claim)), expected, "{who}");
         }
     }
@@ -217,8 +226,7 @@ mod tests {
         let mut settings = multicast(51, &["10.0.0.100", "10.0.0.101"]);
         settings.addresses[1].no_track = true;
         let mut engine = master_with(settings);
-        let claim =
-            |address| Event::Claimed(IfIndex::new(2).unwrap(), Claim { address: ip(address), mac: STRANGER });
+        let claim = |address| claimed(2, Claim { address: ip(address), mac: STRANGER });
         assert_eq!(tell(&mut engine, 0, claim("10.0.0.101")), []);
 
         // The second claim is rate-limited and answered when the timer expires.
@@ -238,7 +246,7 @@ mod tests {
         tell(&mut engine, 1, Event::Reload(Box::default()));
         assert_eq!(engine.announced().count(), 0);
         let claim = Claim { address: ip("10.0.0.100"), mac: STRANGER };
-        assert_eq!(tell(&mut engine, 2, Event::Claimed(IfIndex::new(2).unwrap(), claim)), []);
+        assert_eq!(tell(&mut engine, 2, claimed(2, claim)), []);
     }
 
     #[test]

@@ -333,16 +333,20 @@ impl Engine {
         if !members.iter().any(|slot| self.routers[*slot].instance.state() == State::Master) {
             return Aim::Rest;
         }
-        let is_to_rest = self.takeovers.is_stopping
+        let must_leave = self.takeovers.is_stopping
             || members.iter().any(|slot| self.routers[*slot].instance.defers_fault())
             || members.iter().any(|slot| self.routers[*slot].duty.duty == Duty::Maintenance)
-            || self.is_clearing_for_others(members)
-            || one.permit.as_ref().is_some_and(Permit::gives_way);
-        let is_clear = one.fence.as_ref().is_none_or(Fencing::is_clear);
-        match (is_to_rest, is_clear) {
-            (true, _) => Aim::Leave,
-            (false, true) => Aim::Serve,
-            (false, false) => Aim::Hold,
+            || self.is_forced_to_clear(members);
+        let is_moving =
+            self.is_clearing_for_others(members) || one.permit.as_ref().is_some_and(Permit::gives_way);
+        if must_leave || (is_moving && one.can_be_fenced()) {
+            Aim::Leave
+        } else if is_moving {
+            Aim::Move
+        } else if one.fence.as_ref().is_none_or(Fencing::is_clear) {
+            Aim::Serve
+        } else {
+            Aim::Hold
         }
     }
 
@@ -364,7 +368,7 @@ impl Engine {
         one.abstains = abstains;
         let members = one.members.clone();
         // Members in maintenance or with a deferred fault leave once the services have stopped.
-        let may_leave = at_rest && aim == Aim::Leave;
+        let may_leave = at_rest && matches!(aim, Aim::Leave | Aim::Move);
         if is_new || may_leave {
             for slot in &members {
                 // Alone: it is the same for the others, and each tells its own peers.

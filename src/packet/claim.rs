@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
+
 use crate::units::MacAddr;
 
 /// An address, and where somebody says that it is.
@@ -11,6 +13,52 @@ pub struct Claim {
     pub address: IpAddr,
     /// Link-layer address of whoever claims it.
     pub mac: MacAddr,
+}
+
+/// The form of the message that carried a [`Claim`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClaimKind {
+    /// A gratuitous ARP request, or an unsolicited neighbour advertisement with the Override flag.
+    Announcement,
+    /// A gratuitous ARP reply, or an unsolicited neighbour advertisement without the Override flag. vrrpd sends these
+    /// when its last service has started.
+    Ready,
+    /// Ordinary address resolution, which a proxy may have answered.
+    Other,
+}
+
+/// A claim and the form in which it was received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReceivedClaim {
+    /// The address and its link-layer address.
+    pub claim: Claim,
+    /// The form of the message.
+    pub kind: ClaimKind,
+}
+
+impl ReceivedClaim {
+    /// Parses an ARP message; `None` where [`claim_by_arp`] returns `None`.
+    pub fn from_arp(message: &[u8]) -> Option<Self> {
+        let claim = claim_by_arp(message)?;
+        let is_gratuitous = message.get(14..18) == message.get(24..28);
+        let kind = match message.get(6..8) {
+            Some([0, 1]) if is_gratuitous => ClaimKind::Announcement,
+            Some([0, 2]) if is_gratuitous => ClaimKind::Ready,
+            _ => ClaimKind::Other,
+        };
+        Some(Self { claim, kind })
+    }
+
+    /// Parses a neighbour advertisement; `None` where [`claim_by_na`] returns `None`.
+    pub fn from_na(message: &[u8]) -> Option<Self> {
+        let claim = claim_by_na(message)?;
+        let kind = match message.get(4)? & (NeighborAdvertFlags::Solicited | NeighborAdvertFlags::Override) {
+            NeighborAdvertFlags::Override => ClaimKind::Announcement,
+            0 => ClaimKind::Ready,
+            _ => ClaimKind::Other,
+        };
+        Some(Self { claim, kind })
+    }
 }
 
 /// What an ARP message says of its sender; hosts learn it from requests and replies alike (RFC 826).
@@ -57,7 +105,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::packet::neighbour::{gratuitous_arp, unsolicited_na};
+    use crate::packet::neighbour::{gratuitous_arp, readiness_arp, readiness_na, unsolicited_na};
 
     const MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
@@ -69,6 +117,20 @@ mod tests {
         let address = "2001:db8::100".parse().unwrap();
         let claim = Claim { address: IpAddr::V6(address), mac: MAC };
         assert_eq!(claim_by_na(&unsolicited_na(MAC, address, true)[54..]), Some(claim));
+    }
+
+    #[test]
+    fn announcements_readiness_and_address_resolution_are_distinguished() {
+        let (v4, v6) = (Ipv4Addr::new(10, 0, 0, 100), "2001:db8::100".parse().unwrap());
+        let mut reply = readiness_arp(MAC, v4);
+        reply[41] = 1;
+        let arp = [gratuitous_arp(MAC, v4), readiness_arp(MAC, v4), reply];
+        let mut solicited = readiness_na(MAC, v6, true);
+        solicited[58] |= NeighborAdvertFlags::Solicited;
+        let na = [unsolicited_na(MAC, v6, true), readiness_na(MAC, v6, true), solicited];
+        let expected = [ClaimKind::Announcement, ClaimKind::Ready, ClaimKind::Other];
+        assert_eq!(arp.map(|frame| ReceivedClaim::from_arp(&frame[14..]).unwrap().kind), expected);
+        assert_eq!(na.map(|frame| ReceivedClaim::from_na(&frame[54..]).unwrap().kind), expected);
     }
 
     #[test]
@@ -84,7 +146,7 @@ mod tests {
     proptest! {
         #[test]
         fn no_bytes_make_it_panic_or_go_on_for_ever(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
-            let _ = (claim_by_arp(&bytes), claim_by_na(&bytes));
+            let _ = (ReceivedClaim::from_arp(&bytes), ReceivedClaim::from_na(&bytes));
         }
     }
 }

@@ -4,7 +4,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use pnet::packet::arp::{ArpHardwareTypes, ArpOperations, MutableArpPacket};
+use pnet::packet::arp::{ArpHardwareTypes, ArpOperation, ArpOperations, MutableArpPacket};
 use pnet::packet::ethernet::{EtherType, EtherTypes, MutableEthernetPacket};
 use pnet::packet::icmpv6::ndp::{
     MutableNdpOptionPacket, MutableNeighborAdvertPacket, NdpOptionTypes, NeighborAdvertFlags,
@@ -34,6 +34,15 @@ const ALL_NODES_MAC: MacAddr = MacAddr([0x33, 0x33, 0, 0, 0, 1]);
 ///
 /// keepalived sends the request form, with the broadcast address as target hardware address.
 pub fn gratuitous_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
+    arp_frame(mac, address, ArpOperations::Request, MacAddr::BROADCAST)
+}
+
+/// The reply form of a gratuitous ARP (RFC 5944 §4.6), by which a master reports that its last service has started.
+pub fn readiness_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
+    arp_frame(mac, address, ArpOperations::Reply, mac)
+}
+
+fn arp_frame(mac: MacAddr, address: Ipv4Addr, operation: ArpOperation, target: MacAddr) -> [u8; ARP_FRAME] {
     let mut frame = [0; ARP_FRAME];
     let (ethernet, body) = frame.split_at_mut(ETHERNET);
     fill_ethernet(ethernet, MacAddr::BROADCAST, mac, EtherTypes::Arp);
@@ -42,10 +51,10 @@ pub fn gratuitous_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
     arp.set_protocol_type(EtherTypes::Ipv4);
     arp.set_hw_addr_len(6);
     arp.set_proto_addr_len(4);
-    arp.set_operation(ArpOperations::Request);
+    arp.set_operation(operation);
     arp.set_sender_hw_addr(pnet_mac(mac));
     arp.set_sender_proto_addr(address);
-    arp.set_target_hw_addr(PnetMac::broadcast());
+    arp.set_target_hw_addr(pnet_mac(target));
     arp.set_target_proto_addr(address);
     frame
 }
@@ -54,12 +63,22 @@ pub fn gratuitous_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
 ///
 /// `router` sets the Router flag: whether this host forwards on the interface (RFC 4861 §4.4).
 pub fn unsolicited_na(mac: MacAddr, address: Ipv6Addr, router: bool) -> [u8; NA_FRAME] {
+    na_frame(mac, address, router, NeighborAdvertFlags::Override)
+}
+
+/// An [`unsolicited_na`] without the Override flag, by which a master reports that its last service has started.
+pub fn readiness_na(mac: MacAddr, address: Ipv6Addr, router: bool) -> [u8; NA_FRAME] {
+    na_frame(mac, address, router, 0)
+}
+
+fn na_frame(mac: MacAddr, address: Ipv6Addr, router: bool, flags: u8) -> [u8; NA_FRAME] {
     let mut frame = [0; NA_FRAME];
     let (ethernet, rest) = frame.split_at_mut(ETHERNET);
     let (header, message) = rest.split_at_mut(IPV6);
     fill_ethernet(ethernet, ALL_NODES_MAC, mac, EtherTypes::Ipv6);
     fill_ipv6(header, address);
-    fill_advertisement(message, mac, address, router);
+    let router = if router { NeighborAdvertFlags::Router } else { 0 };
+    fill_advertisement(message, mac, address, flags | router);
     frame
 }
 
@@ -80,18 +99,17 @@ fn fill_ipv6(bytes: &mut [u8], source: Ipv6Addr) {
     ipv6.set_destination(ALL_NODES);
 }
 
-fn fill_advertisement(message: &mut [u8], mac: MacAddr, address: Ipv6Addr, router: bool) {
+fn fill_advertisement(message: &mut [u8], mac: MacAddr, address: Ipv6Addr, flags: u8) {
     let (_, option) = message.split_at_mut(ADVERTISEMENT);
     let mut link_layer = MutableNdpOptionPacket::new(option).expect("8 bytes are left for the option");
     link_layer.set_option_type(NdpOptionTypes::TargetLLAddr);
     link_layer.set_length(1);
     link_layer.set_data(&mac.0);
 
-    let router = if router { NeighborAdvertFlags::Router } else { 0 };
     let mut advertisement =
         MutableNeighborAdvertPacket::new(message).expect("32 bytes are given for the advertisement");
     advertisement.set_icmpv6_type(Icmpv6Types::NeighborAdvert);
-    advertisement.set_flags(NeighborAdvertFlags::Override | router);
+    advertisement.set_flags(flags);
     advertisement.set_target_addr(address);
 
     let sum = Icmpv6Packet::new(message).map_or(0, |icmp| icmpv6::checksum(&icmp, &address, &ALL_NODES));

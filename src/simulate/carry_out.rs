@@ -9,9 +9,10 @@ use super::lan::Coming;
 use super::{Host, Lan, Packet, Witness};
 use crate::config::model::{OwnInterface, OwnKind, Prefix};
 use crate::engine::{Action, Listen, ListenTo, Make};
+use crate::packet::{Claim, ClaimKind, ReceivedClaim};
 use crate::track::{Link, Over, OverKind, ScriptAction};
 use crate::units::{Family, IfIndex};
-use crate::vrrp::{self, InterfaceAddress, NoticeKind, Routing, Transmission};
+use crate::vrrp::{self, Announcement, InterfaceAddress, NoticeKind, Routing, Transmission};
 
 /// How long a run of a check takes.
 const CHECK_RUN: Duration = Duration::from_millis(10);
@@ -27,7 +28,7 @@ impl<W: Witness> Lan<W> {
                 }
             }
             Action::Unlisten(listen) => self.hosts[host].listens.retain(|open| open != listen),
-            Action::ReceiveBuffer(..) | Action::NameRemover(_) => {}
+            Action::ReceiveBuffer(..) | Action::NameRemover(_) | Action::RefreshClaimFilter => {}
             Action::MakeInterface(make) => self.hosts[host].make(make, news),
             Action::RemoveInterface(own) => self.hosts[host].remove(own, news),
             Action::KeepStatics(places) => {
@@ -49,6 +50,7 @@ impl<W: Witness> Lan<W> {
             Action::Fence(order) => self.perform_fence(host, order),
             Action::AskStore(asked) => self.ask_store(host, asked),
             Action::Expire(id, at) => self.expire(host, *id, *at),
+            Action::AnnounceReady(vip) => self.announce(host, vip, ClaimKind::Ready),
             Action::Vrrp(id, vrrp::Action::AddAddresses(list)) => {
                 self.add_addresses(host, list, news);
                 self.limit(host, *id, list);
@@ -77,8 +79,12 @@ impl<W: Witness> Lan<W> {
                     self.changed = self.now;
                 }
             }
-            // Nobody here keeps a table of neighbours, or manages.
-            vrrp::Action::Announce { .. } | vrrp::Action::Remember(..) | vrrp::Action::Reject(_) => {}
+            vrrp::Action::Announce { addresses, .. } => {
+                for vip in addresses.iter() {
+                    self.announce(host, vip, ClaimKind::Announcement);
+                }
+            }
+            vrrp::Action::Remember(..) | vrrp::Action::Reject(_) => {}
         }
     }
 
@@ -128,6 +134,25 @@ impl<W: Witness> Lan<W> {
         }
     }
 
+    /// Delivers an announcement to the hosts that wait for it during a switchover. Masters do not receive it: no host here
+    /// has a neighbour cache that would need defending.
+    fn announce(&mut self, from: usize, sent: &Announcement, kind: ClaimKind) {
+        let port = self.hosts[from].port(sent.interface).filter(|port| port.link.up);
+        let Some(segment) = port.map(|port| port.segment).filter(|_| !self.network.drops_announcements)
+        else {
+            return;
+        };
+        let received = ReceivedClaim { claim: Claim { address: sent.address, mac: sent.mac }, kind };
+        for to in (0..self.hosts.len()).filter(|to| *to != from) {
+            let Some(interface) = self.hosts[to].awaiting_interface(segment, sent.address) else { continue };
+            if self.network.reaches(segment, from, to) {
+                for journey in self.network.journeys(&mut self.random).into_iter().flatten() {
+                    self.push(self.now + journey, to, Coming::Fact(Fact::Claimed(interface, received)));
+                }
+            }
+        }
+    }
+
     /// The segment that an advert leaves to; without an interface of its own it goes where the peer is.
     fn way_out(&self, from: usize, sent: &Transmission) -> Option<usize> {
         let is_there = |segment| {
@@ -149,6 +174,16 @@ impl Host {
         let mut there = self.ports.iter().filter(|port| port.segment == segment && port.link.over.is_none());
         let meant = |port: &&Port| destination.is_multicast() || port.has(destination);
         there.find(meant).map(|port| port.link.index)
+    }
+
+    /// The interface on `segment` where this host waits for a peer to announce `address`.
+    fn awaiting_interface(&self, segment: usize, address: IpAddr) -> Option<IfIndex> {
+        if self.holds_since(address).is_some() {
+            return None;
+        }
+        let vips = self.engine.as_ref()?.moving_vips().filter(|vip| vip.address == address);
+        let mut ports = vips.filter_map(|vip| self.port(vip.interface));
+        ports.find(|port| port.segment == segment && port.link.up).map(|port| port.link.index)
     }
 
     /// Whether a socket gets what came in by that interface.

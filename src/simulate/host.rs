@@ -15,6 +15,7 @@ use crate::bfd::Sessions;
 use crate::config::model::{InstanceKey, Model, Prefix, VrrpScript};
 use crate::engine::{Engine, InstanceId, KnownLease, Listen, Ordered, ScriptId, Steered};
 use crate::lease::Answer;
+use crate::packet::ReceivedClaim;
 use crate::takeover::{CallId, Task};
 use crate::track::{Link, LinkAddress, Outcome};
 use crate::units::{IfIndex, IfName, Instant, MacAddr};
@@ -79,6 +80,8 @@ pub(super) enum Fact {
     Address(LinkAddress),
     AddressGone(LinkAddress),
     RoutingGone(Box<Routing>),
+    /// Another host announced an address on this interface.
+    Claimed(IfIndex, ReceivedClaim),
     /// An agent has exited: the worker that waits for it, the call and the outcome.
     ServiceEnded(u32, CallId, Outcome),
     /// The path and the new value of a tracked file.

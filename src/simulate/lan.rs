@@ -281,6 +281,9 @@ impl<W: Witness> Lan<W> {
                 self.tell(host, Cause::AddressGone(told.address), Event::AddressGone(told));
             }
             Fact::RoutingGone(gone) => self.tell(host, Cause::RoutingGone, Event::RoutingGone(gone)),
+            Fact::Claimed(interface, claim) => {
+                self.tell(host, Cause::Announcement, Event::Claimed(interface, claim))
+            }
             Fact::CheckEnded(worker, id, script, passed) if worker == self.hosts[host].worker => {
                 let outcome = Outcome::Exited(i32::from(!passed));
                 let cause = Cause::Check { name: &script.name, passed };

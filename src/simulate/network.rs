@@ -16,6 +16,8 @@ pub struct Network {
     pub delay: Duration,
     /// Added to the delay at random, so packets may overtake each other.
     pub jitter: Duration,
+    /// Gratuitous ARP and neighbour advertisements are not delivered, as in a cloud network.
+    pub drops_announcements: bool,
     hosts: usize,
     /// Segment, sender, receiver.
     cuts: BTreeSet<(usize, usize, usize)>,
@@ -29,6 +31,7 @@ impl Network {
             duplication: 0,
             delay: Duration::from_micros(100),
             jitter: Duration::ZERO,
+            drops_announcements: false,
             hosts,
             cuts: BTreeSet::new(),
         }

@@ -85,6 +85,8 @@ pub enum Cause<'a> {
     },
     /// A call of an agent ended.
     Service,
+    /// A peer announced a VIP that a switchover is moving.
+    Announcement,
     /// The store has answered.
     Store,
     /// An operator ordered something.

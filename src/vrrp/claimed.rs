@@ -21,6 +21,11 @@ impl Instance {
         }
     }
 
+    /// The addresses that this instance announces when it holds them, whatever its current state.
+    pub fn announceable(&self) -> &[Announcement] {
+        self.conditions.path.as_ref().map_or(&[], |path| &path.announcements)
+    }
+
     /// The announced addresses that are defended against other hosts.
     pub fn defended(&self) -> &[Announcement] {
         match (&self.phase, &self.conditions.path) {

@@ -55,6 +55,22 @@ impl Instance {
         }
     }
 
+    /// The peer that currently advertises as master, unless it has sent priority 0.
+    pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
+        match self.phase {
+            Phase::Backup(Backup { wait: Wait::MasterDown, .. }) => self.master().or_else(|| self.replaces()),
+            Phase::Init | Phase::Fault | Phase::Backup(_) | Phase::Master(_) => None,
+        }
+    }
+
+    /// After the master has sent priority 0, lets every other backup claim first, as after [`Self::hand_over`].
+    pub fn defer_to_other_backups(&mut self) {
+        if let Phase::Backup(backup @ Backup { wait: Wait::Skew, .. }) = &mut self.phase {
+            backup.wait = Wait::Others;
+            self.master = None;
+        }
+    }
+
     /// How long others may take to claim what we have released: as long as the worst of them waits.
     pub(super) fn chance_of_others(&self) -> Duration {
         skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE)

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use vrrpd::kernel::{Announcer, Claims, now};
-use vrrpd::packet::Claim;
+use vrrpd::packet::{Claim, ClaimKind, ReceivedClaim};
 use vrrpd::units::{IfIndex, MacAddr};
 use vrrpd::vrrp::Announcement;
 
@@ -107,7 +107,8 @@ fn a_claim_to_an_address_that_is_served_is_heard_and_other_traffic_wakes_nobody(
                     assert_eq!(announcer.announce(&[claim(&address.to_string())], 3, now()), 0);
                 });
                 looks.set(0);
-                let claim = Claim { address, mac: STRANGER };
+                let claim =
+                    ReceivedClaim { claim: Claim { address, mac: STRANGER }, kind: ClaimKind::Announcement };
                 assert_eq!(counting(&looks, claims.next()).await, (hv0, claim));
                 // Asked, at rest after the last look, woken by the socket.
                 assert!(looks.get() <= 4, "looked {} times", looks.get());

@@ -63,6 +63,7 @@ impl Did {
             Action::DropStatics(places) => Self::RemoveRouting(places.routing.len()),
             Action::Script(_, _, ScriptAction::Run { .. }) => Self::Run,
             Action::Script(_, _, ScriptAction::Kill(_)) => Self::Kill,
+            Action::AnnounceReady(_) | Action::RefreshClaimFilter => Self::Service,
             Action::Service(_) | Action::Fence(_) | Action::AskStore(_) | Action::Expire(..) => Self::Service,
             Action::Vrrp(_, order) => match order {
                 vrrp::Action::Send(sent) => Self::Send(sent.advert.priority.byte()),

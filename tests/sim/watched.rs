@@ -436,6 +436,7 @@ impl Book {
             | simulate::Cause::Session { .. }
             | simulate::Cause::File
             | simulate::Cause::Service
+            | simulate::Cause::Announcement
             | simulate::Cause::Store
             | simulate::Cause::Ordered
             | simulate::Cause::LinkGone

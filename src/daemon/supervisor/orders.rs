@@ -89,9 +89,11 @@ impl Supervisor<'_> {
                 info!("the way back of {} asked for by {by}", whom(&names));
                 self.steer(order_to(number, names, Task::Return, Remark::default()));
             }
-            Order::Switchover { names, release, lasts, .. } => {
+            Order::Switchover { names, release, force, lasts, .. } => {
                 info!("switchover of {} asked for by {by}", whom(&names));
-                self.steer(order_to(number, names, Task::SwitchOver { release }, remark(&by, lasts)));
+                let task =
+                    if force { Task::ForceSwitchOver { release } } else { Task::SwitchOver { release } };
+                self.steer(order_to(number, names, task, remark(&by, lasts)));
             }
             Order::Maintenance { on: false, names, .. } => {
                 info!("end of the maintenance of {} asked for by {by}", whom(&names));

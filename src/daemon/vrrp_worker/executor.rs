@@ -202,6 +202,14 @@ impl Executor {
                 self.agents.perform(order, |service| self.stores.tokens.of_service(service));
                 None
             }
+            Action::AnnounceReady(announcement) => {
+                self.announce_ready(&announcement);
+                None
+            }
+            Action::RefreshClaimFilter => {
+                self.addresses_changed = true;
+                None
+            }
             Action::Fence(order) => {
                 self.agents.fence(order);
                 None
@@ -338,6 +346,17 @@ impl Executor {
         let is_present = |one: &&Announcement| !self.addresses.is_missing(one.interface, one.address);
         let present: Vec<_> = announcements.iter().filter(is_present).copied().collect();
         self.announcer.announce(&present, 1, now);
+    }
+
+    /// Sends a readiness announcement, unless the VIP may not be in the kernel yet. The engine repeats it.
+    fn announce_ready(&mut self, announcement: &Announcement) {
+        let Announcement { interface, address, .. } = *announcement;
+        if self.backlog.is_empty()
+            && !self.addresses.is_missing(interface, address)
+            && let Err(error) = self.announcer.announce_ready(announcement, kernel::now())
+        {
+            warn!("cannot announce that the services of {address} have started: {error}");
+        }
     }
 
     fn make_interface(&mut self, make: &Make) {

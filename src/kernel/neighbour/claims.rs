@@ -20,7 +20,7 @@ use tracing::debug;
 use super::filter::{arp_filter, na_filter};
 use crate::kernel::sys::Watched;
 use crate::kernel::{now, rest_until};
-use crate::packet::{Claim, claim_by_arp, claim_by_na};
+use crate::packet::ReceivedClaim;
 use crate::units::{IfIndex, Instant};
 
 /// Time between two looks: what a flood brings meanwhile is more than anybody needs, and the kernel drops it.
@@ -36,7 +36,7 @@ pub struct Claims {
     held: HashSet<(IfIndex, IpAddr)>,
     arp: Option<Watched<OwnedFd>>,
     na: Option<Watched<OwnedFd>>,
-    heard: VecDeque<(IfIndex, Claim)>,
+    heard: VecDeque<(IfIndex, ReceivedClaim)>,
     /// When to look again, after a look that found something.
     rests_until: Option<Instant>,
 }
@@ -58,7 +58,7 @@ impl Claims {
     }
 
     /// Waits for the next claim to one of the addresses. Cancel-safe.
-    pub async fn next(&mut self) -> (IfIndex, Claim) {
+    pub async fn next(&mut self) -> (IfIndex, ReceivedClaim) {
         loop {
             if let Some(claim) = self.heard.pop_front() {
                 return claim;
@@ -77,13 +77,13 @@ impl Claims {
 
     fn look(&mut self) {
         let Self { held, arp, na, heard, rests_until } = self;
-        let mut hear = |interface, claim: Option<Claim>| {
-            let ours = |claim: &Claim| held.contains(&(interface, claim.address));
+        let mut hear = |interface, claim: Option<ReceivedClaim>| {
+            let ours = |received: &ReceivedClaim| held.contains(&(interface, received.claim.address));
             let new = claim.filter(ours).map(|claim| (interface, claim));
             heard.extend(new.filter(|claim| !heard.contains(claim)));
         };
-        read(arp, (receive_arp, claim_by_arp), &mut hear);
-        read(na, (receive_na, claim_by_na), &mut hear);
+        read(arp, (receive_arp, ReceivedClaim::from_arp), &mut hear);
+        read(na, (receive_na, ReceivedClaim::from_na), &mut hear);
         *rests_until = Some(now() + REST);
     }
 }
@@ -134,13 +134,13 @@ async fn readable(socket: &Option<Watched<OwnedFd>>) {
 type Receive = fn(i32, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
 
 /// What a message claims.
-type ClaimOf = fn(&[u8]) -> Option<Claim>;
+type ClaimOf = fn(&[u8]) -> Option<ReceivedClaim>;
 
 /// Reads what waits, up to [`MOST`] messages.
 fn read(
     socket: &Option<Watched<OwnedFd>>,
     (receive, claim_of): (Receive, ClaimOf),
-    hear: &mut impl FnMut(IfIndex, Option<Claim>),
+    hear: &mut impl FnMut(IfIndex, Option<ReceivedClaim>),
 ) {
     let Some(socket) = socket else { return };
     let mut message = [0; MESSAGE];

@@ -16,7 +16,7 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use tracing::debug;
 
 use super::sys::packet_address;
-use crate::packet::neighbour::{gratuitous_arp, unsolicited_na};
+use crate::packet::neighbour::{gratuitous_arp, readiness_arp, readiness_na, unsolicited_na};
 use crate::units::{IfIndex, Instant, MacAddr};
 use crate::vrrp::Announcement;
 pub use claims::Claims;
@@ -53,6 +53,21 @@ impl Announcer {
             }
         }
         failed
+    }
+
+    /// Sends one readiness announcement.
+    ///
+    /// # Errors
+    /// The kernel did not accept the frame.
+    pub fn announce_ready(&mut self, announcement: &Announcement, now: Instant) -> io::Result<()> {
+        let Announcement { interface, mac, address } = *announcement;
+        match address {
+            IpAddr::V4(address) => self.send(&readiness_arp(mac, address), interface, libc::ETH_P_ARP),
+            IpAddr::V6(address) => {
+                let router = self.forwarding.is_on(interface, now);
+                self.send(&readiness_na(mac, address, router), interface, libc::ETH_P_IPV6)
+            }
+        }
     }
 
     fn announce_once(&mut self, announcement: &Announcement, now: Instant) -> io::Result<()> {

@@ -55,6 +55,7 @@ impl Cause {
             | simulate::Cause::Session { .. }
             | simulate::Cause::File
             | simulate::Cause::Service
+            | simulate::Cause::Announcement
             | simulate::Cause::Store => Self::Script,
             simulate::Cause::Reload | simulate::Cause::Ordered => Self::Reload,
             simulate::Cause::Stop => Self::Stop,
