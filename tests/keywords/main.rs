@@ -121,7 +121,7 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "vrrp_takeover/lease",
         "etcd",
-        "Members of one etcd cluster, the same on all nodes, by addresses: all by https or all by http.",
+        "Members of one etcd cluster, the same on all nodes, by IP addresses or host names: all by https or all by http.",
     ),
     (
         "vrrp_takeover/lease",
