@@ -25,6 +25,14 @@ impl Excerpt {
         let end = start + word(line.get(start..).unwrap_or_default());
         Some(Self { line, span: start..end })
     }
+
+    /// Replaces the marked word and the rest of the line with a placeholder.
+    pub(super) fn redacted(mut self) -> Self {
+        self.line.truncate(self.span.start);
+        self.line.push_str("<hidden>");
+        self.span.end = self.line.len();
+        self
+    }
 }
 
 /// A line may have as many bytes as a file, and each problem has a copy.

@@ -285,6 +285,15 @@ pub enum Fault {
         /// What happens and why.
         what: String,
     },
+    /// A comment starts inside a value. The value may be a secret, so it is never shown.
+    #[error(
+        "the value of `{name}` is cut short by `!` or `#`, which starts a comment; put the value in double quotes, or a \
+         space before the comment"
+    )]
+    CutValue {
+        /// The keyword or parameter.
+        name: String,
+    },
     /// Scripts should run as somebody who does not exist.
     #[error("`{keyword}` names {who} that does not exist; {what} left out")]
     UnknownUser {
@@ -408,6 +417,7 @@ impl Fault {
             | Self::LoneReturn
             | Self::Lookalike { .. }
             | Self::NoNamespace { .. }
+            | Self::CutValue { .. }
             | Self::Remark { .. } => Consequence::Noted,
             Self::LineTooLong { .. }
             | Self::TooManyLines { .. }

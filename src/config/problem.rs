@@ -211,13 +211,17 @@ fn problem(lines: &Lines, found: &Found) -> Option<Problem> {
         ) => Severity::Warning,
         _ => Severity::Error,
     };
+    let mut remark = remark(lines, *place, fault.code(), &fault.to_string())?;
+    if matches!(fault, Fault::CutValue { .. }) {
+        remark.excerpt = remark.excerpt.map(Excerpt::redacted);
+    }
     Some(Problem {
         severity,
         keepalived: words(fault).map(|words| visible(&words).into_owned()),
         suggestion: fault.suggestion().map(|word| visible(&word).into_owned()),
         consequence,
         related: related.and_then(|(place, label)| elsewhere(lines, place, label)),
-        ..remark(lines, *place, fault.code(), &fault.to_string())?
+        ..remark
     })
 }
 

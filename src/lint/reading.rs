@@ -26,6 +26,13 @@ pub static READING: &[Lint] = &[
         remedy: "Write a value of the range in the message. `docs/keywords.md` has them all.",
     },
     Lint {
+        code: "cut-value",
+        title: "a comment starts inside a value",
+        why: "Outside double quotes, `!` and `#` start a comment even in the middle of a word. The agent or etcd receives only the text before it, so a fence agent may fail to log in when it is needed.",
+        example: "vrrp_service db {\n    agent ocf:heartbeat:pgsql\n    params {\n        monitor_password Str0ng!pass\n    }\n}",
+        remedy: "Put the value in double quotes: `monitor_password \"Str0ng!pass\"`. If a comment is intended, put a space before it.",
+    },
+    Lint {
         code: "deprecated",
         title: "an old way to write something",
         why: "It works as before. A later keepalived may know the new one alone.",

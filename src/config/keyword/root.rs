@@ -16,7 +16,7 @@ use super::virtual_server::{self, SSL, VIRTUAL_SERVER, ssl};
 use super::vrrp_instance::{AUTHENTICATION, VRRP_INSTANCE};
 use super::vrrp_script::{ScriptDraft, VRRP_SCRIPT};
 use super::vrrp_service::{self, VRRP_SERVICE};
-use super::{address, route, rule};
+use super::{address, cut_value, route, rule};
 use crate::config::context::{Context, KnownScript};
 use crate::config::draft::{
     Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft,
@@ -79,12 +79,12 @@ pub(super) static ROOT: Table<Draft> = Table::new(
         ),
         Row::entries("static_rules", "{ [from <prefix>] [table <table>] ... }", rule::static_rule),
         Row::opens("bfd_instance", "<name> { ... }", &BFD_INSTANCE, bfd_instance::open).bare_is_error(),
-        Row::opens("vrrp_service", "<name> { ... }", &VRRP_SERVICE, vrrp_service::open).bare_is_error(),
+        Row::opens("vrrp_service", "<name> { ... }", &VRRP_SERVICE, vrrp_service).bare_is_error(),
         Row::opens(
             "vrrp_takeover",
             "<vrrp_sync_group>|<vrrp_instance> { ... }",
             &VRRP_TAKEOVER,
-            takeover::open,
+            vrrp_takeover,
         )
         .bare_is_error(),
         Row::opens_entries("virtual_server_group", "<name> { ... }", virtual_server::group).bare_ends(),
@@ -176,6 +176,16 @@ pub(super) fn inside(statement: &Statement) -> &[Statement] {
 
 fn global_defs(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     GLOBAL_DEFS.apply(inside(statement), &mut draft.global, &mut draft.seen_in_global, context);
+}
+
+fn vrrp_service(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+    cut_value::check(statement, context);
+    vrrp_service::open(draft, statement, context);
+}
+
+fn vrrp_takeover(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+    cut_value::check(statement, context);
+    takeover::open(draft, statement, context);
 }
 
 fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {

@@ -145,6 +145,11 @@ impl Lines {
         self.files.iter().map(|file| &*file.path)
     }
 
+    /// The lines of all files as they are written, with their comments.
+    pub(in crate::config) fn physical_lines(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().flat_map(|file| file.text.lines())
+    }
+
     /// A place that means a file as a whole.
     pub(in crate::config) fn whole_file(&mut self, path: &Path) -> Position {
         let place = self.next();
