@@ -74,6 +74,13 @@ pub static ALL: &[Lint] = &[
         remedy: "Write the same interval on each node.",
     },
     Lint {
+        code: "lease-differs",
+        title: "nodes of one virtual router do not share a lease",
+        why: "A node without the `lease` takes the VIP without consulting etcd, so the lease does not prevent split brain. The same holds if the `vrrp_takeover` blocks have different names, because the name is the lease's key.",
+        example: "a.conf: vrrp_takeover web { lease { ... } }\nb.conf: no lease",
+        remedy: "Use the same `vrrp_takeover` block, with the same name, on every node.",
+    },
+    Lint {
         code: "never-master",
         title: "a sync group that no node can serve",
         why: "A node serves all of a group or nothing of it. Where each node has the higher priority for another member, each takes the group from the other, again and again, and nobody keeps it.",
@@ -121,6 +128,13 @@ pub static ALL: &[Lint] = &[
         why: "Clients find other real servers after a failover, or none.",
         example: "a.conf: virtual_server 10.0.0.100 80 { ... }\nb.conf: none",
         remedy: "Write the same virtual servers on each node; `include` one file.",
+    },
+    Lint {
+        code: "services-with-preemption",
+        title: "preemption without a lease runs services on two nodes",
+        why: "A higher-priority node that returns preempts the master and starts its services while the master is still stopping them. A file system may then be mounted twice.",
+        example: "vrrp_instance web { priority 150 ... }           # without nopreempt\nvrrp_takeover web { services { fs address } }    # without a lease",
+        remedy: "Set `state BACKUP` and `nopreempt` on all nodes, or add a `lease`. Allow the lint if the services may safely overlap.",
     },
     Lint {
         code: "short-detection",

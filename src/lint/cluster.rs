@@ -156,6 +156,7 @@ impl Cluster {
                 add("addresses-differ", "virtual_ipaddress", text);
             }
         }
+        self.findings.extend(super::takeovers::compare_leases(nodes, &router.members));
         self.peers(nodes, router);
         self.order(nodes, router, torn);
     }

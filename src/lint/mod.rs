@@ -11,6 +11,7 @@ mod reading;
 mod servers;
 mod sessions;
 mod subnets;
+mod takeovers;
 #[cfg(test)]
 mod tests;
 
@@ -49,5 +50,6 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     servers::lint(model, &mut found);
     sessions::lint(model, &mut found);
     subnets::lint(model, &mut found);
+    takeovers::lint(model, &mut found);
     found
 }

@@ -30,6 +30,32 @@ fn no_example_has_a_bad_habit() {
 const CHECK: &str = "global_defs {\n script_user root\n enable_script_security\n}\nvrrp_script chk {\n script /bin/true\n interval 2\n fall 2\n}\n";
 const VIP: &str = "virtual_ipaddress {\n 10.0.0.100/24\n }";
 
+const LEASE: &str = "lease {\n etcd http://127.0.0.1:2379\n on_store_loss release\n }";
+
+/// A takeover with one service and these further lines.
+fn takeover(name: &str, lines: &str) -> String {
+    format!(
+        "vrrp_service fs {{\n agent /bin/true\n}}\nvrrp_takeover {name} {{\n services {{\n fs\n }}\n {lines}\n}}\n"
+    )
+}
+
+#[test]
+fn a_node_that_does_not_share_the_lease_is_named() {
+    let leased = |name: &str| instance(name, 1, VIP) + &takeover(name, LEASE);
+    for (files, expected) in [
+        ([leased("a"), leased("a")], None),
+        ([instance("a", 1, VIP), instance("b", 1, VIP)], None),
+        ([instance("a", 1, VIP), leased("a")], Some(0)),
+        ([leased("a"), instance("a", 1, VIP) + &takeover("a", "")], Some(1)),
+        ([leased("a"), leased("b")], Some(1)),
+    ] {
+        let models = files.each_ref().map(|file| model(file));
+        let findings = judge(&models.each_ref().map(|model| Member { name: "node", model })).findings;
+        let nodes = findings.iter().filter(|(_, found)| found.code == "lease-differs").map(|(node, _)| *node);
+        assert_eq!(Vec::from_iter(nodes), expected.as_slice(), "{files:?}");
+    }
+}
+
 #[test]
 fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let with_check = |lines: &str| format!("{CHECK}{}", instance("a", 1, &format!("{VIP}\n {lines}")));
@@ -88,6 +114,19 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             with_session("", "up weight -60\n }\n nopreempt\n track_bfd {"),
             with_session("", "up"),
         ),
+        (
+            "services-with-preemption",
+            instance("a", 1, VIP) + &takeover("a", ""),
+            instance("a", 1, &format!("state BACKUP\n nopreempt\n {VIP}")) + &takeover("a", ""),
+        ),
+        (
+            "services-with-preemption",
+            GROUP.to_owned()
+                + &instance("a", 1, &format!("nopreempt\n {VIP}"))
+                + &instance("c", 2, &VIP.replace("100", "101"))
+                + &takeover("g", ""),
+            instance("a", 1, VIP) + &takeover("a", LEASE),
+        ),
         ("address-twice", both("100"), both("101")),
         (
             "strict-drops-packets",
@@ -125,9 +164,10 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         assert_eq!(codes(bad), [*code], "{bad}");
         assert_eq!(codes(good), [""; 0], "{good}");
     }
-    // Of a file, not of a Model: see `cli`.
-    let elsewhere =
-        ["readable-password", "unusable-regex"].into_iter().chain(CLUSTERS.iter().map(|(code, ..)| *code));
+    // These have tests of their own, here and in `cli`.
+    let elsewhere = ["lease-differs", "readable-password", "unusable-regex"]
+        .into_iter()
+        .chain(CLUSTERS.iter().map(|(code, ..)| *code));
     let tested: Vec<&str> = elsewhere.chain(cases.iter().map(|(code, ..)| *code)).collect();
     assert!(ALL.iter().all(|lint| tested.contains(&lint.code)), "{tested:?}");
     assert!(ALL.is_sorted_by_key(|lint| lint.code));
