@@ -1,10 +1,15 @@
 //! Debian's resource agents, and the environment that such agents expect.
 
 use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
+use nix::unistd::{User, chown};
 use tempfile::TempDir;
 
+use crate::asked::ask;
 use crate::checks::executable;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -65,4 +70,84 @@ esac"#,
         "0022 / 1755 unset 10 /usr/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin:/bin\n"
     );
     assert!(fs::read_to_string(trace).unwrap().contains("dummy_start"));
+}
+
+/// Whether `directory` is a mount point in the node's mount namespace.
+fn is_mounted(node: &Node, directory: &Path) -> bool {
+    let mounts = fs::read_to_string(format!("/proc/{}/mounts", node.supervisor())).unwrap();
+    mounts.contains(&format!(" {} ", directory.display()))
+}
+
+/// `Route` fails to stop while its device is missing, so this needs a probe instead of an unconditional stop.
+#[test]
+fn a_file_system_and_a_route_on_a_new_device_move_with_the_vip() {
+    let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-agent-").unwrap());
+    let device = executable(
+        directory.path(),
+        "device",
+        "case $1 in
+start) ip link add tunnel0 up type veth peer name tunnel1 && ip link set tunnel1 up ;;
+stop) ip link del tunnel0 || true ;;
+monitor) ip link show tunnel0 || exit 7 ;;
+esac",
+    );
+    let mount_point = directory.path().join("data");
+    fs::create_dir(&mount_point).unwrap();
+    let services = [
+        service(
+            "fs",
+            "ocf:heartbeat:Filesystem",
+            &["device tmpfs", "fstype tmpfs", &format!("directory {}", mount_point.display())],
+        ),
+        service("device", device.to_str().unwrap(), &[]),
+        service("route", "ocf:heartbeat:Route", &["destination 192.0.2.0/24", "device tunnel0"]),
+    ]
+    .concat();
+    let start = |number, priority| {
+        start_isolated(&lab, number, &[], &configuration(priority, &services, "fs device route"))
+    };
+    let active =
+        |node: &Node| [is_mounted(node, &mount_point), node.place().ask("route").contains("192.0.2.0/24")];
+
+    let first = start(1, 150);
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(VIP));
+    assert_eq!(active(&first), [true; 2]);
+    let second = start(2, 100);
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+
+    first.place().ip("route del 192.0.2.0/24");
+    lab.wait(LIMIT, "the route is restored", || active(&first) == [true; 2] && first.has(VIP));
+    assert_eq!(active(&second), [false; 2]);
+
+    let (status, output) = ask(&first, &["switchover", "web"]);
+    assert_eq!(status, Some(0), "{output}");
+    lab.wait(LIMIT, "node 2 holds the VIP", || second.has(VIP));
+    assert_eq!([active(&first), active(&second)], [[false; 2], [true; 2]]);
+    assert_eq!(second.said("route: stop"), 0, "a service that never ran is not stopped");
+}
+
+#[test]
+fn postgresql_runs_as_a_plain_service() {
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-pgsql-").unwrap());
+    let user = User::from_name("postgres").unwrap().expect("the package postgresql is needed");
+    chown(directory.path(), Some(user.uid), Some(user.gid)).unwrap();
+    let versions = fs::read_dir("/usr/lib/postgresql").unwrap();
+    let programs = versions.map(|entry| entry.unwrap().path().join("bin")).max().unwrap();
+    let data = directory.path().join("data");
+    let mut initdb = Command::new(programs.join("initdb"));
+    initdb.args(["--no-sync", "--auth=trust"]).arg(&data).current_dir("/");
+    let output = initdb.uid(user.uid.as_raw()).gid(user.gid.as_raw()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let params = [
+        format!("pgctl {}/pg_ctl", programs.display()),
+        format!("pgdata {}", data.display()),
+        "socketdir /run/postgresql".to_owned(),
+    ];
+    let services = service("db", "ocf:heartbeat:pgsql", &params.each_ref().map(String::as_str));
+
+    let node = start_isolated(&lab, 1, &[], &configuration(150, &services, "db"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    assert_eq!(node.place().output("psql -h 127.0.0.1 -U postgres -Atc select(6*7)"), "42\n");
+    assert!(node.stop(LIMIT).success());
+    assert!(!data.join("postmaster.pid").exists());
 }
