@@ -44,7 +44,7 @@ put 644 packaging/completions/_vrrpd /usr/share/zsh/site-functions/_vrrpd
 put 644 packaging/completions/vrrpd.fish /usr/share/fish/vendor_completions.d/vrrpd.fish
 put 644 packaging/debian/vrrpd-bus.conf /usr/share/dbus-1/system.d/vrrpd-bus.conf
 for page in README.md LICENSE docs/operating.md docs/differences.md docs/keywords.md %{notices} \
-    keepalived.conf.example examples/*.conf examples/notify.sh \
+    docs/takeover.md docs/recipes.md keepalived.conf.example examples/*.conf examples/notify.sh examples/conntrackd-commit \
     examples/prometheus-rules.yml examples/grafana-dashboard.json; do
     put 644 $page /usr/share/doc/vrrpd/${page##*/}
 done

@@ -1,5 +1,8 @@
 //! What `docs/takeover.md` recommends, as it stands there: vrrpd beside the programs that know more than VRRP.
 
+mod cloud_mock;
+mod recipes_page;
+
 use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};

@@ -1,0 +1,205 @@
+//! The recipes of `docs/recipes.md`, run from the text of that page.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use super::Beside;
+use super::cloud_mock::CloudMock;
+use crate::checks::executable;
+use crate::lab::Lab;
+use crate::namespace::{Namespace, write_sysctl};
+use crate::node::{Node, Program};
+use crate::real_agents::start_isolated;
+
+const VIP: &str = "10.0.0.100/24";
+/// An election, a BGP hold time or a few retries, on a busy machine.
+const LIMIT: Duration = Duration::from_secs(45);
+
+/// Code block `index` under `heading`, adapted to node 1 or 2 as the page describes.
+fn recipe(heading: &str, index: usize, node: usize) -> String {
+    let page = include_str!("../../../docs/recipes.md");
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let block = section.split("```\n").nth(2 * index + 1).unwrap();
+    if node == 1 {
+        return block.to_owned();
+    }
+    let swapped = block.split_inclusive([' ', '\n', ';']).map(|word| {
+        let (word, separator) = word.split_at(word.len() - 1);
+        let word = match word {
+            "10.0.0.1" => "10.0.0.2",
+            "10.0.0.2" => "10.0.0.1",
+            "10.2.0.1" => "10.2.0.2",
+            "10.2.0.2" => "10.2.0.1",
+            other => other,
+        };
+        [word, separator]
+    });
+    swapped.flatten().collect::<String>().replace("priority 150", "priority 100")
+}
+
+/// Starts node 1, and node 2 when node 1 holds `vip`.
+fn start_pair(lab: &Lab, vip: &str, start: impl Fn(usize) -> Node) -> [Node; 2] {
+    let first = start(1);
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(vip));
+    let second = start(2);
+    lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
+    [first, second]
+}
+
+#[test]
+fn a_floating_ip_stays_during_an_api_outage_and_follows_a_failover() {
+    let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-cloud-").unwrap());
+    let cloud = CloudMock::start(&lab);
+    let client = cloud.write_client(directory.path());
+    let variables = cloud.proxy_variables();
+    let [first, second] = start_pair(&lab, VIP, |node| {
+        let configuration = recipe("A cloud", 0, node).replace("/usr/bin/aws", client.to_str().unwrap());
+        start_isolated(&lab, node, &variables.each_ref().map(String::as_str), &configuration)
+    });
+    lab.wait(LIMIT, "the floating IP is assigned to node 1", || cloud.is_assigned_to(1));
+
+    // Without `on_fail retry`, the first failed start would cost the VIP.
+    cloud.set_outage(true);
+    lab.wait(LIMIT, "node 1 retries the assignment", || {
+        assert!(first.has(VIP) && !second.has(VIP), "the outage moved the VIP");
+        cloud.failed_assignments() >= 2
+    });
+
+    first.kill();
+    let failed_before = cloud.failed_assignments();
+    lab.wait(LIMIT, "node 2 takes over during the outage", || second.has(VIP));
+    lab.wait(LIMIT, "node 2 tries to assign the floating IP", || cloud.failed_assignments() > failed_before);
+    cloud.set_outage(false);
+    lab.wait(LIMIT, "the floating IP is assigned to node 2", || cloud.is_assigned_to(2));
+    assert_eq!(second.place().times_removed(VIP), 0);
+}
+
+/// The upstream router, which installs the routes of both nodes in its kernel.
+const ROUTER: &str = "router id 10.0.0.254;
+protocol device {}
+protocol kernel { ipv4 { export all; }; }
+template bgp node { local 10.0.0.254 as 65000; connect delay time 1; ipv4 { import all; export none; }; }
+protocol bgp node1 from node { neighbor 10.0.0.1 as 65001; }
+protocol bgp node2 from node { neighbor 10.0.0.2 as 65001; }
+";
+
+fn start_bird(lab: &Lab, namespace: &Namespace, directory: &Path, configuration: &str) -> Beside {
+    let file = directory.join(namespace.name());
+    fs::write(&file, configuration).unwrap();
+    let mut command = Command::new("bird");
+    command.arg("-d").arg("-c").arg(&file).arg("-s").arg(file.with_extension("ctl"));
+    Beside::start(lab, namespace, &mut command)
+}
+
+#[test]
+fn a_bgp_neighbor_routes_the_vip_to_the_master() {
+    const HEADING: &str = "Announcing the VIP";
+    let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-bird-").unwrap());
+    let _birds = [1, 2].map(|node| {
+        start_bird(&lab, lab.place(node).namespace(), directory.path(), &recipe(HEADING, 1, node))
+    });
+    let _router = start_bird(&lab, &lab.bridge, directory.path(), ROUTER);
+    let [first, _second] = start_pair(&lab, "192.0.2.100/32", |node| {
+        lab.place(node).start(Program::Subject, &recipe(HEADING, 0, node))
+    });
+    let wait_for_route_to = |node: usize| {
+        let route = format!("192.0.2.100 via 10.0.0.{node} ");
+        lab.wait(LIMIT, &route, || {
+            let routes = lab.bridge.ask("route show protocol bird");
+            routes.starts_with(&route) && routes.lines().count() == 1
+        });
+    };
+    wait_for_route_to(1);
+    assert!(first.stop(LIMIT).success());
+    wait_for_route_to(2);
+    first.start_again();
+    wait_for_route_to(1);
+    first.place().unplug();
+    wait_for_route_to(2);
+}
+
+/// Sets up forwarding, the rules and conntrackd on a firewall, with their files in `directory`.
+fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Beside {
+    let place = lab.place(node);
+    place.ip(&format!("address add 10.2.0.{node}/24 dev eth2"));
+    place.ip("link set eth2 up");
+    fs::create_dir(directory).unwrap();
+    let (rules, configuration) = (directory.join("nftables.conf"), directory.join("conntrackd.conf"));
+    fs::write(&rules, recipe("A stateful", 2, node)).unwrap();
+    let text = recipe("A stateful", 1, node).replace("/run", directory.to_str().unwrap());
+    fs::write(&configuration, text).unwrap();
+    place.namespace().inside(|| {
+        write_sysctl("net/ipv4/ip_forward", "1");
+        assert!(Command::new("nft").arg("-f").arg(&rules).status().unwrap().success());
+    });
+    let conntrackd =
+        Beside::start(lab, place.namespace(), Command::new("conntrackd").arg("-C").arg(configuration));
+    lab.wait(LIMIT, "conntrackd listens", || directory.join("conntrackd.ctl").exists());
+    conntrackd
+}
+
+/// Sends a message each way.
+fn exchange(mut client: &TcpStream, mut server: &TcpStream) {
+    let mut message = [0; 4];
+    client.write_all(b"ping").unwrap();
+    server.read_exact(&mut message).expect("the request passes the firewall");
+    server.write_all(b"pong").unwrap();
+    client.read_exact(&mut message).expect("the response passes the firewall");
+}
+
+#[test]
+fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
+    let (lab, directory) = (Lab::new(4).with_second_link(), TempDir::with_prefix("vrrpd-firewall-").unwrap());
+    let (inside, outside) = (lab.place(3), lab.place(4));
+    inside.ip("link del eth1");
+    inside.ip("route add 10.1.0.0/24 via 10.0.0.100");
+    outside.ip("link del eth0");
+    outside.ip("route add 10.0.0.0/24 via 10.1.0.100");
+    lab.place(1)
+        .ip(&format!("link add eth2 type veth peer name eth2 netns {}", lab.place(2).namespace_name()));
+    let files = |node: usize| directory.path().join(node.to_string());
+    let _conntrackd = [1, 2].map(|node| start_firewall(&lab, node, &files(node)));
+    let agent = executable(directory.path(), "agent", include_str!("../../../examples/conntrackd-commit"));
+    let [first, second] = start_pair(&lab, VIP, |node| {
+        let configuration = recipe("A stateful", 0, node)
+            .replace("/usr/local/sbin/conntrackd-commit", agent.to_str().unwrap())
+            .replace("/etc/conntrackd", files(node).to_str().unwrap());
+        start_isolated(&lab, node, &[], &configuration)
+    });
+
+    let listener = outside.namespace().inside(|| TcpListener::bind("10.1.0.4:443")).unwrap();
+    let address = listener.local_addr().unwrap();
+    let mut client = inside.namespace().inside(|| TcpStream::connect_timeout(&address, LIMIT)).unwrap();
+    let (server, _) = listener.accept().unwrap();
+    for stream in [&client, &server] {
+        stream.set_read_timeout(Some(LIMIT)).unwrap();
+    }
+    exchange(&client, &server);
+    let backup = second.place();
+    let is_listed = |command: &str| {
+        backup.output(command).lines().any(|line| line.contains("ESTABLISHED") && line.contains("dport=443"))
+    };
+    let list_cache = format!("conntrackd -C {}/conntrackd.conf -e", files(2).display());
+    lab.wait(LIMIT, "the backup has cached the connection", || is_listed(&list_cache));
+    assert!(!is_listed("conntrack -L"));
+
+    first.kill();
+    first.place().unplug();
+    first.place().unplug_second();
+    lab.wait(LIMIT, "node 2 holds a VIP", || second.has(VIP) || second.has("10.1.0.100/24"));
+    assert!(is_listed("conntrack -L"), "the connection is committed before the VIPs arrive");
+    exchange(&client, &server);
+
+    // Control: without the committed entry, the rules drop the same connection.
+    let dropped_nothing = || backup.output("nft list table inet firewall").contains("counter packets 0 ");
+    assert!(dropped_nothing());
+    backup.output("conntrack -F");
+    client.write_all(b"ping").unwrap();
+    lab.wait(LIMIT, "the firewall drops the connection", || !dropped_nothing());
+}
