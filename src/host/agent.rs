@@ -1,4 +1,4 @@
-//! What a resource agent says of itself (OCF 1.1, `meta-data`), and which units systemd has.
+//! What a resource agent says of itself (OCF 1.1, `meta-data`).
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -178,22 +178,6 @@ fn time(text: &str) -> Option<Duration> {
     };
     let time = Duration::from_millis(number.parse::<u64>().ok()?.checked_mul(millis)?);
     (!time.is_zero()).then_some(time)
-}
-
-/// Where units stand.
-const UNITS: [&str; 7] = [
-    "/etc/systemd/system",
-    "/run/systemd/system",
-    "/run/systemd/generator",
-    "/run/systemd/generator.late",
-    "/usr/local/lib/systemd/system",
-    "/usr/lib/systemd/system",
-    "/lib/systemd/system",
-];
-
-/// The names of all units and templates.
-pub(super) fn units() -> Vec<String> {
-    UNITS.iter().flat_map(|folder| names_in(Path::new(folder))).collect()
 }
 
 /// The names in a folder; none when it cannot be read.

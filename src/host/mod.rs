@@ -13,6 +13,7 @@ mod iproute_names;
 mod links;
 mod offline;
 mod program;
+mod systemd;
 mod this_host;
 
 use std::path::Path;
@@ -27,6 +28,7 @@ pub(crate) use self::links::Link;
 pub(crate) use self::offline::Offline;
 pub(crate) use self::program::BadProgram;
 pub(crate) use self::program::{Program, find_program};
+pub(crate) use self::systemd::UnitWarning;
 pub(crate) use self::this_host::ThisHost;
 pub(crate) use crate::netlink::Kind;
 use crate::units::IfName;
@@ -65,6 +67,10 @@ pub(crate) trait Host {
     /// The units and templates that systemd has; `None` when that cannot be known.
     fn units(&self) -> Option<Vec<String>> {
         None
+    }
+    /// Why this systemd unit is a poor choice for a service, if it is one.
+    fn unit_warnings(&self, _unit: &str) -> Vec<UnitWarning> {
+        Vec::new()
     }
     /// The names in a folder; none when it cannot be read.
     fn names_in(&self, _folder: &Path) -> Vec<String> {

@@ -10,6 +10,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::iproute_names::names_of;
 use super::links::{self, Links};
+use super::systemd::{UnitFiles, UnitWarning};
 use super::{
     AccountError, Advice, BadProgram, FenceAdvice, Host, Identity, IprouteFolders, Link, OwnAddresses,
     Secret, find_program,
@@ -110,7 +111,11 @@ impl Host for ThisHost {
     }
 
     fn units(&self) -> Option<Vec<String>> {
-        Some(agent::units())
+        Some(UnitFiles::below(Path::new("/")).names())
+    }
+
+    fn unit_warnings(&self, unit: &str) -> Vec<UnitWarning> {
+        UnitFiles::below(Path::new("/")).warnings(unit)
     }
 
     fn names_in(&self, folder: &Path) -> Vec<String> {

@@ -170,6 +170,15 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
             return None;
         }
     };
+    if let Agent::Systemd(unit) = &agent {
+        let is_monitored = draft.interval != Some(Duration::ZERO);
+        for warning in context.host.unit_warnings(unit) {
+            if is_monitored || !warning.concerns_only_monitoring() {
+                let what = format!("names the unit `{unit}`, which {warning}");
+                context.problems.add(place, Fault::Remark { keyword: "agent", what });
+            }
+        }
+    }
     if let Some(tool) = advice.calls {
         let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
         context.problems.add(place, Fault::Remark { keyword: "agent", what });

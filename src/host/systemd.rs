@@ -1,0 +1,298 @@
+//! Reads systemd's unit files, so that a unit can be checked without a running systemd.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::agent::names_in;
+
+/// The system unit search path of `systemd.unit(5)`, highest precedence first.
+const SEARCH_PATH: [&str; 12] = [
+    "/etc/systemd/system.control",
+    "/run/systemd/system.control",
+    "/run/systemd/transient",
+    "/run/systemd/generator.early",
+    "/etc/systemd/system",
+    "/etc/systemd/system.attached",
+    "/run/systemd/system",
+    "/run/systemd/generator",
+    "/usr/local/lib/systemd/system",
+    "/usr/lib/systemd/system",
+    "/lib/systemd/system",
+    "/run/systemd/generator.late",
+];
+
+/// Longest chain of `.wants` links that is followed; the links may form a cycle.
+const MAX_DEPTH: usize = 4;
+
+/// A reason why a unit is a poor choice for a `vrrp_service`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum UnitWarning {
+    #[error(
+        "runs nothing itself: it stays active when the units behind it fail, and its stop does not wait for them; name the \
+         unit that runs the service (such as `postgresql@15-main` instead of `postgresql`)"
+    )]
+    Placeholder,
+    #[error(
+        "has `RemainAfterExit=yes`: it stays active when its processes are gone, so monitoring detects nothing; name the unit \
+         that runs the service, or write `interval 0`"
+    )]
+    RemainsActive,
+    #[error(
+        "has `Type=oneshot`: it is inactive once it has run, so every monitor fails; write `interval 0`, and add \
+         `RemainAfterExit=yes` to the unit"
+    )]
+    EndsAtOnce,
+    #[error("is masked and cannot be started; run `systemctl unmask` for it")]
+    Masked,
+    #[error(
+        "is enabled through `{0}`: systemd starts it on every node, whichever holds the VIP; disable it (for a mount in \
+         /etc/fstab, add `noauto`)"
+    )]
+    Enabled(String),
+    #[error(
+        "is ordered after `{0}`: at shutdown systemd stops it before vrrpd can stop the services in order; remove that \
+         `After=`"
+    )]
+    OrderedLate(String),
+}
+
+impl UnitWarning {
+    /// Whether the warning is irrelevant for a service that is not monitored.
+    pub(crate) fn concerns_only_monitoring(&self) -> bool {
+        matches!(self, Self::RemainsActive | Self::EndsAtOnce)
+    }
+}
+
+/// The unit files of a host.
+pub(super) struct UnitFiles {
+    directories: Vec<PathBuf>,
+}
+
+impl UnitFiles {
+    pub(super) fn below(root: &Path) -> Self {
+        Self { directories: SEARCH_PATH.iter().map(|path| root.join(path.trim_start_matches('/'))).collect() }
+    }
+
+    /// The names of all units and templates.
+    pub(super) fn names(&self) -> Vec<String> {
+        self.directories.iter().flat_map(|directory| names_in(directory)).collect()
+    }
+
+    pub(super) fn warnings(&self, unit: &str) -> Vec<UnitWarning> {
+        let Some(file) = self.file_of(unit) else { return Vec::new() };
+        if file == Path::new("/dev/null") {
+            return vec![UnitWarning::Masked];
+        }
+        let names = names_of(unit, &file);
+        let settings = Settings::read([file].into_iter().chain(self.drop_ins(&names)));
+        let late = ["vrrpd.service", "keepalived.service", "multi-user.target"];
+        let after = settings.values("After").into_iter().flat_map(str::split_whitespace);
+        let late = after
+            .filter(|other| late.contains(other))
+            .map(|other| UnitWarning::OrderedLate(other.to_owned()));
+        let enabled =
+            names.iter().flat_map(|name| with_activators(name)).find_map(|name| self.enabling_link(&name, 0));
+        let enabled = enabled.map(|link| UnitWarning::Enabled(link.display().to_string()));
+        monitoring_warning(unit, &settings).into_iter().chain(enabled).chain(late.take(1)).collect()
+    }
+
+    /// The file that defines the unit, with symbolic links resolved.
+    fn file_of(&self, unit: &str) -> Option<PathBuf> {
+        let find = |name: &str| {
+            self.directories.iter().find_map(|directory| directory.join(name).canonicalize().ok())
+        };
+        find(unit).or_else(|| find(&template_of(unit)?))
+    }
+
+    /// The drop-ins in the order in which they apply. A file hides those of the same name later in the search path.
+    fn drop_ins(&self, names: &[String]) -> impl Iterator<Item = PathBuf> + use<> {
+        let templates: Vec<String> = names.iter().filter_map(|name| template_of(name)).collect();
+        let mut files = BTreeMap::new();
+        for directory in &self.directories {
+            for name in names.iter().chain(&templates) {
+                let directory = directory.join(format!("{name}.d"));
+                for file in names_in(&directory).into_iter().filter(|file| file.ends_with(".conf")) {
+                    files.entry(file).or_insert_with_key(|file| directory.join(file));
+                }
+            }
+        }
+        files.into_values()
+    }
+
+    /// The link through which a target pulls the unit in, directly or through another enabled unit.
+    fn enabling_link(&self, unit: &str, depth: usize) -> Option<PathBuf> {
+        self.directories.iter().find_map(|directory| {
+            names_in(directory).into_iter().find_map(|entry| {
+                let (owner, "wants" | "requires" | "upholds") = entry.rsplit_once('.')? else { return None };
+                let link = directory.join(&entry).join(unit);
+                link.symlink_metadata().ok()?;
+                let is_enabled = owner.ends_with(".target")
+                    || depth < MAX_DEPTH && self.enabling_link(owner, depth + 1).is_some();
+                is_enabled.then_some(link)
+            })
+        })
+    }
+}
+
+fn monitoring_warning(unit: &str, settings: &Settings) -> Option<UnitWarning> {
+    if unit.ends_with(".target") {
+        // Only `BindsTo=` makes a target inactive when another unit fails.
+        return settings.values("BindsTo").is_empty().then_some(UnitWarning::Placeholder);
+    }
+    if !unit.ends_with(".service") {
+        return None;
+    }
+    let last = |key| settings.values(key).pop().map(str::to_ascii_lowercase).unwrap_or_default();
+    if !["1", "yes", "y", "true", "t", "on"].contains(&last("RemainAfterExit").as_str()) {
+        return (last("Type") == "oneshot").then_some(UnitWarning::EndsAtOnce);
+    }
+    let mut commands = ["ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop"]
+        .into_iter()
+        .flat_map(|key| settings.values(key));
+    Some(if commands.all(does_nothing) { UnitWarning::Placeholder } else { UnitWarning::RemainsActive })
+}
+
+fn does_nothing(command: &str) -> bool {
+    let program = command.trim_start_matches(['-', '@', ':', '+', '!']).split_whitespace().next();
+    matches!(program.and_then(|program| program.rsplit('/').next()), Some("true" | "echo"))
+}
+
+/// `unit`, and its primary name if it is an alias.
+fn names_of(unit: &str, file: &Path) -> Vec<String> {
+    let primary =
+        file.file_name().and_then(|name| name.to_str()).filter(|name| *name != unit && !name.contains("@."));
+    [unit].into_iter().chain(primary).map(str::to_owned).collect()
+}
+
+/// `unit`, and the units that start it on demand by default.
+fn with_activators(unit: &str) -> Vec<String> {
+    let (stem, types): (_, &[&str]) = match unit.rsplit_once('.') {
+        Some((stem, "service")) => (stem, &["service", "socket", "timer", "path"]),
+        Some((stem, "mount")) => (stem, &["mount", "automount"]),
+        _ => return vec![unit.to_owned()],
+    };
+    types.iter().map(|unit_type| format!("{stem}.{unit_type}")).collect()
+}
+
+/// `a@.service` for `a@b.service`.
+fn template_of(unit: &str) -> Option<String> {
+    Some(format!("{}@.{}", unit.split_once('@')?.0, unit.rsplit_once('.')?.1))
+}
+
+/// The assignments of a unit file and its drop-ins. The keys of interest each belong to one section, so sections are ignored.
+struct Settings(Vec<(String, String)>);
+
+impl Settings {
+    fn read(files: impl Iterator<Item = PathBuf>) -> Self {
+        let mut assignments = Vec::new();
+        for file in files.filter(|file| file.is_file()) {
+            let bytes = fs::read(file).unwrap_or_default();
+            let text = String::from_utf8_lossy(&bytes);
+            let lines: Vec<&str> =
+                text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).collect();
+            let text = lines.join("\n").replace("\\\n", " ");
+            let pairs = text.lines().filter_map(|line| line.split_once('='));
+            assignments.extend(pairs.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())));
+        }
+        Self(assignments)
+    }
+
+    /// The values of `key` after the last empty assignment, which resets it.
+    fn values(&self, key: &str) -> Vec<&str> {
+        let mut values = Vec::new();
+        for (_, value) in self.0.iter().filter(|(name, _)| name == key) {
+            if value.is_empty() { values.clear() } else { values.push(value.as_str()) }
+        }
+        values
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use tempfile::TempDir;
+
+    use super::UnitWarning::{Enabled, EndsAtOnce, Masked, OrderedLate, Placeholder, RemainsActive};
+    use super::*;
+
+    const DAEMON: &str = "[Service]\nExecStart=/usr/sbin/db\n";
+    const GROUP: &str = "[Service]\nType=oneshot\nExecStart=-/bin/true\nRemainAfterExit = On\n";
+
+    /// Each file is `(directory/name, text)`; a text of `-> target` makes a symbolic link.
+    fn warnings(unit: &str, files: &[(&str, &str)]) -> Vec<UnitWarning> {
+        let root = TempDir::new().unwrap();
+        for (path, text) in files {
+            let path = root.path().join(path.replacen('/', "/systemd/system/", 1));
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            match text.strip_prefix("-> ") {
+                Some(target) => symlink(target, path).unwrap(),
+                None => fs::write(path, text).unwrap(),
+            }
+        }
+        UnitFiles::below(root.path()).warnings(unit)
+    }
+
+    #[test]
+    fn units_that_cannot_be_monitored_are_reported() {
+        for (text, expected) in [
+            (DAEMON, vec![]),
+            (GROUP, vec![Placeholder]),
+            ("[Service]\nRemainAfterExit=yes\nExecStop=true\n", vec![Placeholder]),
+            (
+                "[Service]\nType=forking\nExecStart=/etc/init.d/db start\nRemainAfterExit=1\n",
+                vec![RemainsActive],
+            ),
+            ("[Service]\nType=oneshot\nExecStart=/usr/sbin/db\n", vec![EndsAtOnce]),
+            ("[Service]\nExecStart=/usr/sbin/db \\\n Type=oneshot\n#RemainAfterExit=yes\n", vec![]),
+            (
+                "[Unit]\nAfter=network.target keepalived.service\n",
+                vec![OrderedLate("keepalived.service".to_owned())],
+            ),
+            ("-> /dev/null", vec![Masked]),
+        ] {
+            assert_eq!(
+                warnings("db.service", &[("etc/db.service", text), ("lib/db.service", GROUP)]),
+                expected,
+                "{text}"
+            );
+        }
+        assert_eq!(warnings("db.target", &[("etc/db.target", "[Unit]\nWants=db.service\n")]), [Placeholder]);
+        assert_eq!(warnings("db.target", &[("etc/db.target", "[Unit]\nBindsTo=db.service\n")]), []);
+    }
+
+    #[test]
+    fn templates_aliases_and_drop_ins_apply() {
+        assert_eq!(warnings("db@a.service", &[("lib/db@.service", GROUP)]), [Placeholder]);
+        let reset = format!("[Service]\nExecStart=\n{GROUP}");
+        let files = [("lib/db@.service", DAEMON), ("etc/db@.service.d/a.conf", &reset)];
+        assert_eq!(warnings("db@a.service", &files), [Placeholder]);
+        let files = [
+            ("lib/db.service", DAEMON),
+            ("lib/sql.service", "-> db.service"),
+            ("run/db.service.d/a.conf", &reset),
+        ];
+        assert_eq!(warnings("sql.service", &files), [Placeholder]);
+        let files =
+            [("lib/db.service", DAEMON), ("lib/db.service.d/a.conf", GROUP), ("etc/db.service.d/a.conf", "")];
+        assert_eq!(warnings("db.service", &files), []);
+    }
+
+    #[test]
+    fn units_that_systemd_starts_by_itself_are_reported() {
+        let wanted = "run/all.service.wants/db.service";
+        for (links, is_enabled) in [
+            (&["etc/multi-user.target.wants/db.service"][..], true),
+            (&["etc/sockets.target.wants/db.socket"], true),
+            (&[wanted, "etc/multi-user.target.requires/all.service"], true),
+            (&[wanted, "etc/db.service.wants/all.service"], false),
+            (&["etc/multi-user.target.wants/other.service"], false),
+        ] {
+            let mut files = vec![("lib/db.service", DAEMON)];
+            files.extend(links.iter().map(|link| (*link, "-> /missing")));
+            let warnings = warnings("db.service", &files);
+            assert_eq!(matches!(warnings[..], [Enabled(_)]), is_enabled, "{links:?}: {warnings:?}");
+        }
+    }
+}
