@@ -12,6 +12,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
+use super::init_script::is_init_script;
 use crate::resources::shortage;
 
 /// Time for an agent to say what it is: a host that boots is busy.
@@ -41,6 +42,8 @@ pub(crate) struct Advice {
     pub(crate) calls: Option<&'static str>,
     /// The agent has a `promote` action and shows no sign of a mode that works without it.
     pub(crate) needs_promotion: bool,
+    /// The program is an LSB init script.
+    pub(crate) is_init_script: bool,
 }
 
 /// Asks an agent; what stands behind "an agent that" when it cannot be used.
@@ -50,20 +53,20 @@ pub(super) fn ask(program: &Path) -> Result<Advice, &'static str> {
     command.env("OCF_RA_VERSION_MINOR", "1");
     let text = said_by(command, "")?.ok_or("does not answer when asked for its meta-data")?;
     if !text.contains("<resource-agent") {
-        return Ok(Advice::default());
+        return Ok(Advice { is_init_script: is_init_script(program), ..Advice::default() });
     }
     Ok(Advice::new(&text, &source_of(program)))
 }
 
 /// The text of a program, up to [`MOST`] bytes; empty if it cannot be read.
-fn source_of(program: &Path) -> String {
+pub(super) fn source_of(program: &Path) -> String {
     let mut text = Vec::new();
     let _ = fs::File::open(program).and_then(|file| file.take(MOST).read_to_end(&mut text));
     String::from_utf8_lossy(&text).into_owned()
 }
 
 /// The lines of a script that are not comments.
-fn code_lines(source: &str) -> impl Iterator<Item = &str> {
+pub(super) fn code_lines(source: &str) -> impl Iterator<Item = &str> {
     source.lines().filter(|line| !line.trim_start().starts_with('#'))
 }
 

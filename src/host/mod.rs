@@ -9,6 +9,7 @@ mod addresses;
 mod agent;
 pub(crate) mod any_path;
 mod fence_agent;
+pub(crate) mod init_script;
 mod iproute_names;
 mod links;
 mod offline;

@@ -16,6 +16,7 @@ use nix::unistd::{Gid, Uid, dup2_stdout, setgid, setgroups, setuid};
 
 use super::inherited::Inherited;
 use super::{Identity, ScriptPermission, agent_environment};
+use crate::host::init_script;
 use crate::resources::shortage;
 
 /// First argument that asks for this role.
@@ -29,7 +30,8 @@ const CANNOT_EXECUTE: u8 = 126;
 /// Exit status when the arguments make no sense.
 const MISUSED: u8 = 125;
 
-/// Carries out the words after [`SCRIPT_ROLE`]; returns only when that failed, with the status to exit with.
+/// Carries out the words after [`SCRIPT_ROLE`]; returns the status to exit with if the program did not replace this
+/// process. That happens when it cannot be executed, and for the `monitor` action of an LSB init script.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     let Some(Wish { identity, inherited, is_agent, words }) = parse(args) else { return MISUSED };
     let report = match (!identity.is_own()).then(take_report_pipe).transpose() {
@@ -45,6 +47,11 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     }
     // Only a failure comes back. `exec` also gives SIGPIPE its default action again.
     let [program, name, args @ ..] = &words[..] else { return MISUSED };
+    if is_agent && args == ["monitor"] && init_script::is_init_script(program.as_ref()) {
+        let mut command = Command::new(program);
+        agent_environment::prepare(command.arg("status"));
+        return command.status().map_or_else(|error| failed(&error, report), init_script::monitor_status);
+    }
     let exec = |command: &mut Command| {
         if is_agent {
             agent_environment::prepare(command);

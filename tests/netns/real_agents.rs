@@ -151,3 +151,29 @@ fn postgresql_runs_as_a_plain_service() {
     assert!(node.stop(LIMIT).success());
     assert!(!data.join("postmaster.pid").exists());
 }
+
+#[test]
+fn an_init_script_is_monitored_through_its_status_action() {
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());
+    let script = executable(
+        directory.path(),
+        "app",
+        r#"case $1 in
+start) touch "$0.running" ;;
+stop) rm -f "$0.running" ;;
+status) echo >>"$0.checks"; [ -e "$0.running" ] || exit 3 ;;
+*) exit 2 ;;
+esac"#,
+    );
+    let configuration = configuration(150, &service("app", script.to_str().unwrap(), &[]), "app");
+    let (status, output) = lab.place(1).run(Program::Subject, &configuration, &["-t"]);
+    assert!(status == Some(0) && output.contains("LSB init script"), "{status:?}: {output}");
+
+    let node = start_isolated(&lab, 1, &[], &configuration);
+    let checks = || fs::read(script.with_extension("checks")).map_or(0, |lines| lines.len());
+    lab.wait(LIMIT, "the service is probed and monitored", || node.has(VIP) && checks() >= 3);
+    assert_eq!(node.said("service app: stop"), 0);
+    let running = script.with_extension("running");
+    fs::remove_file(&running).unwrap();
+    lab.wait(LIMIT, "the service is restarted", || running.exists() && node.has(VIP));
+}

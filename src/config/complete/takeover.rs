@@ -183,6 +183,11 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
         context.problems.add(place, Fault::Remark { keyword: "agent", what });
     }
+    if advice.is_init_script {
+        let what = "names an LSB init script, which has no `monitor` action, so vrrpd calls `status` instead; check that \
+                    `status` exits with 3 while the service is stopped, or use `systemd:UNIT`";
+        context.problems.add(place, Fault::Remark { keyword: "agent", what: what.to_owned() });
+    }
     if advice.needs_promotion {
         let what = "names a promotable agent, which vrrpd starts but never promotes: check that the service works in its \
                     unpromoted role";
