@@ -68,15 +68,16 @@ async fn one_for_which_nobody_waits_any_more_is_killed() {
     let command =
         program(folder.path(), "#!/bin/sh\ntrap '' TERM\nexec >$1/fifo\necho here\nsleep 600\nsleep 600\n");
     let look = tokio::spawn(run(command, PATIENCE, false));
-    let said = spawn_blocking(move || {
+    let said = blocking::spawn_or_run(move || {
         let mut fifo = std::io::BufReader::new(fs::File::open(fifo).unwrap());
         let mut line = String::new();
         std::io::BufRead::read_line(&mut fifo, &mut line).unwrap();
         (line, fifo)
     });
-    let (line, mut fifo) = said.await.unwrap();
+    let (line, mut fifo) = said.await;
     assert_eq!(line, "here\n");
     look.abort();
-    let rest = spawn_blocking(move || std::io::Read::read_to_end(&mut fifo, &mut Vec::new()).unwrap());
-    assert_eq!(at_most(PATIENCE, rest).await.expect("it ends").unwrap(), 0);
+    let rest =
+        blocking::spawn_or_run(move || std::io::Read::read_to_end(&mut fifo, &mut Vec::new()).unwrap());
+    assert_eq!(at_most(PATIENCE, rest).await.expect("it ends"), 0);
 }
