@@ -226,7 +226,7 @@ mod tests {
         let sleeper = Sleeper::new("tkb");
         let (sender, facts) = mpsc::channel(WAITING);
         let ended = Arc::new(AtomicBool::new(false));
-        let mut watch = ProcessWatch { facts, ended: ended.clone() };
+        let mut watch = ProcessWatch { facts, ended: ended.clone(), postponed: None };
         let mut table = Table::new(&[block(&sleeper.name)]);
         table.scan();
         table.changed().clear();
