@@ -47,6 +47,7 @@ fn is_done(ending: &Ending) -> bool {
         | Ending::NotMaster(..)
         | Ending::NobodyCame(..)
         | Ending::NoStore
+        | Ending::NoGrant(_)
         | Ending::StaysBackup(..)
         | Ending::Fenced(
             _,
@@ -135,6 +136,10 @@ fn sentence(name: &str, ending: &Ending) -> String {
             };
             format!("{name}: nobody took over in {:.1} s; still MASTER{hint}", time.as_secs_f64())
         }
+        Ending::NoGrant(error) => format!(
+            "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
+             --force` releases the VIP anyway"
+        ),
         Ending::NoStore => format!(
             "{name}: the store does not answer, and without it no other node takes over; `vrrpd maintenance on {name} --force` \
              gives the address up all the same"

@@ -10,6 +10,7 @@ use tracing::info;
 
 use super::engine::{Engine, Router};
 use super::service_move::{Abort, FailedService};
+use super::store_probes::DeferredCommand;
 use super::switchover::Switchover;
 use super::{Action, InstanceId};
 use crate::config::model::{InstanceKey, Preemption};
@@ -144,6 +145,8 @@ pub enum Ending {
     NobodyCame(Duration, bool),
     /// Another node could not take over, since the store does not answer: nothing was begun.
     NoStore,
+    /// etcd would not grant a peer the lease, for this reason, so nothing was changed.
+    NoGrant(String),
     /// It is in maintenance, and this one serves.
     InMaintenance(Heard),
     /// It takes part again: its priority, whether it takes over from a worse master, and who serves.
@@ -197,6 +200,8 @@ pub(super) struct Steering {
     announced: Vec<(InstanceId, Instant)>,
     /// Those under way.
     pub(super) switchovers: Vec<Switchover>,
+    /// Commands that wait for an etcd probe.
+    pub(super) deferred: Vec<DeferredCommand>,
     /// A duty has changed that outlives this process.
     is_new: bool,
     /// Whether any instance has another one than the ordinary.
@@ -218,7 +223,7 @@ impl Steering {
 
     /// Whether an address is being handed over.
     pub(super) fn is_switching_over(&self) -> bool {
-        !self.switchovers.is_empty()
+        !self.switchovers.is_empty() || !self.deferred.is_empty()
     }
 
     /// Something has happened to this instance.
@@ -316,6 +321,26 @@ impl Engine {
         if order.task == Task::ConfirmFenced {
             return self.confirm_fenced(now, order);
         }
+        // A command with an unknown name or a busy instance is refused at once.
+        let slots = self.meant(&order.names).unwrap_or_default();
+        let is_busy = slots.iter().any(|slot| self.is_busy(self.routers[*slot].id, false));
+        if is_busy || !self.defer_until_probed(now, order, &slots, out) {
+            self.run_order(now, order, out);
+        }
+    }
+
+    /// Runs the deferred commands whose etcd probes have ended. Returns whether there were any.
+    pub(super) fn run_deferred(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
+        let mut has_run = false;
+        while let Some(order) = self.take_probed_command() {
+            self.finish_reload(now, out);
+            self.run_order(now, &order, out);
+            has_run = true;
+        }
+        has_run
+    }
+
+    fn run_order(&mut self, now: Instant, order: &Steer, out: &mut Vec<Action>) {
         match self.begin_order(now, order, out) {
             Ok(endings) => self.answer(order.number, endings),
             Err(refusal) => self.answer_now(order.number, refusal),
@@ -475,6 +500,7 @@ impl Engine {
     fn is_busy(&self, id: InstanceId, cancels: bool) -> bool {
         let blocks = |other: &Switchover| other.members.contains(&id) && !(cancels && other.awaits_peer());
         self.steering.switchovers.iter().any(blocks)
+            || self.steering.deferred.iter().any(|other| other.concerns(id))
     }
 
     pub(super) fn serves(&self, members: &[usize]) -> bool {

@@ -1,11 +1,30 @@
-//! Stores that are tried before they are needed: who could not take over is told so by then.
+//! Sends the etcd probes, and defers a command that gives up a lease until a probe has shown that etcd would grant a new one.
 
-use super::Action;
+use std::time::Duration;
+
 use super::engine::Engine;
-use super::leases::fresh;
+use super::leases::{Permit, fresh};
+use super::steering::{Steer, Task};
 use super::takeovers::{Guarded, Takeovers};
+use super::{Action, InstanceId};
 use crate::lease::Answer;
 use crate::units::Instant;
+
+/// Queries between the start of a handover and the peer's grant: a return, a read and the grant itself.
+const QUERIES_PER_HANDOVER: u32 = 3;
+
+/// A switchover or maintenance that waits for the probes of its leases. A probe always ends, by its own timeout if necessary.
+#[derive(Debug)]
+pub(super) struct DeferredCommand {
+    command: Steer,
+    members: Vec<InstanceId>,
+}
+
+impl DeferredCommand {
+    pub(super) fn concerns(&self, id: InstanceId) -> bool {
+        self.members.contains(&id)
+    }
+}
 
 impl Guarded {
     /// When to try its store next.
@@ -41,6 +60,68 @@ impl Engine {
             let name = &one.takeover.settings().name;
             one.permit.as_mut().is_some_and(|permit| permit.probe.hear(now, name, answer))
         })
+    }
+
+    /// Defers `command` and starts probes, if it would give up a lease of the instances in `slots`. Returns whether it does.
+    pub(super) fn defer_until_probed(
+        &mut self,
+        now: Instant,
+        command: &Steer,
+        slots: &[usize],
+        out: &mut Vec<Action>,
+    ) -> bool {
+        let needs_peer = matches!(
+            command.task,
+            Task::SwitchOver { .. }
+                | Task::ForceSwitchOver { .. }
+                | Task::EnterMaintenance { force: false, .. }
+        );
+        let leased: Vec<usize> = self.leases_to_hand_over(slots).map(|(nth, _)| nth).collect();
+        if !needs_peer || leased.is_empty() {
+            return false;
+        }
+        for nth in leased {
+            if let Some(permit) = &mut self.takeovers.list[nth].permit {
+                permit.probe.request(now);
+            }
+            self.probe_store(now, nth, out);
+        }
+        let members = slots.iter().map(|slot| self.routers[*slot].id).collect();
+        self.steering.deferred.push(DeferredCommand { command: command.clone(), members });
+        true
+    }
+
+    /// Removes and returns a deferred command whose probes have all ended.
+    pub(super) fn take_probed_command(&mut self) -> Option<Steer> {
+        let is_ready = |deferred: &DeferredCommand| {
+            let slots: Vec<usize> =
+                (0..self.routers.len()).filter(|slot| deferred.concerns(self.routers[*slot].id)).collect();
+            self.leases_to_hand_over(&slots).all(|(_, permit)| permit.probe.result().is_some())
+        };
+        let place = self.steering.deferred.iter().position(is_ready)?;
+        Some(self.steering.deferred.remove(place).command)
+    }
+
+    /// Returns why etcd would not grant a peer the lease of `members`, according to the latest probe.
+    pub(super) fn grant_error(&self, members: &[usize]) -> Option<String> {
+        self.leases_to_hand_over(members).find_map(|(_, permit)| permit.probe.result()?.clone().err())
+    }
+
+    /// Returns how much longer than at the default TTL a slow etcd may take to move the lease of `members`.
+    pub(super) fn handover_extension(&self, members: &[usize]) -> Duration {
+        let extensions = self.permits_of(members).map(|(_, permit)| permit.timeouts().extension());
+        extensions.max().unwrap_or_default() * QUERIES_PER_HANDOVER
+    }
+
+    fn leases_to_hand_over(&self, slots: &[usize]) -> impl Iterator<Item = (usize, &Permit)> {
+        self.permits_of(slots).filter(|(_, permit)| permit.successor_needs_grant())
+    }
+
+    /// Returns the leases of the instances in `slots`, each with the index of its takeover.
+    fn permits_of(&self, slots: &[usize]) -> impl Iterator<Item = (usize, &Permit)> {
+        let all = self.takeovers.list.iter().enumerate();
+        let theirs = all.filter(|(_, one)| one.members.iter().any(|slot| slots.contains(slot)));
+        theirs.filter_map(|(nth, one)| Some((nth, one.permit.as_ref()?)))
     }
 
     /// What is wrong with the store of an instance, and since when that is known.

@@ -95,6 +95,9 @@ impl Engine {
         if !is_final && self.is_bound_to(members) {
             return Some(Ending::NoStore);
         }
+        if !is_final && let Some(error) = self.grant_error(members) {
+            return Some(Ending::NoGrant(error));
+        }
         if release && is_final && !self.runs_services(members) {
             self.set_duty(now, members, order.with(then), out);
             return Some(Ending::InMaintenance(None));
@@ -230,9 +233,10 @@ impl Engine {
         settings.advert_interval.duration() * adverts + Duration::from_secs(1) + delay
     }
 
-    /// The longest [`Self::patience`] of `members`.
+    /// The longest [`Self::patience`] of `members`, plus the time that a slow etcd may add.
     pub(super) fn election_timeout(&self, members: &[usize]) -> Duration {
         members.iter().map(|slot| self.patience(*slot)).max().unwrap_or_default()
+            + self.handover_extension(members)
     }
 
     /// The command that moves the VIP back to `members`, which have handed it over and now have `duty`.
@@ -285,6 +289,7 @@ impl Engine {
     /// Advances all commands after an event. Returns whether takeovers have to react.
     pub(super) fn look_after_switchovers(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
         let actions = out.len();
+        let has_begun = self.run_deferred(now, out);
         let mut has_stopped_clearing = false;
         let mut place = 0;
         while let Some(one) = self.steering.switchovers.get_mut(place) {
@@ -305,7 +310,7 @@ impl Engine {
                 }
             }
         }
-        has_stopped_clearing || out.len() > actions
+        has_begun || has_stopped_clearing || out.len() > actions
     }
 
     /// Advances one command, and returns its outcome when it is over.

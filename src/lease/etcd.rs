@@ -29,7 +29,7 @@ pub struct Subject<'a> {
 ///
 /// # Errors
 /// Another endpoint is worth trying: this one has no leader or no JSON gateway, or is not a member of the cluster.
-pub fn heed((status, body): Reply, cluster: &mut Value) -> Result<Reply, String> {
+pub fn check_response((status, body): Reply, cluster: &mut Value) -> Result<Reply, String> {
     match error::kind(&body) {
         None if status == 200 => {}
         None | Some(Kind::Other) => return Err(refused(Ok((status, body)))),
@@ -400,7 +400,7 @@ mod tests {
     fn an_error_in_a_stream_with_status_200_is_an_error() {
         let body =
             serde_json::json!({"error": {"grpc_code": 16, "message": "etcdserver: invalid auth token"}});
-        let reply = heed((200, body), &mut Value::Null).unwrap();
+        let reply = check_response((200, body), &mut Value::Null).unwrap();
         assert!(reply.0 != 200 && login::is_needed(&reply), "{reply:?}");
     }
 
@@ -442,7 +442,7 @@ mod tests {
             (404, "null", Some("HTTP status 404")),
             (503, r#"{"error":"etcdserver: no leader","code":14}"#, Some("etcdserver: no leader")),
         ] {
-            let heard = heed((status, serde_json::from_str(text).unwrap()), &mut cluster);
+            let heard = check_response((status, serde_json::from_str(text).unwrap()), &mut cluster);
             assert_eq!(heard.err().as_deref(), why, "{status} {text}");
         }
     }

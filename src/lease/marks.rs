@@ -3,10 +3,8 @@
 
 use serde_json::Value;
 
-use super::etcd::{Reply, Subject, base64, plain, refused};
+use super::etcd::{Post, Subject, base64, plain, refused};
 use super::{Finding, LeaseId, Mark, Question};
-
-type Post<'p> = &'p mut dyn FnMut(&str, String) -> Result<Reply, String>;
 
 /// Asks a question about marks; each is answered with those that there are then.
 pub(super) fn ask(question: Question, subject: Subject<'_>, post: Post<'_>) -> Result<Finding, String> {

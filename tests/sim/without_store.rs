@@ -1,5 +1,5 @@
 //! Addresses that stay, or even come, while the store is away: `on_store_loss keep` and `vrrp`. Two have them only then, and
-//! for a moment after.
+//! for a moment after. Also an etcd that is full or slow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,6 @@ use vrrpd::config::model::StoreLoss;
 use vrrpd::engine::{Ending, Steer, Steered, Task};
 use vrrpd::simulate::{Life, Random};
 use vrrpd::units::Instant;
-use vrrpd::vrrp::State;
 
 use crate::conf::{ms, secs};
 use crate::leases::{LONGEST, leased_with, mend, nodes_of, nodes_with, serves, serves_next, strike};
@@ -111,13 +110,12 @@ fn a_master_that_stands_still_for_some_seconds_keeps_what_nobody_else_can_take()
 #[test]
 fn nobody_is_told_that_another_node_serves_where_none_can() {
     let leave = |force| Task::EnterMaintenance { release: true, force };
-    let not_master = Ending::NotMaster(State::Backup, None);
     for (away, task, want, left) in [
         (secs(20), Task::SwitchOver { release: true }, Ending::NoStore, vec![0]),
         (secs(20), leave(false), Ending::NoStore, vec![0]),
         (secs(20), leave(true), Ending::InMaintenance(None), vec![]),
-        // Nobody knows yet that the store is away.
-        (ms(1), Task::SwitchOver { release: true }, not_master, vec![]),
+        // No renewal has failed yet, but the trial grant does.
+        (ms(1), Task::SwitchOver { release: true }, Ending::NoGrant("no answer".to_owned()), vec![0]),
     ] {
         let mut lan = nodes_with(StoreLoss::Keep, 1);
         lan.store.is_away = true;
@@ -207,4 +205,75 @@ fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_e
         }
     }
     assert!(had_two == [true; 2] || number("SEED").is_some(), "nothing ever failed");
+}
+
+const SWITCHOVER: Task = Task::SwitchOver { release: false };
+
+fn command(number: u32, task: Task) -> Steer {
+    Steer { number, names: vec!["VI".to_owned()], task, remark: Arc::default() }
+}
+
+#[test]
+fn a_full_etcd_is_reported_on_every_node_until_it_has_space_again() {
+    let mut lan = nodes_with(StoreLoss::Release, 1);
+    for (is_full, time) in [(true, secs(66)), (false, secs(6))] {
+        lan.store.is_full = is_full;
+        lan.run_for(time);
+        for host in lan.hosts() {
+            assert_eq!(host.engine().unwrap().statuses(0, 1)[0].1.store_fault.is_some(), is_full);
+        }
+        assert_eq!(serves(&lan), [0]);
+    }
+}
+
+#[test]
+fn the_lease_is_handed_over_only_if_a_peer_can_take_over() {
+    let maintenance = |force| Task::EnterMaintenance { release: true, force };
+    for (on_loss, task, is_refused) in [
+        (StoreLoss::Release, SWITCHOVER, true),
+        (StoreLoss::Keep, Task::ForceSwitchOver { release: true }, true),
+        (StoreLoss::Keep, maintenance(false), true),
+        (StoreLoss::Release, maintenance(true), false),
+        (StoreLoss::Vrrp, SWITCHOVER, false),
+    ] {
+        let mut lan = nodes_with(on_loss, 1);
+        lan.witness.two_until = Some(lan.now() + secs(60)).filter(|_| on_loss == StoreLoss::Vrrp);
+        lan.store.is_full = true;
+        lan.steer(0, command(1, task)).unwrap();
+        lan.run_for(secs(20));
+        let [(1, Steered::Ended(endings))] = &lan.answers(0)[..] else { panic!("{on_loss:?} {task:?}") };
+        assert_eq!(
+            matches!(endings[0].1, Ending::NoGrant(_)),
+            is_refused,
+            "{on_loss:?} {task:?} {endings:?}"
+        );
+        assert_eq!(serves(&lan) == [0], is_refused, "{on_loss:?} {task:?}");
+    }
+}
+
+#[test]
+fn a_command_cannot_overtake_one_that_waits_for_its_trial_grant() {
+    let mut lan = nodes_with(StoreLoss::Release, 1);
+    lan.steer(0, command(1, Task::EnterMaintenance { release: false, force: false })).unwrap();
+    lan.steer(0, command(2, Task::LeaveMaintenance)).unwrap();
+    lan.run_for(secs(10));
+    assert_eq!(lan.answers(0)[0], (2, Steered::Busy("VI".into())));
+    assert_eq!(serves(&lan), [1]);
+}
+
+#[test]
+fn with_a_long_ttl_a_slow_etcd_permits_a_switchover_and_a_failover() {
+    let mut lan = nodes_of(1, &|_, priority| {
+        let mut model = leased_with(StoreLoss::Release, priority, "");
+        Arc::make_mut(model.takeovers[0].lease.as_mut().unwrap()).ttl = secs(30);
+        model
+    });
+    lan.store.latency = ms(2_500);
+    lan.steer(0, command(1, SWITCHOVER)).unwrap();
+    lan.run_for(secs(60));
+    let [(1, Steered::Ended(endings))] = &lan.answers(0)[..] else { panic!("no answer") };
+    assert!(matches!(endings[0].1, Ending::HandedOver(..)), "{endings:?}");
+    let [master] = serves(&lan)[..] else { panic!("no master") };
+    lan.crash(master).unwrap();
+    assert_ne!(serves_next(&mut lan).0, master);
 }

@@ -233,7 +233,7 @@ impl Transport {
         let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);
         let text = || Value::String(String::from_utf8_lossy(page).into_owned());
         let body = first.filter(Value::is_object).unwrap_or_else(text);
-        etcd::heed((status, body), &mut self.cluster).map_err(Failure::Response)
+        etcd::check_response((status, body), &mut self.cluster).map_err(Failure::Response)
     }
 }
 
