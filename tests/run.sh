@@ -50,7 +50,11 @@ count_tests() {
 
 tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps \
     openssl qemu-system-x86 user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus \
-    dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents
+    dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents \
+    bird2 conntrackd conntrack
+
+# The download runs while the tests are built.
+tests/newest-etcd.sh > /dev/null 2>&1 &
 
 [ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing, the other node"
 say "the other node is ${KEEPALIVED:-$(command -v keepalived)}, judged is ${SUBJECT:-vrrpd}"
@@ -68,14 +72,19 @@ needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_toge
 # These compare with keepalived 2.4 itself.
 needs_keepalived_2_4=(configurations_do_what_they_do keepalived_2_4::)
 left_out=
+skip=(--skip conformance:: --skip released::)
+if ! tests/newest-etcd.sh > /dev/null; then
+    skip+=(--skip newest_etcd)
+    left_out+="; $(count_tests newest_etcd) left out because the etcd of Debian unstable is not available"
+fi
 if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -E '^Keepalived v(1|2\.[0-3])\.' > /dev/null; then
     skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}")
-    network_tests --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
+    network_tests "${skip[@]}" "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
     say "features that this keepalived lacks, with vrrpd as the peer"
     SUBJECT=vrrpd PEER=vrrpd network_tests "${needs_current_peer[@]}" "${skip_2_4[@]}"
     left_out+="; $(count_tests "${needs_keepalived_2_4[@]}") left out because KEEPALIVED does not name keepalived 2.4"
 else
-    network_tests --skip conformance:: --skip released::
+    network_tests "${skip[@]}"
 fi
 say "an upgrade from the released version, and a rollback"
 if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
