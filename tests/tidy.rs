@@ -49,7 +49,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "report",
         &["units", "resources", "config", "bfd", "vrrp", "track", "engine", "virtual_server", "script"],
     ),
-    ("control", &["units", "resources", "config", "vrrp", "fence", "engine", "virtual_server"]),
+    ("control", &["units", "resources", "config", "vrrp", "takeover", "fence", "engine", "virtual_server"]),
     ("cli", &["lint", "control", "config", "trial", "report", "virtual_server", "checker", "units"]),
     (
         "daemon",

@@ -22,6 +22,9 @@ use clap::{ArgAction, Parser, ValueHint};
                             vrrpd reload                    read the configuration again, and say how that went\n       \
                             vrrpd announce NAME...          tell the network again where its addresses are\n       \
                             vrrpd fenced NODE...            a machine is off that nobody could switch off\n       \
+                            vrrpd service NAME cleanup      clear the failures of a service and probe it again\n       \
+                            vrrpd service NAME restart      restart it and its dependents, without counting a failure\n       \
+                            vrrpd service NAME unmanage     suspend its monitoring, optionally --for 1h; manage resumes it\n       \
                             vrrpd metrics                   what Prometheus reads\n       \
                             vrrpd server VIRTUAL REAL drain let a real server get no new connections; ready ends that")]
 pub(super) struct Flags {

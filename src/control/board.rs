@@ -12,6 +12,7 @@ use super::description::{DescribedInstance, Description};
 use super::identity::Identity;
 use super::pool_view::{Explained, VirtualServer, WhyServer};
 use super::pools::{self, Pools};
+use super::service_view::Takeover;
 use super::snmp::{Links, Objects, Oid};
 use super::standing::Standing;
 use super::told::{Daemon, Overall, Slice};
@@ -21,7 +22,7 @@ use super::view::{
 };
 use crate::config::model::MetricNames;
 use crate::config::nearest;
-use crate::engine::{Contribution, InstanceStatus};
+use crate::engine::{Contribution, InstanceStatus, TakeoverStatus};
 use crate::fence::Remark;
 use crate::units::{self, Family};
 use crate::virtual_server::Turn;
@@ -341,7 +342,8 @@ impl Board {
         };
         let patience = master_down(status.priority, status.master_interval, described.down_timer_adverts);
         let maintenance = Standing::of(status, Duty::Maintenance);
-        let may_take_over = status.state == State::Backup && maintenance.is_none();
+        let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
+        let may_take_over = status.state == State::Backup && maintenance.is_none() && !abstains;
         let address = |(address, interface): &(String, Option<String>)| Address {
             address: address.clone(),
             interface: interface.clone(),
@@ -381,6 +383,7 @@ impl Board {
                     until: self.time(pending.until),
                 })
             }),
+            takeover: status.takeover.as_ref().map(|takeover| Box::new(self.takeover(takeover))),
             needs_lease: status.needs_lease,
             lacks_lease: status
                 .lacks
@@ -394,6 +397,11 @@ impl Board {
             fence_fault: status.fence_fault.as_ref().map(|remark| self.of_fence(remark)),
             has_hooks: status.has_hooks,
         })
+    }
+
+    /// A takeover with wall-clock times.
+    pub(super) fn takeover(&self, status: &TakeoverStatus) -> Takeover {
+        Takeover::of(status, |at| self.time(at))
     }
 
     fn no_lease(&self, status: &InstanceStatus, since: units::Instant, detail: String) -> Box<NoLease> {

@@ -105,6 +105,7 @@ fn the_successor_of_a_worker_does_not_hide_since_when_and_why() {
         ordered: None,
         conflicts: Vec::new(),
         pending: None,
+        takeover: None,
         needs_lease: false,
         lacks: None,
         is_preempting: false,

@@ -24,6 +24,11 @@ mod pool_view;
 mod pools;
 mod server;
 mod server_order;
+mod service_outcome;
+#[cfg(test)]
+mod service_tests;
+mod service_text;
+mod service_view;
 mod snmp;
 mod sought;
 mod span;

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::server_order::ServerWish;
+use super::span::LONGEST;
+use crate::engine::ServiceAction;
 
 /// An order. Its name in the request is `/v1/NAME`, its fields are the body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +26,16 @@ pub enum Order {
     },
     /// Let a real server have no new connections, or another weight.
     Server(ServerWish),
+    /// Clean up, restart, unmanage or manage a service.
+    Service {
+        /// Name of the `vrrp_service` block.
+        name: String,
+        /// What to do with it.
+        action: ServiceAction,
+        /// Seconds after which an unmanaged service is managed again.
+        #[serde(default, rename = "for")]
+        lasts: Option<u64>,
+    },
     /// Let another node serve, or serve again.
     Switchover {
         /// Instances or sync groups.
@@ -95,6 +107,13 @@ impl Order {
                 wish.check()?;
                 return Ok(self);
             }
+            Self::Service { action, lasts: Some(_), .. } if *action != ServiceAction::Unmanage => {
+                return Err(format!("--for applies to `unmanage`, not to `{action}`"));
+            }
+            Self::Service { lasts: Some(seconds), .. } if !(1..=LONGEST.as_secs()).contains(seconds) => {
+                return Err("--for takes from one second to 366 days".to_owned());
+            }
+            Self::Service { .. } => return Ok(self),
             Self::Fenced { names } if names.is_empty() => return Err("a node is to be named".to_owned()),
             Self::Fenced { names } => (names, false),
             Self::Announce { names, all } => (names, *all),

@@ -1,5 +1,5 @@
 //! The words of the command line that order something: `reload`, `upgrade`, `announce`, `switchover`, `maintenance`,
-//! `fenced`, `server`.
+//! `fenced`, `server`, `service`.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -8,9 +8,10 @@ use super::order::Order;
 use super::server_order;
 use super::span::span;
 use crate::config::nearest;
+use crate::engine::ServiceAction;
 
 /// The verbs that order something, with what follows them.
-pub(super) const VERBS: [(&str, &str); 7] = [
+pub(super) const VERBS: [(&str, &str); 8] = [
     ("reload", "[--json]"),
     ("upgrade", "[--json]"),
     ("announce", "NAME...|--all [--json]"),
@@ -21,6 +22,7 @@ pub(super) const VERBS: [(&str, &str); 7] = [
     ),
     ("fenced", "NODE... [--json]"),
     ("server", server_order::USAGE),
+    ("service", "NAME cleanup|restart|manage|unmanage [--for TIME] [--json]"),
 ];
 
 /// Understands the words behind one of [`VERBS`]; answers the order, and whether its answer is to be JSON.
@@ -36,6 +38,7 @@ pub(super) fn parse(verb: &str, words: &[OsString]) -> Result<(Order, bool), Str
         "upgrade" => return Err("it is the whole daemon that is upgraded".to_owned()),
         "reload" => return Err("it is the whole configuration that is read again".to_owned()),
         "fenced" => Order::Fenced { names },
+        "service" => service(names, lasts)?,
         "announce" => Order::Announce { names, all },
         "switchover" => Order::Switchover { names, all, release, force, back, lasts },
         _ => {
@@ -50,6 +53,16 @@ pub(super) fn parse(verb: &str, words: &[OsString]) -> Result<(Order, bool), Str
         }
     };
     Ok((order.check()?, json))
+}
+
+fn service(names: Vec<String>, lasts: Option<u64>) -> Result<Order, String> {
+    let [name, word] = names.try_into().map_err(|_| "expected one service name and one action")?;
+    let Some(action) = ServiceAction::ALL.into_iter().find(|action| action.word() == word) else {
+        let similar = nearest(&word, ServiceAction::ALL.map(ServiceAction::word));
+        let hint = similar.map(|similar| format!(", did you mean `{similar}`?")).unwrap_or_default();
+        return Err(format!("unknown action `{}`{hint}", word.escape_debug()));
+    };
+    Ok(Order::Service { name, action, lasts })
 }
 
 #[derive(Default)]
@@ -70,6 +83,7 @@ impl Words {
         let options: &[&str] = match verb {
             "reload" | "upgrade" | "fenced" => &["--json"],
             "announce" => &["--json", "--all"],
+            "service" => &["--json", "--for"],
             "switchover" => &["--json", "--all", "--back", "--release", "--force", "--for"],
             _ => &["--json", "--all", "--release", "--force", "--until-boot", "--for", "--reason"],
         };
@@ -139,6 +153,10 @@ mod tests {
             "maintenance off web",
             "server fwmark:3 10.0.0.5:80 drain --for 2h",
             "server fwmark:3 10.0.0.5:80 weight 5",
+            "service db cleanup",
+            "service db restart --json",
+            "service db unmanage --for 1h",
+            "service restart manage",
         ] {
             let order = order(line).unwrap();
             let (path, body) = order.request();
@@ -173,6 +191,15 @@ mod tests {
             "maintenance on",
             "maintenance off web --force",
             "maintenance on web --for 2h --until-boot",
+            "service",
+            "service db",
+            "service restart db",
+            "service db web restart",
+            "service db restart --for 1h",
+            "service db manage --for 1h",
+            "service db unmanage --for 1",
+            "service db cleanup --force",
+            "service --all cleanup",
         ] {
             assert!(order(line).is_err(), "{line}");
         }
@@ -183,6 +210,9 @@ mod tests {
             ("maintenance", "{\"names\":[\"web\"]}"),
             ("reload", "{\"file\":\"x\"}"),
             ("reload", "[]"),
+            ("service", r#"{"name":"db"}"#),
+            ("service", r#"{"name":"db","action":"stop"}"#),
+            ("service", r#"{"name":"db","action":"unmanage","for":0}"#),
             ("reload", "{"),
             ("explode", "{}"),
         ] {

@@ -1,5 +1,6 @@
 //! What came of an order, in words.
 
+use super::service_outcome;
 use super::steer::{Outcome, Refused};
 use crate::engine::{Abort, Ending, FailedService, Heard, Steered, WayBack};
 use crate::fence::Confirmed;
@@ -16,6 +17,7 @@ pub fn outcome_of(steered: &Steered) -> Outcome {
         Steered::Busy(name) => {
             Outcome::refused(Refused::Busy, format!("{name}: the order before this one has not ended"))
         }
+        Steered::Service(answer) => service_outcome::outcome_of(answer),
         Steered::Ended(endings) => {
             let text: Vec<String> = endings.iter().map(|(name, ending)| sentence(name, ending)).collect();
             let text = if text.is_empty() { "there is nothing to do".to_owned() } else { text.join("\n") };

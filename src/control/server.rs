@@ -46,8 +46,8 @@ pub struct Service {
     seeking: Seeking,
     looked: watch::Sender<Option<Instant>>,
     looked_at_pools: watch::Sender<Option<Instant>>,
-    /// When the configuration last changed. Status polled before that may lack instances or have them in another order.
-    reloaded_at: Cell<Option<Instant>>,
+    /// When the configuration last changed or a command last ended. Status polled before that is out of date.
+    invalidated_at: Cell<Option<Instant>>,
     changes: broadcast::Sender<Change>,
     bus_events: broadcast::Sender<InstanceEvent>,
     /// For SNMP.
@@ -64,7 +64,7 @@ impl Default for Service {
             seeking: Seeking::default(),
             looked: watch::Sender::new(None),
             looked_at_pools: watch::Sender::new(None),
-            reloaded_at: Cell::default(),
+            invalidated_at: Cell::default(),
             changes: broadcast::Sender::new(CHANGES),
             bus_events: broadcast::Sender::new(CHANGES),
             told: RefCell::default(),
@@ -90,8 +90,13 @@ impl Service {
         for changed in self.update(board::Board::take_deferred) {
             self.changed(&changed);
         }
-        self.reloaded_at.set(Some(Instant::now()));
+        self.invalidate();
         self.runs.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
+    }
+
+    /// Discards the cached status, so that the next request shows the effect of a command.
+    pub fn invalidate(&self) {
+        self.invalidated_at.set(Some(Instant::now()));
     }
 
     /// Sends the traps for virtual servers that the shutdown has removed; `last_status` covers all of them.
@@ -222,11 +227,11 @@ impl Service {
 
     /// Whether there was a look at the instances that began within this span.
     pub(super) fn has_known_for(&self, span: Duration) -> bool {
-        self.looked.borrow().is_some_and(|began| began.elapsed() < span && self.is_after_reload(began))
+        self.looked.borrow().is_some_and(|began| began.elapsed() < span && self.is_current(began))
     }
 
-    fn is_after_reload(&self, time: Instant) -> bool {
-        self.reloaded_at.get().is_none_or(|reloaded_at| time >= reloaded_at)
+    fn is_current(&self, time: Instant) -> bool {
+        self.invalidated_at.get().is_none_or(|invalidated_at| time >= invalidated_at)
     }
 
     /// Has the instances looked at, without waiting for it, unless that is fresh.
@@ -244,7 +249,7 @@ impl Service {
     ) -> bool {
         let mut looked = looked.subscribe();
         let until = Instant::now() + patience;
-        while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_after_reload(began)) {
+        while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_current(began)) {
             self.wanted.notify_one();
             if self.has_ended() || !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
                 return false;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Longest span that makes sense to anybody.
-const LONGEST: Duration = Duration::from_secs(366 * 86_400);
+pub(super) const LONGEST: Duration = Duration::from_secs(366 * 86_400);
 
 /// Understands one; `None` when it is none, nothing or more than a year.
 pub(super) fn span(text: &str) -> Option<Duration> {

@@ -24,22 +24,30 @@ pub struct Standing {
     pub until_boot: bool,
 }
 
-impl Standing {
-    /// That of an instance with this duty, if it has it.
-    pub(super) fn of(status: &InstanceStatus, duty: Duty) -> Option<Box<Self>> {
-        let ordered = status.ordered.as_ref().filter(|ordered| ordered.duty == duty)?;
-        let Remark { at, by, reason, until, until_boot } = &*ordered.remark;
-        Some(Box::new(Self {
+impl From<&Remark> for Standing {
+    fn from(Remark { at, by, reason, until, until_boot }: &Remark) -> Self {
+        Self {
             since: time(*at),
             by: by.clone(),
             reason: reason.clone(),
             until: until.map(time),
-            // Another node may have been started because this one is: that is over then.
-            until_boot: *until_boot || duty == Duty::Hold,
-        }))
+            until_boot: *until_boot,
+        }
+    }
+}
+
+impl Standing {
+    /// That of an instance with this duty, if it has it.
+    pub(super) fn of(status: &InstanceStatus, duty: Duty) -> Option<Box<Self>> {
+        let ordered = status.ordered.as_ref().filter(|ordered| ordered.duty == duty)?;
+        let mut standing = Self::from(&*ordered.remark);
+        // A hold always ends with a reboot.
+        standing.until_boot |= duty == Duty::Hold;
+        Some(Box::new(standing))
     }
 
-    fn text(&self, what: &str) -> String {
+    /// For example "`what` since 12:00, by alice, until 13:00".
+    pub(super) fn text(&self, what: &str) -> String {
         let mut text = format!("{what} since {}, by {}", clock(&self.since), plain(&self.by));
         if let Some(until) = &self.until {
             text.push_str(&format!(", until {}", clock(until)));

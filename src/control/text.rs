@@ -6,6 +6,7 @@ use chrono::{DateTime, Local, TimeDelta, Utc};
 
 use super::bfd;
 use super::pool_text;
+use super::service_text;
 use super::standing;
 use super::view::{Change, Conflict, FenceRemark, Instance, NoLease, Node, Service, Why};
 use crate::engine::Tracked;
@@ -17,7 +18,7 @@ pub(super) fn table(node: &Node, now: DateTime<Utc>) -> String {
         return balancing;
     }
     let between = if balancing.is_empty() { "" } else { "\n" };
-    instances(node, now) + between + &balancing
+    instances(node, now) + &service_text::table(&node.instances) + between + &balancing
 }
 
 fn instances(node: &Node, now: DateTime<Utc>) -> String {
@@ -94,7 +95,7 @@ pub(super) fn remark(instance: &Instance) -> String {
     let fences = instance.waits_for_fence.iter().map(|one| format!("waits for {}", fence(one)));
     let fences = fences.chain(instance.fence_fault.iter().map(|one| format!("fence {}", fence(one))));
     let lasting = standing::remarks(instance).into_iter().chain(fences).chain(service).chain(lease);
-    let lasting = lasting.chain(store).chain(conflicts);
+    let lasting = lasting.chain(store).chain(conflicts).chain(service_text::remarks(instance));
     faults.chain(lowered).chain(lasting).collect::<Vec<_>>().join(", ")
 }
 
@@ -137,6 +138,7 @@ pub(super) fn why(why: &Why) -> String {
     }
     text.push_str(&bfd::sentences(&why.bfd_problems));
     text.push_str(&standing::sentences(instance));
+    text.push_str(&service_text::sentences(instance));
     if let Some(remark) = instance.waits_for_fence.as_deref() {
         let _ = writeln!(text, "Its services wait since {} for {}.", clock(&remark.since.0), fence(remark));
     }
@@ -289,6 +291,10 @@ pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) 
             found.push(format!("{name} has priority {}", priority(instance)));
         }
     }
+    for (status, problem) in service_text::problems(&node.instances) {
+        worst = worst.max(status);
+        found.push(problem);
+    }
     // A monitor that nobody told of another name would be content for ever.
     let is_there = |name: &str| node.instances.iter().any(|instance| instance.name == name);
     for (name, _) in expected.iter().filter(|(name, _)| !is_there(name)) {
@@ -310,10 +316,9 @@ pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) 
         found.push(held.chain(balancing.held).collect::<Vec<_>>().join(", "));
     }
     let figures = counts.map(|(state, count)| format!("{state}={count}")).join(" ");
-    (
-        format!("{} - {} | {figures}{}\n", WORDS[usize::from(worst)], found.join("; "), balancing.figures),
-        worst,
-    )
+    // A bar would begin the performance data.
+    let found = found.join("; ").replace('|', "\\x7c");
+    (format!("{} - {found} | {figures}{}\n", WORDS[usize::from(worst)], balancing.figures), worst)
 }
 
 /// Letters that would move a cursor or colour a terminal are shown, not obeyed.

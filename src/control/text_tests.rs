@@ -27,6 +27,7 @@ fn instance(name: &str) -> Instance {
         maintenance: None,
         conflicts: Vec::new(),
         waits_for: None,
+        takeover: None,
         needs_lease: false,
         lacks_lease: None,
         store_fault: None,

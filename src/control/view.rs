@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::bfd::BfdProblem;
 use super::pool_view::VirtualServer;
+use super::service_view::Takeover;
 use super::standing::Standing;
 use crate::engine::Tracked;
 
@@ -90,6 +91,9 @@ pub struct Instance {
     /// The service that has to start, or to stop, before its takeover goes on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<Service>>,
+    /// The services of its takeover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub takeover: Option<Box<Takeover>>,
     /// It serves only while a store permits it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_lease: bool,

@@ -30,6 +30,7 @@ impl Engine {
             self.check_turns.deadline(),
             self.is_reloading().then_some(self.pacing.now),
             self.steering.deadline(self.unix_at_zero),
+            self.service_commands.deadline(self.unix_at_zero),
             self.takeovers.deadline(),
             self.readiness.deadline(),
         ]);
@@ -78,6 +79,7 @@ impl Engine {
         self.announcements_due(now, out);
         self.checks_due(now, out);
         self.duties_due(now, out);
+        self.service_commands.expire(now, self.unix_at_zero, &mut self.takeovers);
         self.go_on_reloading(now, out);
     }
 

@@ -20,6 +20,7 @@ use super::readiness::Readiness;
 use super::reload::Step;
 use super::removals::Removals;
 use super::schedule::Schedule;
+use super::service_commands::ServiceCommands;
 use super::statics;
 use super::steering::{Ordered, Steering};
 use super::strangers::Strangers;
@@ -85,6 +86,7 @@ pub struct Engine {
     /// What operators have ordered.
     pub(super) steering: Steering,
     pub(super) takeovers: Takeovers,
+    pub(super) service_commands: ServiceCommands,
     pub(super) readiness: Readiness,
     pub(super) orders: Vec<vrrp::Action>,
     pub(super) script_orders: Vec<ScriptAction>,
@@ -165,6 +167,7 @@ impl Engine {
             reload_steps: VecDeque::new(),
             steering: Steering::default(),
             takeovers: Takeovers::default(),
+            service_commands: ServiceCommands::default(),
             readiness: Readiness::default(),
             orders: Vec::new(),
             script_orders: Vec::new(),
@@ -188,9 +191,10 @@ impl Engine {
         std::mem::take(&mut self.proven)
     }
 
-    /// Whether there is something to take by [`Self::take_proven`], [`Self::take_answers`] or [`Self::take_duties`].
+    /// Whether there is something to take by [`Self::take_proven`], [`Self::take_answers`], [`Self::take_duties`] or
+    /// [`Self::take_unmanaged`].
     pub fn has_news(&self) -> bool {
-        !self.proven.is_empty() || self.steering.has_news()
+        !self.proven.is_empty() || self.steering.has_news() || self.service_commands.has_changed()
     }
 
     /// The instances in file order.
@@ -243,6 +247,7 @@ impl Engine {
         match event {
             Event::Prepare(wanted) => self.prepare(wanted, out),
             Event::Duties(duties) => self.assume_duties(&duties),
+            Event::Unmanaged(services) => self.service_commands.restore(services),
             Event::Services(known) => self.assume_services(known),
             Event::LeftRunning(known) => self.assume_left_running(&known),
             Event::Leases(known) => self.assume_leases(known),
@@ -312,6 +317,7 @@ impl Engine {
             self.look_after_takeovers(now, out);
         }
         self.announce_readiness(now, out);
+        self.answer_service_commands(now);
         self.note_others_due();
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{KnownLease, Listen, Ordered, ScriptId, Steer};
+use super::{KnownLease, Listen, Ordered, ScriptId, Steer, Unmanaged};
 
 use crate::bfd;
 use crate::config::model::{InstanceKey, Model, OwnInterface, TrackProcess};
@@ -25,6 +25,8 @@ pub enum Event<'a> {
     Prepare(&'a [OwnInterface]),
     /// What operators have ordered before this process began; told before [`Event::Start`].
     Duties(Vec<(InstanceKey, Ordered)>),
+    /// The services that were unmanaged before this process began; must precede [`Event::Start`].
+    Unmanaged(Unmanaged),
     /// How a predecessor left services, by their names; told before [`Event::Start`].
     Services(Vec<(String, Condition)>),
     /// What it could not stop of services that these takeovers do not have any more, by numbers.

@@ -68,6 +68,7 @@ impl Engine {
             self.routers.get(slot).is_some_and(|router: &Router| router.instance.state() == State::Master)
         };
         self.takeovers.replace(&model, is_master);
+        self.service_commands.apply_unmanaged(&mut self.takeovers);
         self.model = Arc::new(model);
         self.drop_statics(out);
         self.withhold_addresses();

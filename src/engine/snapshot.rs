@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::contribution::Contribution;
 use super::engine::{Engine, Router};
 use super::steering::Ordered;
+use super::takeover_status::TakeoverStatus;
 use crate::config::model::{Model, SyncGroup, VrrpInstance};
 use crate::fence::Remark;
 use crate::lease::Obstacle;
@@ -82,6 +83,8 @@ pub struct InstanceStatus {
     pub conflicts: Vec<(Instant, Conflict)>,
     /// The service that its takeover waits for.
     pub pending: Option<Pending>,
+    /// The services of its takeover.
+    pub takeover: Option<Box<TakeoverStatus>>,
     /// It is master only while a store permits it.
     pub needs_lease: bool,
     /// Why it is not permitted though it is elected, and since when.
@@ -158,6 +161,7 @@ impl Engine {
             let name = router.instance.settings().name.as_str().into();
             let status = InstanceStatus {
                 pending: self.pending(slot),
+                takeover: self.takeover_status(slot),
                 needs_lease: self.needs_lease(slot),
                 lacks: self.lacks(slot).map(|(since, why)| (since, why.clone())),
                 is_preempting: router.instance.replaces().is_some(),
@@ -190,6 +194,7 @@ fn of_router(router: &Router) -> InstanceSnapshot {
         ordered: (router.duty.duty != Duty::Ordinary).then(|| router.duty.clone()),
         conflicts: instance.conflicts().collect(),
         pending: None,
+        takeover: None,
         needs_lease: false,
         lacks: None,
         is_preempting: false,

@@ -29,6 +29,7 @@ impl Engine {
         let was_master = |slot: usize| before[slot].is_some_and(|past| past.state == vrrp::State::Master);
         self.begin_leases(now, out);
         self.begin_takeovers(was_master);
+        self.service_commands.apply_unmanaged(&mut self.takeovers);
         self.weigh_groups();
         self.assume_notified(|slot| before[slot].map(|past| past.state));
         let first = out.len();

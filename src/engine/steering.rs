@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::engine::{Engine, Router};
+use super::service_commands::{ServiceAction, ServiceAnswer};
 use super::service_move::{Abort, FailedService};
 use super::store_probes::DeferredCommand;
 use super::switchover::Switchover;
@@ -88,6 +89,8 @@ pub enum Task {
     ConfirmFenced,
     /// Take part again.
     LeaveMaintenance,
+    /// Act on the one service that the command names.
+    Service(ServiceAction),
 }
 
 /// What came of an order.
@@ -99,6 +102,8 @@ pub enum Steered {
     Busy(Arc<str>),
     /// What came of it for each instance or, where it goes as a whole, sync group.
     Ended(Vec<(Arc<str>, Ending)>),
+    /// The result of [`Task::Service`].
+    Service(ServiceAnswer),
 }
 
 /// A master as an operator hears of it.
@@ -341,6 +346,9 @@ impl Engine {
     }
 
     fn run_order(&mut self, now: Instant, order: &Steer, out: &mut Vec<Action>) {
+        if let Task::Service(action) = order.task {
+            return self.begin_service_command(now, order, action);
+        }
         match self.begin_order(now, order, out) {
             Ok(endings) => self.answer(order.number, endings),
             Err(refusal) => self.answer_now(order.number, refusal),
@@ -386,7 +394,7 @@ impl Engine {
             }
             let serves = self.serves(&members);
             let ending = match order.task {
-                Task::Announce | Task::ConfirmFenced => continue,
+                Task::Announce | Task::ConfirmFenced | Task::Service(_) => continue,
                 // Who lets all go means those that are here.
                 Task::SwitchOver { .. } | Task::ForceSwitchOver { .. } if !serves && all => continue,
                 Task::SwitchOver { .. } | Task::ForceSwitchOver { .. } if !serves => {

@@ -80,6 +80,7 @@ mod routing;
 mod script_groups;
 mod secured_store;
 mod service;
+mod service_commands;
 mod services;
 mod shared;
 mod side_effects;

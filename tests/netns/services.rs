@@ -134,7 +134,9 @@ fn an_agent_that_hangs_holds_up_nobody_for_ever() {
     agents.tell(1, "fs.hang-start");
     lab.wait(LIMIT, "it waits for fs", || ask(&first, &["status"]).1.contains("waits for fs to start"));
     assert!(ask(&first, &["why", "web"]).1.contains("It waits for service fs to start"));
-    assert_eq!(ask(&first, &["status", "--check", "--expect", "web=backup"]).0, Some(0));
+    let (status, line) = ask(&first, &["status", "--check", "--expect", "web=backup"]);
+    assert!(status == Some(2) && line.contains("the VIP is down because of service fs"), "{line}");
+    assert!(!line.contains("not backup"), "{line}");
     lab.wait(LIMIT, "node 2 serves", || agents.serves(&second, 2));
     assert!(!first.has(ADDRESS) && !agents.runs(1, "fs"), "{}", first.log());
     agents.tell(2, "app.hang-stop");

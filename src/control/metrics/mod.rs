@@ -7,6 +7,7 @@ mod balancing;
 mod exposition;
 mod gen2brain;
 mod mehdy;
+mod services;
 mod vrrpd;
 
 use std::collections::HashSet;
@@ -42,6 +43,7 @@ pub(super) fn text(board: &Board, names: &[MetricNames]) -> String {
     let (addresses, mut left_out) = addresses(&instances);
     if names.contains(&MetricNames::Vrrpd) {
         vrrpd::write(&mut out, board, &instances, &addresses);
+        services::write(&mut out, board, &instances);
         let (servers, fault) = board.virtual_servers();
         left_out += balancing::write(&mut out, &servers, fault.as_deref());
         if left_out > 0 {

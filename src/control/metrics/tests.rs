@@ -38,6 +38,7 @@ fn status(state: State) -> InstanceStatus {
         ordered: None,
         conflicts: Vec::new(),
         pending: None,
+        takeover: None,
         needs_lease: false,
         lacks: None,
         is_preempting: false,

@@ -144,8 +144,9 @@ fn served(out: &mut Exposition, addresses: &[Held<'_>]) {
             let address = held.address.split('/').next().unwrap_or_default();
             // It may stand on two interfaces.
             if seen.insert((&described.name, address)) {
-                // Who is in maintenance takes nothing over.
-                let is_so = states.contains(&status.state) && !has(status, Duty::Maintenance);
+                // An instance in maintenance, or kept out of the election by its services, takes nothing over.
+                let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
+                let is_so = states.contains(&status.state) && !has(status, Duty::Maintenance) && !abstains;
                 let is_so = u8::from(is_so);
                 family.sample(&[("address", address), ("name", &described.name)], is_so);
             }

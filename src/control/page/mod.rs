@@ -7,6 +7,7 @@
 mod balancing;
 mod html;
 mod sections;
+mod services;
 
 use std::fmt::Write;
 use std::sync::LazyLock;
@@ -43,6 +44,7 @@ pub(super) fn document(board: &Board, answers: bool, now: DateTime<Utc>) -> Stri
         Ok(node) if answers => {
             sections::summary(&mut out, &node, now);
             sections::instances(&mut out, board, &node.instances, now);
+            services::services(&mut out, &node.instances);
             sections::checks(&mut out, &board.overall().checks);
             balancing::virtual_servers(&mut out, &node, now);
             sections::changes(&mut out, &board.last_changes(sections::CHANGES));

@@ -56,6 +56,8 @@ pub(in crate::daemon) enum News {
     Connection(Peer, Result<(), String>),
     /// The shutdown has removed the virtual servers, which had this status.
     ServersRemoved(Part),
+    /// A command has ended, so the cached status is out of date.
+    Invalidate,
     /// The daemon ends: the last thing to tell.
     End,
 }

@@ -170,6 +170,7 @@ pub(super) async fn follow(
                 }
             }
             Some(News::ServersRemoved(last_status)) => service.servers_removed(last_status),
+            Some(News::Invalidate) => service.invalidate(),
             Some(News::End) => {
                 service.end();
                 tokio::join!(bus.finish(), async {

@@ -196,6 +196,11 @@ impl Control {
         self.tell(&News::Daemon(self.daemon));
     }
 
+    /// Makes the next status request show the effect of a command that has just ended.
+    pub(in crate::daemon) fn invalidate_status(&mut self) {
+        self.tell(&News::Invalidate);
+    }
+
     /// The answer to [`Asked::Instances`].
     pub(in crate::daemon) fn answer(&mut self, slice: Slice) {
         self.tell(&News::Instances(slice));

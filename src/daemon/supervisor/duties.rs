@@ -1,5 +1,5 @@
-//! What operators have ordered of instances that outlives all processes: which are in maintenance, and which leave their
-//! addresses to another node since a switchover.
+//! The administrative state that outlives all processes: instances in maintenance or held after a switchover, and unmanaged
+//! services.
 //!
 //! It stands on a disk, so that a boot does not end a maintenance, and is written beside the loop of the supervisor: a disk may
 //! take its time.
@@ -18,7 +18,7 @@ use super::steering::OrderNumber;
 use crate::cli::Options;
 use crate::config::model::InstanceKey;
 use crate::control::Outcome;
-use crate::engine::{Ordered, Steer};
+use crate::engine::{Ordered, Steer, Unmanaged};
 use crate::resources::blocking;
 use crate::vrrp::Duty;
 
@@ -37,6 +37,9 @@ struct Written {
     /// The run of the host in which it was written.
     boot: String,
     instances: Vec<WrittenDuty>,
+    /// Ignored by versions without `vrrpd service`.
+    #[serde(default)]
+    unmanaged_services: Unmanaged,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -61,6 +64,7 @@ pub(in crate::daemon) enum Then {
 pub(in crate::daemon) struct Duties {
     file: PathBuf,
     kept: Vec<(InstanceKey, Ordered)>,
+    unmanaged: Unmanaged,
     /// Counts what was to be written, so that nothing old comes after something new.
     version: u64,
     written: Arc<Mutex<u64>>,
@@ -71,16 +75,19 @@ impl Duties {
     /// What a predecessor has written for the worker with this pid file.
     pub(in crate::daemon) fn of(worker: &Path) -> Self {
         let file = place(worker);
-        let kept = match read(&file, &boot()) {
-            Ok(kept) => kept,
+        let (kept, unmanaged) = match read(&file, &boot()) {
+            Ok(stored) => stored,
             Err(error) => {
                 // Better two that may serve than nobody.
-                warn!("ignoring {}, no instance is in maintenance: {error}", file.display());
-                Vec::new()
+                warn!(
+                    "ignoring {}, no instance is in maintenance and no service is unmanaged: {error}",
+                    file.display()
+                );
+                Default::default()
             }
         };
         let (written, writing) = (Arc::new(Mutex::new(0)), JoinSet::new());
-        Self { file, kept, version: 0, written, writing }
+        Self { file, kept, unmanaged, version: 0, written, writing }
     }
 
     /// For a worker that begins.
@@ -97,6 +104,20 @@ impl Duties {
         }
     }
 
+    /// The unmanaged services, for a new worker.
+    pub(in crate::daemon) fn unmanaged(&self) -> Unmanaged {
+        self.unmanaged.clone()
+    }
+
+    /// Replaces the unmanaged services.
+    pub(in crate::daemon) fn set_unmanaged(&mut self, unmanaged: Unmanaged) {
+        if unmanaged != self.unmanaged {
+            self.unmanaged = unmanaged;
+            self.version += 1;
+            self.write(Then::Nothing);
+        }
+    }
+
     /// Tells what came of an order when all that holds now has been written.
     pub(in crate::daemon) fn answer(&mut self, number: OrderNumber, outcome: Outcome) {
         self.write(Then::Answer(number, outcome));
@@ -104,7 +125,8 @@ impl Duties {
 
     fn write(&mut self, then: Then) {
         let (file, written, version) = (self.file.clone(), self.written.clone(), self.version);
-        let text = if self.kept.is_empty() { Ok(Vec::new()) } else { text(&self.kept) };
+        let is_empty = self.kept.is_empty() && self.unmanaged.is_empty();
+        let text = if is_empty { Ok(Vec::new()) } else { text(&self.kept, &self.unmanaged) };
         self.writing.spawn(blocking::spawn_or_run(move || {
             let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
             let done = if *written >= version { Ok(()) } else { text.and_then(|text| replace(&file, &text)) };
@@ -119,7 +141,7 @@ impl Duties {
     pub(in crate::daemon) fn begin(&mut self, order: Steer) {
         let (file, written) = (self.file.clone(), self.written.clone());
         // Without names all are meant, however many there are.
-        let room = ROOM * (self.kept.len() + order.names.len().max(64));
+        let room = ROOM * (self.kept.len() + self.unmanaged.len() + order.names.len().max(64));
         self.writing.spawn(blocking::spawn_or_run(move || {
             // What is written there meanwhile would be taken for this.
             let _written = written.lock().unwrap_or_else(PoisonError::into_inner);
@@ -168,19 +190,24 @@ fn boot() -> String {
     id.trim().to_owned()
 }
 
-fn text(kept: &[(InstanceKey, Ordered)]) -> io::Result<Vec<u8>> {
+fn text(kept: &[(InstanceKey, Ordered)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
     let duty = |(instance, ordered): &(InstanceKey, Ordered)| WrittenDuty {
         instance: instance.clone(),
         ordered: ordered.clone(),
     };
-    let written = Written { form: FORM, boot: boot(), instances: kept.iter().map(duty).collect() };
+    let written = Written {
+        form: FORM,
+        boot: boot(),
+        instances: kept.iter().map(duty).collect(),
+        unmanaged_services: unmanaged.clone(),
+    };
     // With names: another build may read it.
     Ok(serde_json::to_vec_pretty(&written)?)
 }
 
-fn read(file: &Path, boot: &str) -> io::Result<Vec<(InstanceKey, Ordered)>> {
+fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, Ordered)>, Unmanaged)> {
     let text = match fs::read(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Default::default()),
         text => text?,
     };
     let written: Written = serde_json::from_slice(&text)?;
@@ -193,7 +220,7 @@ fn read(file: &Path, boot: &str) -> io::Result<Vec<(InstanceKey, Ordered)>> {
             || is_same_boot && ordered.duty != Duty::Ordinary
     };
     let duties = written.instances.into_iter().filter(|duty| holds(&duty.ordered));
-    Ok(duties.map(|duty| (duty.instance, duty.ordered)).collect())
+    Ok((duties.map(|duty| (duty.instance, duty.ordered)).collect(), written.unmanaged_services))
 }
 
 /// Puts a text in the place of the file, or takes the file away when there is none; it is on the disk then.
@@ -252,15 +279,15 @@ mod tests {
     fn a_boot_ends_holds_and_what_was_to_end_with_it_and_nothing_else() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("deeper").join(NAME);
-        assert_eq!(read(&file, "now").unwrap(), []);
+        assert_eq!(read(&file, "now").unwrap().0, []);
         let all = [
             ordered(1, Duty::Hold, false),
             ordered(2, Duty::Maintenance, true),
             ordered(3, Duty::Maintenance, false),
         ];
-        replace(&file, &text(&all).unwrap()).unwrap();
-        assert_eq!(read(&file, &boot()).unwrap(), all);
-        assert_eq!(read(&file, "another").unwrap(), all[2..]);
+        replace(&file, &text(&all, &Unmanaged::new()).unwrap()).unwrap();
+        assert_eq!(read(&file, &boot()).unwrap().0, all);
+        assert_eq!(read(&file, "another").unwrap().0, all[2..]);
         for damaged in ["", "{", "{\"form\":2,\"boot\":\"\",\"instances\":[]}"] {
             fs::write(&file, damaged).unwrap();
             assert!(read(&file, "now").is_err(), "{damaged}");
@@ -268,6 +295,17 @@ mod tests {
         replace(&file, &[]).unwrap();
         replace(&file, &[]).unwrap();
         assert_eq!(fs::read_dir(folder.path().join("deeper")).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn unmanaged_services_outlive_a_boot_and_are_optional() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join(NAME);
+        let unmanaged = Unmanaged::from([("db".to_owned(), ordered(1, Duty::Ordinary, false).1.remark)]);
+        replace(&file, &text(&[], &unmanaged).unwrap()).unwrap();
+        assert_eq!(read(&file, "another").unwrap(), (Vec::new(), unmanaged));
+        fs::write(&file, r#"{"form":1,"boot":"","instances":[]}"#).unwrap();
+        assert_eq!(read(&file, "another").unwrap(), Default::default());
     }
 
     #[test]

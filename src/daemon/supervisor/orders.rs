@@ -15,7 +15,7 @@ use super::steering::{OrderNumber, Ordered, Who};
 use super::supervise::Supervisor;
 use crate::control::{Order, Outcome, Refused, ServerWish, outcome_of};
 use crate::daemon::vrrp_worker::protocol::Order as ToWorker;
-use crate::engine::{Remark, Steer, Steered, Task};
+use crate::engine::{Remark, ServiceAction, Steer, Steered, Task};
 use crate::kernel;
 
 /// Orders that wait for somebody else.
@@ -77,6 +77,17 @@ impl Supervisor<'_> {
                 self.begin_reload();
             }
             Order::Server(wish) => self.steer_server(number, &wish, by.to_string()),
+            Order::Service { name, action, lasts } => {
+                info!("{action} of service {} requested by {by}", name.escape_debug());
+                // Times are stored in whole seconds. Monitoring must not resume early, in the middle of manual work.
+                let remark = remark(&by, lasts.map(|seconds| seconds + 1));
+                let command = order_to(number, vec![name], Task::Service(action), remark);
+                if action == ServiceAction::Unmanage {
+                    self.duties.begin(command);
+                } else {
+                    self.steer(command);
+                }
+            }
             Order::Announce { names, .. } => {
                 info!("announcements of {} asked for by {by}", whom(&names));
                 self.steer(order_to(number, names, Task::Announce, Remark::default()));
@@ -159,6 +170,7 @@ impl Supervisor<'_> {
 
     /// The worker says what came of orders.
     pub(super) fn steered(&mut self, answers: Vec<(OrderNumber, Steered)>) {
+        self.control.invalidate_status();
         for (number, answer) in answers {
             self.waiting.worker.retain(|waiting| *waiting != number);
             self.duties.answer(number, outcome_of(&answer));

@@ -359,6 +359,7 @@ impl Supervisor<'_> {
             Some(Report::Rejections(rejections)) => self.control.rejected(rejections),
             Some(Report::Instances(slice)) => self.control.answer(slice),
             Some(Report::Duties(duties)) => self.duties.note(duties),
+            Some(Report::Unmanaged(services)) => self.duties.set_unmanaged(services),
             Some(Report::Steered(answers)) => self.steered(answers),
             Some(Report::Interfaces(names)) => self.known_interfaces.record(names),
             Some(Report::ReloadWanted) => self.begin_reload(),
@@ -470,7 +471,7 @@ impl Supervisor<'_> {
         if !self.vrrp.has_served && !self.has_fallback() {
             systemd::extend(heartbeat::PATIENCE_AT_START);
         }
-        self.vrrp.run(&self.current, past, self.duties.kept(), self.balanced.clone(), self.has_fallback());
+        self.vrrp.run(&self.current, past, &self.duties, self.balanced.clone(), self.has_fallback());
         self.write_inventory();
     }
 

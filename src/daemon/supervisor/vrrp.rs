@@ -9,6 +9,7 @@ use std::time::Duration;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::{error, info, warn};
 
+use super::duties::Duties;
 use super::handover::{Handover, Known};
 use super::leftovers::{Leftovers, remove_interfaces};
 use super::predecessor::past;
@@ -18,7 +19,7 @@ use crate::daemon::process::respawn::{Next, Restarts};
 use crate::daemon::process::role::Role;
 use crate::daemon::vrrp_worker::protocol::{Order, Report, Start, StoredConfig};
 use crate::daemon::vrrp_worker::state_file::{Records, StateFile, number};
-use crate::engine::{Balanced, Ordered};
+use crate::engine::Balanced;
 use crate::kernel::{self, ChangedSetting, DeadlineTimer};
 use crate::report::LogSettings;
 use crate::vrrp::{Memory, Past, State};
@@ -82,13 +83,23 @@ impl VrrpProcess {
         &mut self,
         config: &StoredConfig,
         past: Vec<Past>,
-        duties: Vec<(InstanceKey, Ordered)>,
+        duties: &Duties,
         balanced: Balanced,
         on_trial: bool,
     ) {
         let (settings, proven) = (self.settings.clone(), self.proven.clone());
         let config = config.config.clone();
-        self.child.order(&Order::Run(Start { config, past, settings, proven, duties, balanced, on_trial }));
+        let (duties, unmanaged) = (duties.kept(), duties.unmanaged());
+        self.child.order(&Order::Run(Start {
+            config,
+            past,
+            settings,
+            proven,
+            duties,
+            unmanaged,
+            balanced,
+            on_trial,
+        }));
     }
 
     /// What another program must know of the instances of `config` to go on where this one is.

@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use super::protocol::{MAX_SEEN_INTERFACES, Report};
 use crate::config::model::{InstanceKey, Test};
 use crate::control::{Changed, Slice};
-use crate::engine::{InstanceId, Ordered, Steered};
+use crate::engine::{InstanceId, Ordered, Steered, Unmanaged};
 use crate::kernel::ChangedSetting;
 use crate::units::IfName;
 use crate::vrrp::{Memory, Notice, Rejection};
@@ -31,6 +31,7 @@ pub(in crate::daemon) struct Outbox {
     changes: VecDeque<Changed>,
     rejections: VecDeque<Rejection>,
     duties: Option<Vec<(InstanceKey, Ordered)>>,
+    unmanaged: Option<Unmanaged>,
     steered: Vec<(u32, Steered)>,
     instances: VecDeque<Slice>,
     interfaces: VecDeque<IfName>,
@@ -50,6 +51,7 @@ impl Outbox {
             Report::Memories(memories) => self.memories.extend(memories),
             Report::Proven(proven) => self.proven.extend(proven),
             Report::Duties(duties) => self.duties = Some(duties),
+            Report::Unmanaged(services) => self.unmanaged = Some(services),
             Report::Steered(steered) => self.steered.extend(steered),
             Report::Instances(slice) => {
                 self.instances.retain(|waits| waits.first != slice.first);
@@ -103,6 +105,9 @@ impl Outbox {
         }
         if let Some(duties) = self.duties.take() {
             return Some(Report::Duties(duties));
+        }
+        if let Some(services) = self.unmanaged.take() {
+            return Some(Report::Unmanaged(services));
         }
         if !self.steered.is_empty() {
             return Some(Report::Steered(std::mem::take(&mut self.steered)));

@@ -13,7 +13,7 @@ use crate::config::model::{
 };
 use crate::control::{Changed, Slice};
 use crate::daemon::process::packed::Packed;
-use crate::engine::{Balanced, InstanceId, Ordered, Steer, Steered};
+use crate::engine::{Balanced, InstanceId, Ordered, Steer, Steered, Unmanaged};
 use crate::kernel::{self, ChangedSetting};
 use crate::notify::FifoFiles;
 use crate::report::Dump;
@@ -221,6 +221,8 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) proven: Vec<Test>,
     /// What [`Report::Duties`] told.
     pub(in crate::daemon) duties: Vec<(InstanceKey, Ordered)>,
+    /// The last [`Report::Unmanaged`].
+    pub(in crate::daemon) unmanaged: Unmanaged,
     /// As [`Order::Balanced`].
     pub(in crate::daemon) balanced: Balanced,
     /// If the supervisor ends before [`Order::Stay`] the program before it goes on with what is there.
@@ -273,6 +275,8 @@ pub(in crate::daemon) enum Report {
     Rejections(Vec<Rejection>),
     /// What operators have ordered holds for these instances, and for no others; told before what came of the order.
     Duties(Vec<(InstanceKey, Ordered)>),
+    /// All unmanaged services; sent before the answer to the command that changed them.
+    Unmanaged(Unmanaged),
     /// What came of [`Order::Steer`]s, with their numbers.
     Steered(Vec<(u32, Steered)>),
     /// Names of interfaces that have appeared, including all that existed when the worker started.

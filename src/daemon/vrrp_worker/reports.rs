@@ -165,6 +165,9 @@ impl Worker {
         if let Some(duties) = self.engine.take_duties() {
             self.report(Report::Duties(duties));
         }
+        if let Some(services) = self.engine.take_unmanaged() {
+            self.report(Report::Unmanaged(services));
+        }
         let answers = self.engine.take_answers();
         if !answers.is_empty() {
             self.report(Report::Steered(answers));

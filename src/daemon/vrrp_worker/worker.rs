@@ -135,7 +135,7 @@ impl Worker {
         sessions: Listener,
         alarm: OthersAlarm,
     ) -> io::Result<Self> {
-        let Start { config, past, settings, proven, duties, balanced, on_trial } = start;
+        let Start { config, past, settings, proven, duties, unmanaged, balanced, on_trial } = start;
         let (mut config, fingerprints) = (config.unpack(), config.instances.fingerprints());
         config.model.trust(&proven);
         os::apply("vrrp", &config.model.global.process.of_worker());
@@ -206,6 +206,7 @@ impl Worker {
         tracked.into_iter().for_each(|event| worker.handle(event));
         worker.look_at_the_clock();
         worker.handle(Event::Duties(duties));
+        worker.handle(Event::Unmanaged(unmanaged));
         worker.handle(Event::Balanced(balanced));
         worker.assume_services();
         worker.assume_leases();

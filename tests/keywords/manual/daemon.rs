@@ -59,7 +59,8 @@ const DESCRIPTION: &[&str] = &[
 const VERBS: &[(&str, &str)] = &[
     (
         "status [NAME...] [--json]",
-        "Who serves which address, since when, and what is odd; how real servers are, and what their checks found. A \
+        "Who serves which address, since when, and what is odd; how real servers are, and what their checks found. Each \
+         vrrp_service is listed with its state, failure count and last exit reason. A \
          NAME is an instance, a sync group or a virtual server: 10.0.0.100:80/tcp, fwmark:3, group:NAME.",
     ),
     (
@@ -113,6 +114,24 @@ const VERBS: &[(&str, &str)] = &[
          of machines that are off. Any other node takes it.",
     ),
     (
+        "service NAME cleanup [--json]",
+        "Clear the failure count and backoff of a vrrp_service, restore the priority that its failures lowered, and probe it \
+         again. Exits with status 1 if the probe, or a stop that had failed, fails again.",
+    ),
+    (
+        "service NAME restart [--json]",
+        "Stop and start a service and the services listed after it, without counting a failure. The VIP is down meanwhile if \
+         the service is listed before address. Exits with status 0 when they all run again, and with status 1 if an agent \
+         fails or the service is not active on this node.",
+    ),
+    (
+        "service NAME unmanage [--for TIME] [--json]",
+        "Suspend the monitoring, starting and recovery of a service on this node, for manual work. This survives reloads, \
+         crashes, upgrades and reboots, and is a WARNING in status --check. The service is still stopped when the VIP leaves \
+         the node, and a backup with an unmanaged service does not take over.",
+    ),
+    ("service NAME manage [--json]", "Probe an unmanaged service and resume its monitoring."),
+    (
         "server VIRTUAL-SERVER REAL-SERVER drain|ready|weight N [--for 2h] [--reason TEXT] [--json]",
         "What a real server gets: no new connections, while those that are there go on; what the file and the checks \
          say; this weight instead of the file's. It outlives a reload and a restart of the daemon, not a boot.",
@@ -149,7 +168,7 @@ const FILES: &[(&str, &str)] = &[
     ),
     (
         "/var/lib/vrrpd/maintenance",
-        "Which instances are in maintenance, or leave their addresses to another node since a switchover.",
+        "The instances that are in maintenance or held after a switchover, and the unmanaged services.",
     ),
     (
         "/etc/default/keepalived, /etc/sysconfig/keepalived",

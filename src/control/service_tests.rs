@@ -1,0 +1,160 @@
+//! How services appear in `status`, `why`, `--check`, JSON, the web page and the metrics.
+
+use std::sync::Arc;
+
+use chrono::Utc;
+
+use super::board::Board;
+use super::{Description, metrics, page, text};
+use crate::config::model::MetricNames;
+use crate::config::{Request, read};
+use crate::engine::{Engine, GaveUp, Remark, TakeoverStatus};
+use crate::takeover::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
+use crate::units::Instant;
+use crate::vrrp::State;
+
+const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
+                      vrrp_instance wan {\ninterface eth1\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.1.100/24\n}\n}\n\
+                      vrrp_sync_group site {\ngroup {\nweb\nwan\n}\n}\n";
+
+/// A sync group of two backups whose takeover has one service, `db`.
+fn board(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> Board {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
+    std::fs::write(&file, CONFIG).unwrap();
+    let model = read(&Request::offline(&file)).for_start().unwrap();
+    let remark = (!service.is_managed).then(|| Arc::new(Remark { by: "alice".into(), ..Remark::default() }));
+    let mut takeover = TakeoverStatus {
+        name: "site".into(),
+        services: vec![(service, remark)],
+        gave_up: None,
+        abstains: false,
+        vip_blocked_by: None,
+        removed_service_may_run: false,
+    };
+    change(&mut takeover);
+    let mut board = Board::default();
+    board.describe(Description::of(&model, "node1"));
+    let mut statuses = Engine::new(model, Instant::ZERO).statuses(0, 2);
+    for (_, status, _) in &mut statuses {
+        status.state = State::Backup;
+        status.takeover = Some(Box::new(takeover.clone()));
+    }
+    board.note(statuses);
+    board
+}
+
+fn healthy(state: ServiceState) -> ServiceStatus {
+    ServiceStatus {
+        name: "db".into(),
+        state,
+        is_managed: true,
+        is_failed: false,
+        failure_count: 0,
+        last_failure: None,
+        retry_at: None,
+    }
+}
+
+fn failed(state: ServiceState, task: Task, reason: &str) -> ServiceStatus {
+    let exit_reason = Some(reason.to_owned());
+    let failure = Failure { task, cause: FailureCause::ExitStatus(1), exit_reason, at: Instant::ZERO };
+    ServiceStatus { is_failed: true, failure_count: 3, last_failure: Some(failure), ..healthy(state) }
+}
+
+fn check(board: &Board) -> (String, u8) {
+    text::check(&board.node(None).unwrap(), &[])
+}
+
+#[test]
+fn the_monitoring_plugin_grades_each_problem_and_names_the_service_once() {
+    use ServiceState::{Failed, Retrying, Running, Starting, StopFailed, Stopped};
+    type Change = fn(&mut TakeoverStatus);
+    let unchanged: Change = |_| {};
+    let gave_up: Change =
+        |one| one.gave_up = Some(GaveUp { service: Some("db".into()), until: None, backoff_until: None });
+    let blocked: Change = |one| one.vip_blocked_by = Some("db".into());
+    let removed: Change = |one| one.removed_service_may_run = true;
+    let recovered = ServiceStatus { is_failed: false, ..failed(Running, Task::Monitor, "x") };
+    let stuck = ServiceStatus { is_failed: false, ..failed(StopFailed, Task::Stop, "busy") };
+    let unmanaged = ServiceStatus { is_managed: false, ..healthy(Running) };
+    for (service, change, status, words) in [
+        (healthy(Stopped), unchanged, 0, "OK - 2 backup"),
+        (healthy(Starting), unchanged, 0, "OK - 2 backup"),
+        (recovered, unchanged, 0, "OK - 2 backup"),
+        (
+            failed(Failed, Task::Start, "no disk"),
+            unchanged,
+            1,
+            "db has failed (start exited with status 1: no disk)",
+        ),
+        (failed(Retrying, Task::Monitor, "x"), unchanged, 1, "site: service db has failed and is retrying"),
+        (failed(Starting, Task::Monitor, "x"), unchanged, 1, "service db has failed and is starting"),
+        (unmanaged, unchanged, 1, "service db is unmanaged since"),
+        (healthy(Stopped), gave_up, 1, "gave up because service db failed"),
+        (stuck, unchanged, 2, "service db failed to stop and may still run here"),
+        (failed(Failed, Task::Start, "x"), blocked, 2, "the VIP is down because of service db"),
+        (healthy(Stopped), removed, 2, "may still run here"),
+    ] {
+        let (line, found) = check(&board(service, change));
+        assert_eq!((found, line.matches(words).count()), (status, 1), "{line}");
+    }
+}
+
+#[test]
+fn every_output_shows_state_failure_count_and_exit_reason() {
+    let board = board(failed(ServiceState::Failed, Task::Start, "no disk"), |_| {});
+    let node = board.node(None).unwrap();
+    let table = text::table(&node, Utc::now());
+    let rows: Vec<&str> = table.lines().filter(|line| line.starts_with("db ")).collect();
+    let [row] = rows[..] else { panic!("{table}") };
+    assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
+    assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
+
+    let why = text::why(&board.why("wan").unwrap());
+    for words in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
+        assert!(why.contains(words), "{why}");
+    }
+
+    let json = serde_json::to_value(&node).unwrap();
+    let service = &json["instances"][1]["takeover"]["services"][0];
+    assert_eq!((&service["state"], &service["failure_count"]), (&"failed".into(), &3.into()));
+    assert_eq!(service["last_failure"]["exit_reason"], "no disk");
+
+    let page = page::document(&board, true, Utc::now());
+    for words in [">db<", ">FAILED<", "\"Failures\">3<", "no disk"] {
+        assert_eq!(page.matches(words).count(), 1, "{words} in {page}");
+    }
+
+    let metrics = metrics::text(&board, &[MetricNames::Vrrpd]);
+    for sample in [
+        r#"vrrpd_service_state{takeover="site",service="db",state="failed"} 1"#,
+        r#"vrrpd_service_state{takeover="site",service="db",state="running"} 0"#,
+        r#"vrrpd_service_failed{takeover="site",service="db"} 1"#,
+        r#"vrrpd_service_failures{takeover="site",service="db"} 3"#,
+        r#"vrrpd_service_unmanaged{takeover="site",service="db"} 0"#,
+        r#"vrrpd_service_last_failure_info{takeover="site",service="db",action="start",exit_status="1",reason="no disk"} 1"#,
+        r#"vrrpd_takeover_stop_failed{takeover="site"} 0"#,
+    ] {
+        assert_eq!(metrics.lines().filter(|line| *line == sample).count(), 1, "{sample} in\n{metrics}");
+    }
+}
+
+#[test]
+fn an_exit_reason_cannot_break_out_of_any_output() {
+    let reason = "<b>\"} 1\nOK|x=1\r\x1b[2J\u{9b}\u{202e}";
+    let board = board(failed(ServiceState::Failed, Task::Start, reason), |_| {});
+    let node = board.node(None).unwrap();
+    let (line, _) = check(&board);
+    assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
+    let page = page::document(&board, true, Utc::now());
+    assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
+    let metrics = metrics::text(&board, &[MetricNames::Vrrpd]);
+    assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
+    let why = text::why(&board.why("web").unwrap());
+    let json = serde_json::to_string(&node).unwrap();
+    for output in [line, page, metrics, why, json, text::table(&node, Utc::now())] {
+        assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");
+        assert!(!output.contains("\nOK"), "{output}");
+    }
+}
