@@ -176,3 +176,63 @@ tests:
             exp_annotations:
               summary: a runs an old configuration, since the new one cannot be used
               description: vrrpd -t names the line.
+
+  - name: a quick recovery of a service raises no alert, a lasting failure does
+    interval: 1m
+    input_series:
+      - series: vrrpd_service_failed{takeover="web", service="db", instance="a"}
+        values: 0 1 0x8 1x10
+      - series: vrrpd_takeover_vip_blocked{takeover="web", instance="a"}
+        values: 0 1 0x8 1x10
+      - series: vrrpd_takeover_gave_up{takeover="web", instance="a"}
+        values: 0x10 1x10
+      - series: vrrpd_takeover_stop_failed{takeover="web", instance="a"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - {eval_time: 1m, alertname: VrrpServiceFailed}
+      - {eval_time: 1m, alertname: VrrpServiceBlocksVip}
+      - {eval_time: 5m, alertname: VrrpServicesGivenUp}
+      - {eval_time: 5m, alertname: VrrpServiceStopFailed}
+      - eval_time: 15m
+        alertname: VrrpServiceFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, takeover: web, service: db}
+            exp_annotations:
+              summary: Service db has failed on a
+              description: vrrpd status shows its exit reason; vrrpd service db cleanup clears the failure.
+      - eval_time: 15m
+        alertname: VrrpServiceBlocksVip
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, takeover: web}
+            exp_annotations:
+              summary: a won the election for web, but a service keeps the VIP down
+              description: vrrpd status names the service and shows its exit reason.
+      - eval_time: 15m
+        alertname: VrrpServicesGivenUp
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, takeover: web}
+            exp_annotations:
+              summary: a has the lowest priority for web because its services failed
+              description: vrrpd status names the service; vrrpd service NAME cleanup restores the priority.
+      - eval_time: 11m
+        alertname: VrrpServiceStopFailed
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, takeover: web}
+            exp_annotations:
+              summary: A service of web failed to stop on a and may still run there
+              description: vrrpd status names it. Stop it by hand, then run vrrpd service NAME cleanup.
+
+  - name: a service that stays unmanaged
+    interval: 1m
+    input_series:
+      - series: vrrpd_service_unmanaged{takeover="web", service="db", instance="a"}
+        values: 1x70
+    alert_rule_test:
+      - {eval_time: 55m, alertname: VrrpServiceUnmanaged}
+      - eval_time: 65m
+        alertname: VrrpServiceUnmanaged
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, takeover: web, service: db}
+            exp_annotations:
+              summary: Service db on a has not been monitored for an hour
+              description: vrrpd service db manage resumes its monitoring.

@@ -79,6 +79,50 @@ groups:
           summary: "{{ $labels.instance }} does not believe what it hears for {{ $labels.name }}"
           description: "Interval, password or version differ between the nodes; vrrpd_packets_rejected_by_reason_total says which."
 
+      - alert: VrrpServiceStopFailed
+        expr: vrrpd_takeover_stop_failed == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "A service of {{ $labels.takeover }} failed to stop on {{ $labels.instance }} and may still run there"
+          description: "vrrpd status names it. Stop it by hand, then run vrrpd service NAME cleanup."
+
+      - alert: VrrpServiceBlocksVip
+        expr: vrrpd_takeover_vip_blocked == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} won the election for {{ $labels.takeover }}, but a service keeps the VIP down"
+          description: "vrrpd status names the service and shows its exit reason."
+
+      - alert: VrrpServiceFailed
+        expr: vrrpd_service_failed == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Service {{ $labels.service }} has failed on {{ $labels.instance }}"
+          description: "vrrpd status shows its exit reason; vrrpd service {{ $labels.service }} cleanup clears the failure."
+
+      - alert: VrrpServicesGivenUp
+        expr: vrrpd_takeover_gave_up == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has the lowest priority for {{ $labels.takeover }} because its services failed"
+          description: "vrrpd status names the service; vrrpd service NAME cleanup restores the priority."
+
+      - alert: VrrpServiceUnmanaged
+        expr: vrrpd_service_unmanaged == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Service {{ $labels.service }} on {{ $labels.instance }} has not been monitored for an hour"
+          description: "vrrpd service {{ $labels.service }} manage resumes its monitoring."
+
       - alert: VirtualServerWithoutQuorum
         expr: vrrpd_virtual_server_up == 0
         for: 1m
