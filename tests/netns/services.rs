@@ -99,15 +99,14 @@ impl Agents {
     }
 }
 
-const CLEARED: &str = "stop app without, stop fs without";
 pub(crate) const TAKEN: &str = "start fs without, start app with";
 
 #[test]
 fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "");
-    assert_eq!(agents.asked(1), format!("{CLEARED}, {TAKEN}"), "what may be left of before is stopped first");
-    assert_eq!(agents.asked(2), CLEARED);
+    assert_eq!(agents.asked(1), TAKEN, "a service that the probe finds stopped is not stopped again");
+    assert_eq!(agents.asked(2), "");
     first.signal(Signal::SIGTERM);
     lab.wait(LIMIT, "node 2 serves", || {
         for service in ["fs", "app"] {
@@ -123,7 +122,22 @@ fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over
     // The better one is back: it takes the address from the other one, which stops its services then.
     first.start_again();
     lab.wait(LIMIT, "node 1 serves again", || agents.serves(&first, 1) && !agents.runs(2, "fs"));
-    assert_eq!(agents.asked(2), CLEARED);
+    assert_eq!(agents.asked(2), "stop app without, stop fs without");
+}
+
+#[test]
+fn a_removed_vip_is_restored_while_the_services_keep_running() {
+    let (lab, agents) = (Lab::new(2), Agents::new());
+    let [first, second] = agents.pair(&lab, "nopreempt");
+    agents.asked(1);
+    first.place().ip(&format!("address del {ADDRESS} dev eth0"));
+    lab.wait(LIMIT, "the VIP is back", || {
+        first.said("removed by another program") == 1 && first.has(ADDRESS)
+    });
+    lab.holds(Duration::from_secs(1), "node 2 stays BACKUP", || {
+        !agents.runs(2, "fs") && !second.has(ADDRESS)
+    });
+    assert_eq!(agents.asked(1), "");
 }
 
 #[test]

@@ -225,3 +225,86 @@ fn a_service_that_nobody_can_stop_holds_up_neither_a_stop_nor_the_other_node() {
     assert_eq!(lan.hosts()[0].life(), Life::Stopped);
     assert!(lan.hosts()[0].services().eq(["fs"]) && lan.hosts()[1].services().eq(["app", "fs"]));
 }
+
+const NOPREEMPT: &str = " nopreempt\n state BACKUP\n";
+
+/// A sync group of two instances, of which the second tracks a file.
+fn tracking_pair() -> Lan<Referee> {
+    let text = |priority| {
+        let tracks = format!("{NOPREEMPT} track_file {{\n  standby\n }}\n");
+        "track_file standby {\n file /run/standby\n weight 0\n}\nvrrp_sync_group G {\n group {\n  VI\n  inner\n }\n}\n"
+            .to_owned()
+            + &instance("VI", 51, "eth0", priority, NOPREEMPT)
+            + &instance("inner", 52, "eth1", priority, &tracks)
+            + &SERVICES.replace("vrrp_takeover VI", "vrrp_takeover G")
+    };
+    let machines = wire([200, 100].map(|priority| model(&text(priority)))).unwrap();
+    let mut lan = Lan::new(machines, 7, Referee::default()).unwrap();
+    for host in 0..2 {
+        lan.start(host).unwrap();
+        lan.settle(HOUR).unwrap();
+        for service in ["fs", "app"] {
+            lan.set_agent(host, service, takeover::Task::Stop, Habit::Slow(ms(2_900))).unwrap();
+        }
+    }
+    assert_eq!(serves(&lan), [0]);
+    lan
+}
+
+#[test]
+fn a_master_with_a_failed_check_advertises_until_its_services_have_stopped() {
+    let mut lan = tracking_pair();
+    lan.set_file(0, "/run/standby", 1).unwrap();
+    lan.settle(HOUR).unwrap();
+    assert_eq!(serves(&lan), [1]);
+}
+
+#[test]
+fn a_check_that_recovers_while_the_services_stop_leaves_the_vip_in_place() {
+    let mut lan = tracking_pair();
+    lan.set_file(0, "/run/standby", 1).unwrap();
+    lan.run_for(secs(4));
+    lan.set_file(0, "/run/standby", 0).unwrap();
+    lan.settle(HOUR).unwrap();
+    assert_eq!(serves(&lan), [0]);
+}
+
+#[test]
+fn a_group_that_loses_one_link_advertises_on_the_other_until_its_services_have_stopped() {
+    let mut lan = tracking_pair();
+    lan.set_link(0, &IfName::new("eth1").unwrap(), false).unwrap();
+    lan.settle(HOUR).unwrap();
+    assert_eq!(serves(&lan), [1]);
+}
+
+#[test]
+fn a_vip_that_another_program_removes_is_restored_without_a_failover() {
+    let mut lan = tracking_pair();
+    lan.take_address(0, address(51)).unwrap();
+    lan.settle(HOUR).unwrap();
+    assert_eq!(serves(&lan), [0]);
+}
+
+#[test]
+fn a_service_that_starts_nowhere_is_retried_ever_less_often() {
+    let mut lan = pair(NOPREEMPT);
+    lan.witness.is_unsure = true;
+    for host in 0..2 {
+        lan.set_agent(host, "fs", takeover::Task::Start, Habit::Fails).unwrap();
+    }
+    lan.end_service(0, "fs").unwrap();
+    let mut starts_in = |time: Duration| {
+        let mut starts = 0;
+        let mut was_starting = false;
+        for _ in 0..time.as_millis() / 100 {
+            lan.run_for(ms(100));
+            let mut actions = lan.hosts().iter().flat_map(|host| host.agent_actions());
+            let is_starting = actions.any(|(_, task)| task == takeover::Task::Start);
+            starts += u32::from(is_starting && !was_starting);
+            was_starting = is_starting;
+        }
+        starts
+    };
+    assert!((8..=14).contains(&starts_in(secs(120))));
+    assert!((8..=10).contains(&starts_in(secs(300))), "each node tries once a minute");
+}
