@@ -14,6 +14,10 @@ use crate::takeover::{Aim, CallId, CallResult, Condition, Order, Pending, Takeov
 use crate::units::{Instant, Priority};
 use crate::vrrp::{Circumstances, Duty, State};
 
+/// How long a new master without a lease waits before it starts a service. Two backups with equal priorities become MASTER
+/// at the same time, and the loser must receive the winner's advert first.
+const TIE_BREAK_DELAY: std::time::Duration = std::time::Duration::from_millis(100);
+
 /// All takeovers of the configuration.
 #[derive(Debug, Default)]
 pub(super) struct Takeovers {
@@ -50,6 +54,36 @@ pub(super) struct Guarded {
     pub(super) permit: Option<Permit>,
     /// Who may still run its services is switched off first.
     pub(super) fence: Option<Fencing>,
+    election: Election,
+}
+
+/// Whether another node may have won the same election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Election {
+    NotMaster,
+    ContestedUntil(Instant),
+    Won,
+}
+
+impl Guarded {
+    /// Turns [`Aim::Serve`] into [`Aim::Hold`] for the first [`TIE_BREAK_DELAY`] as MASTER, unless a lease has broken the tie.
+    fn await_tie_break(&mut self, now: Instant, aim: Aim) -> Aim {
+        let has_lease = self.permit.as_ref().is_some_and(|permit| !permit.lease.is_alone());
+        self.election = match self.election {
+            _ if aim == Aim::Rest => Election::NotMaster,
+            Election::NotMaster if !has_lease => Election::ContestedUntil(now + TIE_BREAK_DELAY),
+            Election::ContestedUntil(until) if now < until => self.election,
+            Election::NotMaster | Election::ContestedUntil(_) | Election::Won => Election::Won,
+        };
+        if aim == Aim::Serve && self.election != Election::Won { Aim::Hold } else { aim }
+    }
+
+    fn tie_break_deadline(&self) -> Option<Instant> {
+        match self.election {
+            Election::ContestedUntil(until) => Some(until),
+            Election::NotMaster | Election::Won => None,
+        }
+    }
 }
 
 impl Takeovers {
@@ -59,6 +93,7 @@ impl Takeovers {
         let permits = permits.chain(self.leases.deadline()).chain(probes);
         let permits = permits.chain(self.list.iter().filter_map(|one| one.fence.as_ref()?.deadline()));
         let permits = permits.chain(self.list.iter().filter_map(|one| one.permit.as_ref()?.unfit_until));
+        let permits = permits.chain(self.list.iter().filter_map(Guarded::tie_break_deadline));
         let permits = permits.chain(self.troubles.iter().filter_map(Seen::deadline));
         self.list.iter().filter_map(|one| one.takeover.deadline()).chain(permits).min()
     }
@@ -97,6 +132,7 @@ impl Takeovers {
                         abstains: false,
                         permit,
                         fence,
+                        election: Election::NotMaster,
                     }
                 }
             };
@@ -296,6 +332,7 @@ impl Engine {
         let aim = self.aim(nth);
         let Takeovers { list, next_call, has_news, .. } = &mut self.takeovers;
         let Some(one) = list.get_mut(nth) else { return false };
+        let aim = one.await_tie_break(now, aim);
         let mut orders = Vec::new();
         let left = one.takeover.left_running().count();
         let is_due = one.takeover.deadline().is_some_and(|at| at <= now);
