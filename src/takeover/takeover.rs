@@ -17,7 +17,7 @@ use crate::units::Instant;
 pub enum Aim {
     /// The node is MASTER: run all services.
     Serve,
-    /// The node is MASTER, but start nothing until another node has been fenced.
+    /// The node is MASTER, but start nothing yet: another node may still run the services or be about to start them.
     Hold,
     /// Stop all services in reverse order while the node still advertises. A failed stop blocks the move.
     Move,
@@ -342,7 +342,9 @@ impl Takeover {
 
     /// When to call [`Self::go_on`] again.
     pub fn deadline(&self) -> Option<Instant> {
-        let calls = self.all().filter_map(|service| service.deadline(self.is_active()));
+        // Former services are not monitored.
+        let former = self.former.iter().filter_map(|former| former.service.deadline(false));
+        let calls = former.chain(self.services.iter().filter_map(|one| one.deadline(self.is_active())));
         calls.chain(self.next_retry().map(|(at, _)| at)).chain(self.failures.deadline()).min()
     }
 
