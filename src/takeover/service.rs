@@ -69,6 +69,8 @@ pub(super) struct Service {
     retry: Option<Retry>,
     /// The start in progress must be followed by a restart.
     is_start_outdated: bool,
+    /// It counts as running because of a probe, not because of a start.
+    is_found_running: bool,
     is_managed: bool,
     failures: ServiceFailures,
 }
@@ -82,6 +84,7 @@ impl Service {
             monitor_at: None,
             retry: (condition == Condition::Unclean).then_some(Retry::ProbeAt(Instant::ZERO)),
             is_start_outdated: false,
+            is_found_running: false,
             is_managed: true,
             failures: ServiceFailures::default(),
         }
@@ -237,6 +240,13 @@ impl Service {
         }
     }
 
+    /// Discards the result of a probe that found the service running.
+    pub(super) fn probe_again(&mut self) {
+        if self.is_found_running && self.is_running() {
+            self.set_condition(Condition::Unknown);
+        }
+    }
+
     pub(super) fn set_managed(&mut self, is_managed: bool) {
         if is_managed && !self.is_managed && matches!(self.condition, Condition::Running | Condition::Stopped)
         {
@@ -379,6 +389,7 @@ impl Service {
             Verdict::Success if has_monitor && (context.is_active || !self.is_unclean()) => {
                 info!("({takeover}) service {name} is already running");
                 self.set_condition(Condition::Running);
+                self.is_found_running = true;
             }
             _ if self.is_unclean() => self.retry = Some(Retry::Stop),
             // `start` is idempotent.
@@ -398,6 +409,7 @@ impl Service {
 
     fn set_condition(&mut self, condition: Condition) {
         self.condition = condition;
+        self.is_found_running = false;
         self.retry = None;
         self.failures.is_failed &= condition != Condition::Running;
     }

@@ -523,6 +523,8 @@ impl Takeover {
     }
 
     fn drop_former(&mut self) {
+        // The probe of a changed or renamed service may have found the process of the former one.
+        self.services.iter_mut().for_each(Service::probe_again);
         if let Some(Former { service, .. }) = self.former.pop()
             && service.is_unclean()
         {

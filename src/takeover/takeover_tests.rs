@@ -473,6 +473,28 @@ fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
     ");
 }
 
+#[test]
+fn a_changed_service_whose_probe_finds_the_former_process_is_probed_again() {
+    let mut node = Node::new(settings(&["db"], &[]));
+    for line in ["serve", "start db 0"] {
+        node.tell(line);
+    }
+    let mut changed = settings(&["db"], &[]);
+    Arc::make_mut(&mut changed.above[0]).params.push(("disk".to_owned(), "sdb".to_owned()));
+    node.takeover.reconfigure(changed);
+    node.trace.clear();
+    for line in ["0", "probe db 0", "stop db 0", "probe db 7", "start db 0"] {
+        node.tell(line);
+    }
+    insta::assert_snapshot!(node.trace, @"
+    0: probe db
+    probe db 0: addresses go, stop db
+    stop db 0: probe db
+    probe db 7: start db
+    start db 0: addresses come
+    ");
+}
+
 /// What an agent may come to: done, failed, or nothing in time.
 fn endings() -> impl Strategy<Value = Vec<(u8, u8)>> {
     prop::collection::vec((0..12_u8, 0..8_u8), 0..200)
