@@ -262,6 +262,11 @@ impl Host {
         self.services.is_running(service)
     }
 
+    /// How many stops of a service have exited with an error or timed out since the host was powered on.
+    pub fn failed_stops(&self, service: &str) -> u32 {
+        self.services.failed_stops(service)
+    }
+
     /// The agent actions in progress, by service, including those that a dead worker or a killed agent has left behind.
     pub fn agent_actions(&self) -> impl Iterator<Item = (&str, Task)> {
         self.services.actions()

@@ -79,6 +79,8 @@ pub(super) struct Services {
     /// Keyed by a number that is never reused on this host.
     jobs: BTreeMap<u64, Job>,
     next_job: u64,
+    /// How many stops of each service have exited with an error or timed out.
+    failed_stops: BTreeMap<String, u32>,
 }
 
 impl Services {
@@ -96,6 +98,10 @@ impl Services {
 
     pub(super) fn is_running(&self, service: &str) -> bool {
         self.active.get(service) == Some(&Activity::Running)
+    }
+
+    pub(super) fn failed_stops(&self, service: &str) -> u32 {
+        self.failed_stops.get(service).copied().unwrap_or_default()
     }
 
     /// The actions in progress, including delegated ones whose agent has been killed.
@@ -129,6 +135,9 @@ impl Services {
         };
         let terminates = job.habit != Habit::Hangs || how == How::ByForce;
         if terminates {
+            if job.task == Task::Stop {
+                *self.failed_stops.entry(job.service.clone()).or_default() += 1;
+            }
             self.kill(number);
         }
         terminates
@@ -228,6 +237,9 @@ impl<W: Witness> Lan<W> {
         let services = &mut self.hosts[host].services;
         let Some(job) = services.jobs.remove(&number) else { return };
         let outcome = Outcome::Exited(services.apply(&job));
+        if job.task == Task::Stop && outcome != Outcome::Exited(0) {
+            *services.failed_stops.entry(job.service).or_default() += 1;
+        }
         if let Some((worker, id)) = job.caller {
             self.happen(host, Fact::ServiceEnded(worker, id, outcome));
         }
