@@ -74,8 +74,9 @@ impl<W: Witness> Lan<W> {
         let pathless = std::mem::take(&mut before.pathless);
         let mut duties = std::mem::take(&mut before.duties);
         duties.retain(|(_, ordered)| ordered.duty == Duty::Maintenance);
+        let unmanaged = std::mem::take(&mut before.unmanaged);
         let off = Host::off(std::mem::take(&mut before.model), ports.collect());
-        *before = Host { worker, asleep, failing, files, services, pathless, duties, ..off };
+        *before = Host { worker, asleep, failing, files, services, pathless, duties, unmanaged, ..off };
         self.changed = self.now;
         Ok(())
     }
@@ -325,6 +326,8 @@ impl<W: Witness> Lan<W> {
         }
         let duties = self.hosts[host].duties.clone();
         self.tell(host, Cause::Gathering, Event::Duties(duties));
+        let unmanaged = self.hosts[host].unmanaged.clone();
+        self.tell(host, Cause::Gathering, Event::Unmanaged(unmanaged));
         for event in self.hosts[host].saved.events() {
             self.tell(host, Cause::Gathering, event);
         }

@@ -13,7 +13,7 @@ use super::sessions::Carried;
 use super::{Error, Packet};
 use crate::bfd::Sessions;
 use crate::config::model::{InstanceKey, Model, Prefix, VrrpScript};
-use crate::engine::{Engine, InstanceId, KnownLease, Listen, Ordered, ScriptId, Steered};
+use crate::engine::{Engine, InstanceId, KnownLease, Listen, Ordered, ScriptId, Steered, Unmanaged};
 use crate::lease::Answer;
 use crate::packet::ReceivedClaim;
 use crate::takeover::{CallId, Task};
@@ -123,6 +123,8 @@ pub struct Host {
     pub(super) past: Vec<Past>,
     /// What operators have ordered, as its supervisor keeps it.
     pub(super) duties: Vec<(InstanceKey, Ordered)>,
+    /// The unmanaged services, which the supervisor keeps on disk.
+    pub(super) unmanaged: Unmanaged,
     /// What came of orders, with their numbers.
     pub(super) answers: Vec<(u32, Steered)>,
     /// Deadline of the engine, and when the daemon will really wake for it.
@@ -189,6 +191,7 @@ impl Host {
             facts: VecDeque::new(),
             past: Vec::new(),
             duties: Vec::new(),
+            unmanaged: Unmanaged::new(),
             answers: Vec::new(),
             wake: None,
             failing: BTreeSet::new(),

@@ -308,7 +308,9 @@ impl<W: Witness> Lan<W> {
 
     /// Tells one host one thing, does what it orders, and lets the witness look.
     pub(super) fn tell(&mut self, host: usize, cause: Cause<'_>, event: Event<'_>) {
-        let Host { engine: Some(engine), asleep, answers, duties, saved, .. } = &mut self.hosts[host] else {
+        let Host { engine: Some(engine), asleep, answers, duties, unmanaged, saved, .. } =
+            &mut self.hosts[host]
+        else {
             return;
         };
         let mut actions = std::mem::take(&mut self.actions);
@@ -317,6 +319,9 @@ impl<W: Witness> Lan<W> {
         answers.extend(engine.take_answers());
         if let Some(kept) = engine.take_duties() {
             *duties = kept;
+        }
+        if let Some(services) = engine.take_unmanaged() {
+            *unmanaged = services;
         }
         self.took.clear();
         self.released.clear();

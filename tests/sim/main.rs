@@ -16,6 +16,7 @@ mod leases;
 mod preemption;
 mod referee;
 mod rejected;
+mod service_commands;
 mod services;
 mod stalled;
 mod steering;
