@@ -78,7 +78,7 @@ vrrp_takeover db {{
 PG_CTL = f"""#!/bin/sh
 case "$*" in
 *" start")
-    echo start >> /dev/shm/starts
+    [ ! -e /dev/test/starts ] || echo start >> /dev/test/starts
     while [ -e /run/hold ]; do sleep 0.2; done ;;
 esac
 exec {BINARIES}/pg_ctl "$@"
@@ -179,14 +179,15 @@ def upgrade(cluster):
 
 def upgrade_during_start(cluster):
     target = cluster.standby
-    target.run("rm -f /dev/shm/starts && touch /run/hold")
+    starts = target.directory / "starts"
+    target.run("install -m 666 /dev/null /dev/test/starts && touch /run/hold")
     with ThreadPoolExecutor() as pool:
         command = pool.submit(cluster.active.run, "vrrpd switchover db")
-        cluster.wait_for("PostgreSQL is starting", lambda: target.succeeds("test -e /dev/shm/starts"))
+        cluster.wait_for("PostgreSQL is starting", lambda: starts.read_text() or command.done() and command.result())
         target.run("vrrpd upgrade && rm /run/hold")
         command.result()
     cluster.wait_for_failover()
-    expect("an upgrade does not repeat a start in progress", target.run("cat /dev/shm/starts"), "start")
+    expect("an upgrade does not repeat a start in progress", starts.read_text(), "start\n")
 
 
 def hung_daemon(cluster):
