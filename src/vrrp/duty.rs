@@ -17,6 +17,10 @@ use crate::units::{Instant, Priority, WirePriority};
 /// would need longer than the protocol gives it, and would find us back.
 const LEAST_CHANCE: Duration = Duration::from_millis(250);
 
+/// The priority whose skew time a node waits for after its successor has failed. Healthy backups claim before it, and those that
+/// are at priority 1 because their services failed claim after it.
+pub(super) const DEFERRED_PRIORITY: i64 = 5;
+
 /// What an instance is to do; of the members of a sync group the last of these counts for all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -63,17 +67,19 @@ impl Instance {
         }
     }
 
-    /// After the master has sent priority 0, lets every other backup claim first, as after [`Self::hand_over`].
+    /// After the master has sent priority 0, lets the other healthy backups claim first.
     pub fn defer_to_other_backups(&mut self) {
         if let Phase::Backup(backup @ Backup { wait: Wait::Skew, .. }) = &mut self.phase {
-            backup.wait = Wait::Others;
+            backup.wait = Wait::Deferred;
             self.master = None;
         }
     }
 
-    /// How long others may take to claim what we have released: as long as the worst of them waits.
+    /// How long other nodes may take to claim a released VIP: the skew time of the lowest priority.
     pub(super) fn chance_of_others(&self) -> Duration {
-        skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE)
+        // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
+        let margin = if self.is_withheld { LEAST_CHANCE } else { Duration::ZERO };
+        skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE) + margin
     }
 
     /// Whether it may become MASTER at all.

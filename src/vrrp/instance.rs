@@ -12,6 +12,7 @@ use super::announce::Bursts;
 use super::authenticity::{Authenticity, Memory};
 use super::conflict::Conflicts;
 use super::counters::Tally;
+use super::duty::DEFERRED_PRIORITY;
 use super::last_heard::LastHeard;
 use super::leased::{ASKING, Permission};
 use super::phase::{Backup, Master, Phase, Wait};
@@ -343,6 +344,7 @@ impl Instance {
             Wait::MasterDown => master_down(priority, interval, self.settings.down_timer_adverts),
             Wait::Skew => skew(priority, interval),
             Wait::Others => self.chance_of_others(),
+            Wait::Deferred => skew(priority.min(Priority::clamped(DEFERRED_PRIORITY)), interval),
             Wait::Asker => self.wait(Wait::MasterDown) + ASKING,
             Wait::OwnInterval => self.settings.advert_interval.duration(),
         }
@@ -396,7 +398,7 @@ impl Instance {
             (Phase::Backup(Backup { wait: Wait::Skew, .. }), Some((from, _))) => {
                 format!("{from} stepped down")
             }
-            (Phase::Backup(Backup { wait: Wait::Others | Wait::Asker, .. }), _) => {
+            (Phase::Backup(Backup { wait: Wait::Others | Wait::Deferred | Wait::Asker, .. }), _) => {
                 "nobody else took over".to_owned()
             }
             (Phase::Backup(_), Some((from, _))) => format!("no better master is heard; the last was {from}"),
@@ -416,10 +418,12 @@ impl Instance {
         match (backup.wait, last) {
             (Wait::Skew, Some(from)) => Reason::Release(from),
             (Wait::OwnInterval, _) => Reason::Start,
-            (Wait::Skew | Wait::Others | Wait::Asker | Wait::MasterDown, _) => match backup.loser {
-                Some((from, priority)) => Reason::Preempted(from, priority),
-                None => Reason::Silence(now.since(backup.since), last),
-            },
+            (Wait::Skew | Wait::Others | Wait::Deferred | Wait::Asker | Wait::MasterDown, _) => {
+                match backup.loser {
+                    Some((from, priority)) => Reason::Preempted(from, priority),
+                    None => Reason::Silence(now.since(backup.since), last),
+                }
+            }
         }
     }
 

@@ -48,6 +48,8 @@ pub(super) enum Wait {
     Skew,
     /// Others are to take over what we have released: as long as the worst of them may take.
     Others,
+    /// The peer that took over from this node has failed: other backups claim first, except those with the lowest priorities.
+    Deferred,
     /// One that has asked for them is to, also if it has not heard our release: as long as it waits for a silent master, and for
     /// its store.
     Asker,
