@@ -1,5 +1,7 @@
 //! `vrrpd switchover` beside keepalived: the address goes to the other node and comes back while somebody asks for it.
 
+mod with_services;
+
 use std::process::{Command, Stdio};
 use std::time::Duration;
 

@@ -1,5 +1,7 @@
 //! Orders of operators: addresses go to another node and come back, nodes leave for maintenance, whatever else happens.
 
+mod with_services;
+
 use std::sync::Arc;
 use std::time::Duration;
 
