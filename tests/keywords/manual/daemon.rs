@@ -81,17 +81,22 @@ const VERBS: &[(&str, &str)] = &[
         "What Prometheus reads, or a FILE of it for the textfile collector of node_exporter, which says so when no daemon runs.",
     ),
     (
-        "switchover NAME...|--all [--release] [--for TIME]",
+        "switchover NAME...|--all [--release] [--force] [--for TIME]",
         "Let another node serve, without a gap, and leave the address there until that node falls silent or leaves, the time \
          (90s, 30m, 2h, 1d) is over or the host starts again. When nobody takes over this node goes on, and the status is 1. \
          --release gives the address up at once, which takes less time and leaves a gap; with nopreempt and for the \
-         owner of the addresses it is always so.",
+         owner of the addresses it is always so. With services, the command returns when the other node has started them; if a \
+         service fails to stop here or to start there, it is undone and the status is 1. --force ignores a failed stop.",
     ),
-    ("switchover --back NAME...|--all", "Bring it here again."),
+    (
+        "switchover --back NAME...|--all",
+        "Bring it here again. With nopreempt, run switchover on the other node instead.",
+    ),
     (
         "maintenance on NAME...|--all [--reason TEXT] [--for TIME | --until-boot] [--force]",
         "Let another node serve and serve nothing here, whatever happens to others, over reloads, restarts and boots. When \
-         nobody takes over nothing changes, and the status is 1; --force leaves all the same.",
+         no node takes over, or a service fails to stop here or to start there, the command is undone and the status is 1; \
+         --force enters maintenance regardless.",
     ),
     ("maintenance off NAME...|--all", "Take part again, as the configuration has it."),
     (
