@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{KnownLease, Listen, Ordered, ScriptId, Steer, Unmanaged};
+use super::{KnownLease, Listen, Ordered, SavedTakeover, ScriptId, Steer, Unmanaged};
 
 use crate::bfd;
 use crate::config::model::{InstanceKey, Model, OwnInterface, TrackProcess};
 use crate::lease;
 use crate::packet::{Datagram, ReceivedClaim};
-use crate::takeover::{CallId, Condition};
+use crate::takeover::{CallId, CallResult, Condition};
 use crate::track::{Link, LinkAddress, Outcome};
 use crate::units::IfIndex;
 use crate::vrrp::{Past, Routing};
@@ -31,6 +31,10 @@ pub enum Event<'a> {
     Services(Vec<(String, Condition)>),
     /// What it could not stop of services that these takeovers do not have any more, by numbers.
     LeftRunning(Vec<(String, u64)>),
+    /// The takeovers as a predecessor saved them; sent before [`Event::Start`].
+    Takeovers(Vec<SavedTakeover>),
+    /// The predecessor died during a shutdown, so no service may be started; sent before [`Event::Start`].
+    ShuttingDown,
     /// What a predecessor had of the store, by the names of the takeovers; told before [`Event::Start`].
     Leases(Vec<KnownLease>),
     /// Every link and address that exists has been told: begin, where a predecessor left off if there was one.
@@ -58,7 +62,7 @@ pub enum Event<'a> {
     /// A run of a check ended.
     ScriptEnded(ScriptId, Outcome),
     /// A call of the agent of a service or of a node has ended.
-    ServiceCalled(CallId, Outcome),
+    ServiceCalled(CallId, CallResult),
     /// The store has answered, or could not be asked.
     StoreAnswered(lease::Answer),
     /// The number in a file that is tracked; 0 when there is no such file.

@@ -35,6 +35,7 @@ mod statics;
 mod steering;
 mod store_probes;
 mod strangers;
+mod succession;
 mod switchover;
 mod takeover_status;
 mod takeovers;
@@ -51,4 +52,5 @@ pub use service_commands::{ServiceAction, ServiceAnswer, ServiceOutcome, Unmanag
 pub use service_move::{Abort, FailedService};
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use steering::{Ending, Heard, Ordered, Remark, Steer, Steered, Task, WayBack};
+pub use succession::SavedTakeover;
 pub use takeover_status::{GaveUp, TakeoverStatus};

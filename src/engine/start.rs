@@ -20,16 +20,18 @@ impl Engine {
         let mut before = Vec::with_capacity(self.routers.len());
         for slot in 0..self.routers.len() {
             let key = self.routers[slot].instance.settings().key();
-            let past = known.get_mut(&key).and_then(VecDeque::pop_front);
-            if past.is_some_and(|past| past.state == vrrp::State::Master) {
+            before.push(known.get_mut(&key).and_then(VecDeque::pop_front));
+        }
+        self.begin_leases(now, out);
+        self.begin_takeovers(now, &before);
+        self.service_commands.apply_unmanaged(&mut self.takeovers);
+        for (slot, past) in before.iter().enumerate() {
+            if past.is_some_and(|past| past.state == vrrp::State::Master)
+                || self.takeovers.resuming.contains(&slot)
+            {
                 self.assume_no_faults(slot);
             }
-            before.push(past);
         }
-        let was_master = |slot: usize| before[slot].is_some_and(|past| past.state == vrrp::State::Master);
-        self.begin_leases(now, out);
-        self.begin_takeovers(was_master);
-        self.service_commands.apply_unmanaged(&mut self.takeovers);
         self.weigh_groups();
         self.assume_notified(|slot| before[slot].map(|past| past.state));
         let first = out.len();
@@ -39,6 +41,7 @@ impl Engine {
         for (slot, past) in before {
             self.begin(now, slot, past, out);
         }
+        self.takeovers.resuming.clear();
         self.tell_groups_at_start(first, out);
     }
 
@@ -55,6 +58,12 @@ impl Engine {
         let conditions = self.assess(slot);
         let places = assess::places(self.routers[slot].instance.settings(), &self.interfaces);
         self.set_listen(slot, &conditions, out);
-        self.order_alone(slot, out, |instance, orders| instance.begin(now, conditions, places, past, orders));
+        let is_resuming = self.takeovers.resuming.contains(&slot);
+        self.order_alone(slot, out, |instance, orders| match past {
+            Some(past) if is_resuming && past.state != vrrp::State::Master => {
+                instance.begin_withheld(now, conditions, places, past, orders);
+            }
+            _ => instance.begin(now, conditions, places, past, orders),
+        });
     }
 }

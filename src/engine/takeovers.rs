@@ -7,12 +7,12 @@ use tracing::{info, warn};
 use super::engine::{Engine, Stage};
 use super::leases::{Leases, Permit};
 use super::troubles::Seen;
-use super::{Action, fences};
+use super::{Action, SavedTakeover, fences};
 use crate::config::model::Model;
 use crate::fence::{Fencing, SharedCalls};
 use crate::takeover::{Aim, CallId, CallResult, Condition, Order, Pending, Takeover};
 use crate::units::{Instant, Priority};
-use crate::vrrp::{Circumstances, Duty, State};
+use crate::vrrp::{Circumstances, Duty, Past, State};
 
 /// How long a new master without a lease waits before it starts a service. Two backups with equal priorities become MASTER
 /// at the same time, and the loser must receive the winner's advert first.
@@ -23,10 +23,14 @@ const TIE_BREAK_DELAY: std::time::Duration = std::time::Duration::from_millis(10
 pub(super) struct Takeovers {
     pub(super) list: Vec<Guarded>,
     /// The daemon ends when nothing runs any more.
-    is_stopping: bool,
+    pub(super) is_stopping: bool,
     pub(super) next_call: u32,
     /// How a predecessor left services, by their names.
     known: HashMap<String, Condition>,
+    /// The predecessor's takeovers, until the start.
+    pub(super) saved: Vec<SavedTakeover>,
+    /// During the start: slots of the members that continue a predecessor's mastership.
+    pub(super) resuming: Vec<usize>,
     /// What a successor must know has changed.
     pub(super) has_news: bool,
     /// Instances that a reload has taken out of a takeover may still wait for it.
@@ -184,19 +188,43 @@ impl Engine {
         self.takeovers.known = known.into_iter().collect();
     }
 
-    /// Before the first instance begins: `was_master` says which of them go on where a predecessor served.
-    pub(super) fn begin_takeovers(&mut self, was_master: impl Fn(usize) -> bool) {
-        let known = std::mem::take(&mut self.takeovers.known);
-        for one in &mut self.takeovers.list {
+    /// Resumes the takeovers of a predecessor before the first instance begins. `past` is indexed by slot.
+    pub(super) fn begin_takeovers(&mut self, now: Instant, past: &[Option<&Past>]) {
+        let Takeovers { list, known, saved, resuming, next_call, .. } = &mut self.takeovers;
+        let (known, mut saved) = (std::mem::take(known), std::mem::take(saved));
+        let adopted = saved.iter().filter_map(SavedTakeover::call);
+        *next_call = adopted.map(|call| call.id.0.wrapping_add(1)).fold(*next_call, u32::max);
+        for one in list {
+            let settings = one.takeover.settings().clone();
+            let saved =
+                saved.iter().position(|saved| saved.name() == settings.name).map(|at| saved.swap_remove(at));
+            let members =
+                || one.members.iter().filter_map(|slot| Some((&self.model.instances[*slot], past[*slot]?)));
             let may_go_on = one.permit.as_ref().is_none_or(Permit::is_valid);
-            let is_open = may_go_on && one.members.iter().any(|slot| was_master(*slot));
+            let is_open = may_go_on && members().any(|(_, past)| past.state == State::Master);
+            let was_withheld =
+                |saved: &SavedTakeover| members().all(|(member, past)| saved.was_withheld(now, member, past));
+            let is_withheld = may_go_on
+                && members().count() == one.members.len()
+                && saved.as_ref().is_some_and(was_withheld);
+            if is_withheld {
+                resuming.extend(&one.members);
+            } else if is_open {
+                resuming.extend(
+                    one.members
+                        .iter()
+                        .filter(|slot| past[**slot].is_some_and(|past| past.state == State::Master)),
+                );
+            }
             let lease = one.permit.as_ref().and_then(|permit| permit.lease.known()).filter(|_| is_open);
             one.fence.iter_mut().zip(lease).for_each(|(fence, (lease, _))| fence.resume(lease));
             let condition = |name: &str| known.get(name).copied().unwrap_or_default();
             let left = one.takeover.left_running().collect();
-            one.takeover = Takeover::new(one.takeover.settings().clone(), is_open, condition);
-            one.takeover.assume_left_running(left);
-            one.is_clearing = !one.takeover.is_at_rest() && !is_open;
+            let saved = saved.unwrap_or_else(|| SavedTakeover::blank(&settings));
+            one.takeover = saved.resume(&settings, is_open, condition, left);
+            one.is_clearing = !one.takeover.is_at_rest() && !is_open && !is_withheld;
+            one.is_unfit = one.takeover.unfit_until().is_some();
+            one.abstains = one.takeover.abstains();
         }
         self.withhold_addresses();
     }
@@ -223,7 +251,8 @@ impl Engine {
             own.priority = Priority::clamped(1);
         }
         let instance = &self.routers[slot].instance;
-        if instance.state() != State::Master {
+        let is_resuming = self.takeovers.resuming.contains(&slot);
+        if instance.state() != State::Master && !is_resuming {
             own.abstains = one.abstains;
         } else if !one.takeover.is_at_rest() {
             // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
@@ -233,7 +262,9 @@ impl Engine {
             if !own.faults.is_empty() && own.can_advertise() {
                 own.faults.clear();
                 own.defers_fault = true;
-                own.priority = instance.priority();
+                if !is_resuming {
+                    own.priority = instance.priority();
+                }
             }
         }
         own
@@ -272,8 +303,7 @@ impl Engine {
     }
 
     /// The agent of a service has ended.
-    pub(super) fn service_called(&mut self, now: Instant, id: CallId, result: impl Into<CallResult>) {
-        let result = result.into();
+    pub(super) fn service_called(&mut self, now: Instant, id: CallId, result: CallResult) {
         if let Some(one) = self.takeovers.list.iter_mut().find(|one| one.takeover.has_call(id)) {
             one.takeover.ended(now, id, result);
             self.takeovers.has_news = true;

@@ -1,71 +1,118 @@
 //! Calls of the agents of services: OCF agents (API 1.1), what is called like one, and units of systemd.
 
 use std::collections::HashMap;
-use std::fs::{self, File};
-use std::future::pending;
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
-use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill, killpg};
-use nix::unistd::{Pid, getpgid, getsid};
+use nix::sys::signal::Signal;
+use tokio::sync::Mutex;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
 use super::ScriptPermission;
 use super::complaint::Complaint;
-use super::fence_agents::NODE;
-use super::runner::heard_out;
+use super::exit_reason::ExitReason;
+use super::orphan::Orphan;
+use super::runner::{heard_out, outcome};
 use super::spawn::Group;
 use super::starter::Starter;
-use crate::config::model::{Agent, VrrpService, VrrpTakeover};
-use crate::takeover::{CallId, How, Order, Task};
+use crate::config::model::{Agent, VrrpService};
+use crate::resources::shortage;
+use crate::takeover::{CallId, CallResult, How, Order, RunningCall, Task};
 use crate::track::Outcome;
 
 /// Where agents find their library.
 const ROOT: &str = "/usr/lib/ocf";
-/// Has the number of the worker that called.
-const CALLER: &str = "VRRPD_WORKER";
-/// Has the name of the service.
-const INSTANCE: &str = "OCF_RESOURCE_INSTANCE";
+/// Environment variable with the pid of the worker that started an agent.
+pub const WORKER_VARIABLE: &str = "VRRPD_WORKER";
+/// Environment variable with the name of the service.
+pub const SERVICE_VARIABLE: &str = "OCF_RESOURCE_INSTANCE";
+/// Exit status with which a fence agent reports that a node is off.
+const NODE_IS_OFF: i32 = 2;
 
-/// The calls that are under way.
-#[derive(Debug, Default)]
+/// The agent calls in progress.
+#[derive(Debug)]
 pub struct Agents {
     calls: HashMap<CallId, Group>,
     starter: Starter,
-    ended: JoinSet<(CallId, Outcome, Option<Complaints>)>,
-    /// How the last question about each node came out.
+    started: (UnboundedSender<AgentEvent>, UnboundedReceiver<AgentEvent>),
+    ended: JoinSet<Finished>,
+    /// The outcome of the last status call for each node.
     known: HashMap<String, Outcome>,
+    /// Locked, for each node, while the fence agent of a previous worker runs.
+    fence_orphans: HashMap<String, Arc<Mutex<()>>>,
+}
+
+impl Default for Agents {
+    fn default() -> Self {
+        Self {
+            calls: HashMap::new(),
+            starter: Starter::default(),
+            started: unbounded_channel(),
+            ended: JoinSet::new(),
+            known: HashMap::new(),
+            fence_orphans: HashMap::new(),
+        }
+    }
+}
+
+/// Progress of a call.
+#[derive(Debug, PartialEq, Eq)]
+pub enum AgentEvent {
+    /// The agent runs with this pid.
+    Started(CallId, i32),
+    /// The call is over.
+    Ended(CallId, CallResult),
 }
 
 /// What is executed for a call.
 pub(super) struct Called {
-    /// Whose agent it is, for people.
-    pub(super) whom: String,
-    /// What it is to do.
-    pub(super) task: String,
-    pub(super) told: Told,
+    pub(super) label: Label,
     pub(super) program: PathBuf,
     pub(super) args: Vec<String>,
     pub(super) variables: Vec<(String, String)>,
-    /// What it reads.
+    /// The agent's standard input.
     pub(super) input: Option<File>,
+    /// The node that a fence agent acts on.
+    pub(super) node: Option<String>,
 }
 
-/// What people hear of an end.
-pub(super) enum Told {
-    /// Each failure.
+/// How a call appears in the log.
+#[derive(Debug)]
+pub(super) struct Label {
+    /// For example "service db".
+    pub(super) subject: String,
+    pub(super) action: String,
+    pub(super) logs: Logs,
+}
+
+impl Label {
+    fn of_service(service: &VrrpService, task: Task) -> Self {
+        let logs = if task == Task::Probe { Logs::Nothing } else { Logs::Failures };
+        Self { subject: format!("service {}", service.name), action: task.to_string(), logs }
+    }
+}
+
+/// Which results of a call are logged.
+#[derive(Debug)]
+pub(super) enum Logs {
+    /// None: most nonzero statuses of a probe are normal, and the takeover logs the others.
+    Nothing,
     Failures,
-    /// Another outcome than that of the last question about this node.
+    /// A failure that differs from the outcome of the last status call for this node.
     Changes(String),
 }
 
-/// Exit status of an agent that says that a node is off, which is an answer.
-const NODE_IS_OFF: i32 = 2;
-
-/// The node that was asked about, and what there is to say.
-type Complaints = (String, String);
+#[derive(Debug)]
+struct Finished {
+    id: CallId,
+    label: Label,
+    result: CallResult,
+}
 
 impl Agents {
     /// Does what a takeover orders of its agents; `variable` is one more for a service of this name. Must be called within a
@@ -89,70 +136,118 @@ impl Agents {
     }
 
     fn call(&mut self, id: CallId, service: &VrrpService, task: Task, variable: Option<(String, String)>) {
-        let whom = format!("service {}", service.name);
+        let label = Label::of_service(service, task);
         if matches!(task, Task::Start | Task::Stop) {
-            info!("{whom}: {task}");
+            info!("{}: {task}", label.subject);
         }
-        let (program, args) = (service.agent.program(), words(service, task));
+        let (program, args) = agent_command(service, task);
         let variables = variables(service, task).into_iter().chain(variable).collect();
-        let (task, told) = (task.to_string(), Told::Failures);
-        self.start(id, Called { whom, task, told, program, args, variables, input: None });
+        self.start(id, Called { label, program, args, variables, input: None, node: None });
     }
 
     /// Must be called within a runtime.
     pub(super) fn start(&mut self, id: CallId, called: Called) {
-        let Called { whom, task, told, program, args, mut variables, input } = called;
+        let Called { label, program, args, mut variables, input, node } = called;
         let group = Group::default();
         self.calls.insert(id, group.clone());
         let permission = ScriptPermission::for_agent(program);
-        variables.push((CALLER.to_owned(), std::process::id().to_string()));
-        let starter = self.starter.clone();
+        variables.push((WORKER_VARIABLE.to_owned(), std::process::id().to_string()));
+        let (starter, started) = (self.starter.clone(), self.started.0.clone());
+        let fence_orphan = node.and_then(|node| self.fence_orphans.get(&node).cloned());
         self.ended.spawn(async move {
-            let complaint = Complaint::open().ok();
-            let errors = complaint.as_ref().and_then(Complaint::writer);
-            let started = starter.start_with(group, permission, args, variables, [input, errors]).await;
-            let (outcome, line) = match started {
-                Ok(mut leader) => {
-                    let (outcome, line) = heard_out(&mut leader, complaint).await;
-                    let said = line.map_or_else(String::new, |line| format!("; it says: {line}"));
-                    (outcome, format!("{whom}: {task} {outcome}{said}"))
-                }
-                Err(error) => (Outcome::NotStarted, format!("{whom}: its agent cannot be started: {error}")),
-            };
-            match told {
-                Told::Changes(node) => return (id, outcome, Some((node, line))),
-                Told::Failures if outcome == Outcome::Exited(0) => {}
-                Told::Failures => warn!("{line}"),
+            if let Some(running) = fence_orphan {
+                drop(running.lock().await);
             }
-            (id, outcome, None)
+            let stderr = Complaint::<ExitReason>::open().ok();
+            let errors = stderr.as_ref().and_then(Complaint::writer);
+            let result = match starter.start_with(group, permission, args, variables, [input, errors]).await {
+                Ok(mut leader) => {
+                    // The receiver lives as long as this task.
+                    let _ = started.send(AgentEvent::Started(id, leader.pid()));
+                    let (status, reason) = heard_out(leader.ended(), stderr).await;
+                    CallResult::Ended(status.map_or(Outcome::NotStarted, outcome), reason)
+                }
+                Err(error) => not_started(&label, &error),
+            };
+            Finished { id, label, result }
         });
     }
 
-    /// A call that comes to nothing; people have heard why. Must be called within a runtime.
-    pub(super) fn give_up(&mut self, id: CallId) {
-        self.ended.spawn(async move { (id, Outcome::NotStarted, None) });
+    /// Ends a call whose agent cannot be started. Must be called within a runtime.
+    pub(super) fn fail(&mut self, id: CallId, label: Label, error: &io::Error) {
+        let result = not_started(&label, error);
+        self.ended.spawn(async move { Finished { id, label, result } });
     }
 
-    /// Waits for the end of a call; for ever while none is under way. Cancel-safe.
-    pub async fn next(&mut self) -> (CallId, Outcome) {
+    /// Continues a start or stop of a previous worker as if this one had called it. Must be called within a runtime.
+    pub fn adopt(&mut self, call: &RunningCall, orphan: Orphan) {
+        let (id, label) = (call.id, Label::of_service(&call.service, call.task));
+        info!("{}: waiting for the {} that the previous worker began", label.subject, label.action);
+        self.calls.insert(id, orphan.group());
+        self.ended.spawn(async move { Finished { id, label, result: orphan.result().await } });
+    }
+
+    /// Lets a fence agent of a previous worker finish within `timeout`; further calls for `node` wait for it. Killing it could
+    /// leave the node powered off halfway through a reboot. Must be called within a runtime.
+    pub fn adopt_fence(&mut self, node: &str, orphan: Orphan, timeout: Duration) {
+        info!("fence {node}: waiting for the agent that the previous worker started");
+        let running = self.fence_orphans.entry(node.to_owned()).or_default().clone().try_lock_owned();
+        let (node, group) = (node.to_owned(), orphan.group());
+        tokio::spawn(async move {
+            if tokio::time::timeout(timeout, orphan.result()).await.is_err() {
+                warn!("fence {node}: the agent of the previous worker timed out; killing it");
+                group.end(Signal::SIGKILL);
+            }
+            drop(running);
+        });
+    }
+
+    /// Waits for the next start or end of an agent; for ever while no call is in progress. Cancel-safe.
+    pub async fn next(&mut self) -> AgentEvent {
         loop {
-            match self.ended.join_next().await {
-                None => return pending().await,
-                // A task that panicked or was cancelled has no outcome; none of ours does either.
-                Some(Err(_)) => {}
-                Some(Ok((id, outcome, complaints))) => {
+            tokio::select! {
+                biased;
+                Some(started) = self.started.1.recv() => return started,
+                Some(ended) = self.ended.join_next() => {
+                    // These tasks neither panic nor get cancelled.
+                    let Ok(Finished { id, label, result }) = ended else { continue };
                     self.calls.remove(&id);
-                    if let Some((node, line)) = complaints
-                        && self.known.insert(node, outcome) != Some(outcome)
-                        && !matches!(outcome, Outcome::Exited(0 | NODE_IS_OFF))
-                    {
-                        warn!("{line}");
-                    }
-                    return (id, outcome);
+                    self.log(label, &result);
+                    return AgentEvent::Ended(id, result);
                 }
             }
         }
     }
+
+    fn log(&mut self, Label { subject, action, logs }: Label, result: &CallResult) {
+        let CallResult::Ended(outcome, reason) = result else { return };
+        let is_logged = match logs {
+            Logs::Nothing => false,
+            Logs::Failures => *outcome != Outcome::Exited(0),
+            Logs::Changes(node) => {
+                self.known.insert(node, *outcome) != Some(*outcome)
+                    && !matches!(outcome, Outcome::Exited(0 | NODE_IS_OFF))
+            }
+        };
+        if is_logged {
+            let reason = reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+            warn!("{subject}: {action} {outcome}{reason}");
+        }
+    }
+}
+
+/// A shortage of local resources says nothing about the service or the node, so the call is repeated.
+fn not_started(label: &Label, error: &io::Error) -> CallResult {
+    if shortage::is_shortage(error) {
+        shortage::report(format_args!("{}: cannot start the agent, retrying", label.subject), error);
+        return CallResult::Postponed;
+    }
+    CallResult::Ended(Outcome::NotStarted, Some(error.to_string()))
+}
+
+/// The program and arguments that perform `task` on `service`.
+pub fn agent_command(service: &VrrpService, task: Task) -> (PathBuf, Vec<String>) {
+    (service.agent.program(), words(service, task))
 }
 
 fn words(service: &VrrpService, task: Task) -> Vec<String> {
@@ -177,7 +272,7 @@ fn variables(service: &VrrpService, task: Task) -> Vec<(String, String)> {
         ("OCF_ROOT", ROOT.to_owned()),
         ("OCF_RA_VERSION_MAJOR", "1".to_owned()),
         ("OCF_RA_VERSION_MINOR", "1".to_owned()),
-        (INSTANCE, service.name.clone()),
+        (SERVICE_VARIABLE, service.name.clone()),
         ("OCF_CHECK_LEVEL", param("OCF_CHECK_LEVEL").unwrap_or("0").to_owned()),
         ("OCF_RESKEY_CRM_meta_timeout", timeout.as_millis().to_string()),
     ];
@@ -198,54 +293,4 @@ fn variables(service: &VrrpService, task: Task) -> Vec<(String, String)> {
     }
     let given = service.params.iter().map(|(name, value)| (format!("OCF_RESKEY_{name}"), value.clone()));
     variables.into_iter().map(|(name, value)| (name.to_owned(), value)).chain(given).collect()
-}
-
-/// Ends the agents that a worker had called when it was killed: what they do would come after what is done from now on.
-/// Their services are not touched.
-pub fn end_orphans(takeovers: &[VrrpTakeover]) {
-    // Those of systemd change nothing by themselves.
-    let services = takeovers.iter().flat_map(VrrpTakeover::services);
-    let services = services.filter(|service| !matches!(service.agent, Agent::Systemd(_)));
-    let services = services.map(|service| (service.agent.program(), [INSTANCE, service.name.as_str()]));
-    let nodes = takeovers.iter().filter_map(|one| one.fence.as_ref()).flat_map(|fences| &fences.nodes);
-    let nodes = nodes.map(|node| (node.program(), [NODE, node.name.as_str()]));
-    let agents: Vec<_> = services.chain(nodes).collect();
-    if agents.is_empty() {
-        return;
-    }
-    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(process) = entry.file_name().to_str().and_then(|name| name.parse::<i32>().ok()) else {
-            continue;
-        };
-        if let Some((_, [kind, name])) =
-            agents.iter().find(|(program, whose)| is_orphan(process, program, *whose))
-        {
-            let kind = if *kind == NODE { "fence" } else { "service" };
-            warn!("{kind} {name}: ending an agent that a killed worker had called");
-            // One that has ended meanwhile is what is wanted.
-            let _ = killpg(Pid::from_raw(process), Signal::SIGKILL);
-        }
-    }
-}
-
-/// Whether a process is an agent that has this variable, called by a worker that is gone.
-fn is_orphan(process: i32, program: &Path, [variable, name]: [&str; 2]) -> bool {
-    let read = |what: &str| fs::read(format!("/proc/{process}/{what}")).unwrap_or_default();
-    let words = read("cmdline");
-    if !words.split(|byte| *byte == 0).any(|word| word == program.as_os_str().as_bytes()) {
-        return false;
-    }
-    let variables = read("environ");
-    let value = |name: &str| {
-        let mut all = variables.split(|byte| *byte == 0);
-        all.find_map(|variable| variable.strip_prefix(name.as_bytes())?.strip_prefix(b"="))
-    };
-    let caller =
-        value(CALLER).and_then(|text| std::str::from_utf8(text).ok()).and_then(|text| text.parse().ok());
-    let is_gone = |caller: i32| kill(Pid::from_raw(caller), None) == Err(Errno::ESRCH);
-    value(variable) == Some(name.as_bytes())
-        && caller.is_some_and(is_gone)
-        && getpgid(Some(Pid::from_raw(process))) == Ok(Pid::from_raw(process))
-        // What has a session of its own is a service that its agent has started.
-        && getsid(Some(Pid::from_raw(process))) != Ok(Pid::from_raw(process))
 }

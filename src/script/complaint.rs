@@ -1,44 +1,76 @@
-//! What a check writes to its standard error, of which the first line tells why it fails.
+//! The standard error of a check or an agent, of which one line is kept to explain a failure.
 //!
-//! Whoever writes there must notice nothing: it waits for no reader, gets no SIGPIPE when we are gone, and may open
-//! `/dev/stderr`, whoever it runs as.
+//! The child gets no SIGPIPE when the worker is gone, and may open `/dev/stderr` whatever its user is.
 
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
 use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::stat::{Mode, fchmod};
+use nix::unistd::read;
 use tokio::net::unix::pipe::Receiver;
 use tokio::time::sleep;
 
-/// A pipe that is read for as long as anybody may write to it.
-#[derive(Debug)]
-pub(super) struct Complaint {
-    reader: Receiver,
-    /// The end that the child gets. It can be read from too, so whoever has it writes to a pipe with a reader.
-    theirs: File,
-    begin: Vec<u8>,
+/// Permissions of the pipe. Other pipes have 0600, so a successor recognizes this one among the descriptors of an agent.
+pub const STDERR_MODE: u32 = 0o666;
+/// Characters of a line that are shown.
+const SHOWN: usize = 200;
+/// Bytes that a pipe holds.
+const PIPE: usize = 65_536;
+/// Pause after a full pipe was read, so that a flood does not take the processor from the adverts.
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// Selects one line from output of any length.
+pub(super) trait Excerpt: Default {
+    /// Takes the next bytes of the output.
+    fn push(&mut self, bytes: &[u8]);
+    /// The selected line, made [`printable`].
+    fn into_line(self) -> Option<String>;
 }
 
-impl Complaint {
-    /// Bytes that are kept.
-    const MOST: usize = 1024;
-    /// Characters of a line that are shown.
-    const SHOWN: usize = 200;
-    /// Bytes that a pipe holds.
-    const PIPE: usize = 65_536;
-    /// After a whole pipe was read: who writes without end must not keep the processor from the adverts.
-    const PAUSE: Duration = Duration::from_millis(1);
+/// The first line that is not empty.
+#[derive(Debug, Default)]
+pub(super) struct FirstLine(Vec<u8>);
 
-    /// Needs the runtime.
+impl Excerpt for FirstLine {
+    fn push(&mut self, bytes: &[u8]) {
+        const KEPT: usize = 1024;
+        self.0.extend(bytes.iter().take(KEPT.saturating_sub(self.0.len())));
+    }
+
+    fn into_line(self) -> Option<String> {
+        first_line(&self.0)
+    }
+}
+
+/// A pipe that is read while the child runs.
+#[derive(Debug)]
+pub(super) struct Complaint<E> {
+    reader: Receiver,
+    /// The child's end. It is open for reading too, so the pipe has a reader for as long as it has a writer.
+    theirs: File,
+    excerpt: E,
+}
+
+impl<E: Excerpt> Complaint<E> {
+    /// Creates a pipe for a new child. Needs the runtime.
     pub(super) fn open() -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
-        fchmod(writer.as_fd(), Mode::from_bits_truncate(0o666))?;
+        fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
         let theirs = format!("/proc/self/fd/{}", writer.as_raw_fd());
         let theirs = File::options().read(true).write(true).open(theirs)?;
-        Ok(Self { reader: Receiver::from_owned_fd(OwnedFd::from(reader))?, theirs, begin: Vec::new() })
+        Ok(Self { reader: Receiver::from_owned_fd(OwnedFd::from(reader))?, theirs, excerpt: E::default() })
+    }
+
+    /// Resumes reading a pipe that a previous worker created, given the child's end. Needs the runtime.
+    pub(super) fn adopt(theirs: File) -> io::Result<Self> {
+        // A separate open file description, because the child's end must keep blocking.
+        let path = format!("/proc/self/fd/{}", theirs.as_raw_fd());
+        let reader = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+        Ok(Self { reader: Receiver::from_file(reader)?, theirs, excerpt: E::default() })
     }
 
     /// What the child gets.
@@ -46,51 +78,64 @@ impl Complaint {
         self.theirs.try_clone().ok()
     }
 
+    /// Reads the pipe until `exit` completes. Returns its result and the selected line.
+    pub(super) async fn read_until<T>(mut self, exit: impl Future<Output = T>) -> (T, Option<String>) {
+        let mut exit = std::pin::pin!(exit);
+        let result = tokio::select! {
+            biased;
+            result = &mut exit => result,
+            () = self.listen() => exit.await,
+        };
+        (result, self.finish())
+    }
+
     /// Reads for ever. Cancel-safe.
-    pub(super) async fn listen(&mut self) {
+    async fn listen(&mut self) {
         while self.reader.readable().await.is_ok() {
-            if self.take_all() {
-                sleep(Self::PAUSE).await;
+            if drain(&mut self.excerpt, |buffer| self.reader.try_read(buffer)) {
+                sleep(PAUSE).await;
             }
         }
     }
 
-    /// Reads what is there; answers whether there may be more. False also at the end.
-    fn take_all(&mut self) -> bool {
-        let mut piece = [0; 4096];
-        for _ in 0..Self::PIPE / piece.len() {
-            let Ok(read @ 1..) = self.reader.try_read(&mut piece) else { return false };
-            let room = Self::MOST.saturating_sub(self.begin.len());
-            self.begin.extend(piece.iter().take(read.min(room)));
-        }
-        true
-    }
-
-    /// The child has ended: its first line, if it wrote any. What it left behind may write on, to nobody.
-    pub(super) fn first_line(mut self) -> Option<String> {
-        self.take_all();
-        let line = first_line(&self.begin);
-        // Who holds it still would wait for ever once the pipe is full.
+    /// Reads the rest after the child has exited. Processes that it left behind may go on writing.
+    fn finish(mut self) -> Option<String> {
+        // Not `try_read`: the runtime may not have noticed the last write yet.
+        drain(&mut self.excerpt, |buffer| Ok(read(&self.reader, buffer)?));
+        // Those processes would otherwise block for ever once the pipe is full.
         let flags = fcntl(&self.theirs, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
         let flags = flags.map(|flags| FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK));
         // It cannot fail for a pipe.
         let _ = flags.and_then(|flags| fcntl(&self.theirs, flags));
-        line
+        self.excerpt.into_line()
     }
 }
 
-/// The first line that says something, cut when it is long, without characters that would steer a terminal.
-fn first_line(text: &[u8]) -> Option<String> {
-    let text = String::from_utf8_lossy(text);
-    let line = text.lines().map(str::trim).find(|line| !line.is_empty())?;
-    let mut shown = String::new();
-    for c in line.chars().take(Complaint::SHOWN) {
-        if c.is_control() { shown.extend(c.escape_default()) } else { shown.push(c) }
+/// Reads at most the capacity of a pipe. Returns whether there may be more.
+fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> bool {
+    let mut buffer = [0; 4096];
+    for _ in 0..PIPE / buffer.len() {
+        let Ok(length @ 1..) = read(&mut buffer) else { return false };
+        excerpt.push(&buffer[..length]);
     }
-    if line.chars().nth(Complaint::SHOWN).is_some() {
+    true
+}
+
+fn first_line(text: &[u8]) -> Option<String> {
+    String::from_utf8_lossy(text).lines().map(str::trim).find(|line| !line.is_empty()).map(printable)
+}
+
+/// Truncates a long line, and escapes control characters, line separators and bidirectional overrides.
+pub(super) fn printable(line: &str) -> String {
+    let mut shown = String::new();
+    for c in line.chars().take(SHOWN) {
+        let is_unsafe = c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if is_unsafe { shown.extend(c.escape_default()) } else { shown.push(c) }
+    }
+    if line.chars().nth(SHOWN).is_some() {
         shown.push_str("...");
     }
-    Some(shown)
+    shown
 }
 
 #[cfg(test)]
@@ -117,17 +162,12 @@ mod tests {
         let mut permissions = ScriptPermissions::default();
         let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
         let args = vec![folder.to_str().unwrap().to_owned()];
-        let mut complaint = Complaint::open().unwrap();
+        let complaint = Complaint::<FirstLine>::open().unwrap();
         let leader = Starter::default().start(Group::default(), permission, args, complaint.writer()).await;
         let mut leader = leader.unwrap();
-        let ended = async {
-            tokio::select! {
-                ended = leader.ended() => ended,
-                () = complaint.listen() => panic!("it listens for ever"),
-            }
-        };
-        let status = timeout(LIMIT, ended).await.expect("it ends in time").unwrap();
-        (status.code(), complaint.first_line())
+        let ended = timeout(LIMIT, complaint.read_until(leader.ended())).await;
+        let (status, line) = ended.expect("it ends in time");
+        (status.unwrap().code(), line)
     }
 
     #[tokio::test]

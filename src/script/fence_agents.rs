@@ -5,16 +5,15 @@ use std::fs::File;
 use std::io::{self, Seek, Write};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use tracing::warn;
 
-use super::agents::{Agents, Called, Told};
+use super::agents::{Agents, Called, Label, Logs};
 use crate::config::model::FenceNode;
 use crate::fence::{Order, Task};
 use crate::takeover::{CallId, How};
 use crate::units::any_bytes::bytes_of;
 
-/// Has the name of the node in the environment of its agent.
-pub(super) const NODE: &str = "VRRPD_FENCE";
+/// Environment variable with the name of the node that a fence agent acts on.
+pub const NODE_VARIABLE: &str = "VRRPD_FENCE";
 
 impl Agents {
     /// Does what is ordered of fence agents. Must be called within a runtime.
@@ -27,22 +26,20 @@ impl Agents {
     }
 
     fn call_for(&mut self, id: CallId, node: &FenceNode, task: Task, options: io::Result<File>) {
+        let logs = if task == Task::Status { Logs::Changes(node.name.clone()) } else { Logs::Failures };
+        let label = Label { subject: format!("fence {}", node.name), action: task.to_string(), logs };
         let input = match options {
             Ok(input) => input,
-            // Without options it would ask or switch off whatever it takes for meant.
-            Err(error) => {
-                warn!("fence {}: its agent cannot be told its options: {error}", node.name);
-                return self.give_up(id);
-            }
+            // Without its options the agent might act on the wrong node.
+            Err(error) => return self.fail(id, label, &error),
         };
         let called = Called {
-            whom: format!("fence {}", node.name),
-            task: task.to_string(),
-            told: if task == Task::Status { Told::Changes(node.name.clone()) } else { Told::Failures },
+            label,
             program: node.program(),
             args: Vec::new(),
-            variables: vec![(NODE.to_owned(), node.name.clone())],
+            variables: vec![(NODE_VARIABLE.to_owned(), node.name.clone())],
             input: Some(input),
+            node: Some(node.name.clone()),
         };
         self.start(id, called);
     }
@@ -65,19 +62,40 @@ mod tests {
 
     use super::*;
     use crate::config::model::FenceAction;
+    use crate::script::{AgentEvent, Orphan};
+    use crate::takeover::CallResult;
     use crate::track::Outcome;
 
-    #[tokio::test]
-    async fn an_agent_that_cannot_be_told_its_options_is_not_started() {
-        let node = FenceNode {
+    fn node() -> FenceNode {
+        FenceNode {
             name: "node1".to_owned(),
             agent: "/bin/true".to_owned(),
             action: FenceAction::Off,
             params: Vec::new(),
             timeout: Duration::from_secs(5),
-        };
+        }
+    }
+
+    #[tokio::test]
+    async fn an_agent_whose_options_cannot_be_written_is_not_started() {
         let mut agents = Agents::default();
-        agents.call_for(CallId(7), &node, Task::Off, Err(io::ErrorKind::OutOfMemory.into()));
-        assert_eq!(agents.next().await, (CallId(7), Outcome::NotStarted));
+        agents.call_for(CallId(7), &node(), Task::Off, Err(io::Error::other("no memfd")));
+        let result = CallResult::Ended(Outcome::NotStarted, Some("no memfd".to_owned()));
+        assert_eq!(agents.next().await, AgentEvent::Ended(CallId(7), result));
+        agents.call_for(CallId(8), &node(), Task::Off, Err(io::Error::from_raw_os_error(libc::EMFILE)));
+        assert_eq!(agents.next().await, AgentEvent::Ended(CallId(8), CallResult::Postponed));
+    }
+
+    #[tokio::test]
+    async fn a_call_waits_for_the_agent_of_a_previous_worker_until_its_timeout() {
+        let mut sleeper = tokio::process::Command::new("sleep").arg("60").process_group(0).spawn().unwrap();
+        let orphan = Orphan::new(sleeper.id().unwrap().cast_signed(), None, std::future::pending());
+        let (began, timeout) = (std::time::Instant::now(), Duration::from_millis(200));
+        let mut agents = Agents::default();
+        agents.adopt_fence("node1", orphan, timeout);
+        agents.fence(Order::Call(CallId(7), node().into(), Task::Off));
+        assert!(matches!(agents.next().await, AgentEvent::Started(CallId(7), _)));
+        assert!(began.elapsed() >= timeout);
+        assert_eq!(sleeper.wait().await.unwrap().code(), None, "it was killed");
     }
 }

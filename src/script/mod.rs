@@ -10,18 +10,23 @@ mod check_and_start_tests;
 mod complaint;
 #[cfg(test)]
 mod executable;
+mod exit_reason;
 mod fence_agents;
 mod inherited;
+mod orphan;
 mod permission;
 mod role;
 mod runner;
 mod spawn;
 mod starter;
 
-pub use agents::{Agents, end_orphans};
+pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
+pub use complaint::STDERR_MODE;
 #[cfg(test)]
 pub(crate) use executable::{own_account, write_executable};
+pub use fence_agents::NODE_VARIABLE;
 pub use inherited::{do_without_huge_pages, open_as_many_as_allowed};
+pub use orphan::Orphan;
 pub use permission::{ScriptPermission, ScriptPermissions};
 pub use role::{SCRIPT_ROLE, script_role};
 pub use runner::{Progress, Runner};

@@ -14,9 +14,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tracing::warn;
 
-use super::complaint::Complaint;
+use super::complaint::{Complaint, Excerpt, FirstLine};
 use super::permission::executed;
-use super::spawn::{Group, Leader};
+use super::spawn::Group;
 use super::starter::Starter;
 use super::{ScriptPermission, ScriptPermissions};
 use crate::config::model::{Test, VrrpScript};
@@ -208,7 +208,7 @@ impl Run {
         listener: Option<OwnedSemaphorePermit>,
     ) -> Result<Outcome, NotStarted> {
         let name = self.name;
-        let complaint = listener.as_ref().and_then(|_| Complaint::open().ok());
+        let complaint = listener.as_ref().and_then(|_| Complaint::<FirstLine>::open().ok());
         let errors = complaint.as_ref().and_then(Complaint::writer);
         let started = starter.start(self.group, self.permission, self.args, errors).await;
         let mut leader = match started {
@@ -216,7 +216,8 @@ impl Run {
             Err(error) => return Err(NotStarted { name, error }),
         };
         tell(&self.started);
-        let (outcome, line) = heard_out(&mut leader, complaint).await;
+        let (status, line) = heard_out(leader.ended(), complaint).await;
+        let outcome = status.map_or(Outcome::NotStarted, outcome);
         if outcome != Outcome::Exited(0) {
             let said = line
                 .map_or_else(|| "it wrote nothing to stderr".to_owned(), |line| format!("stderr: {line}"));
@@ -231,23 +232,18 @@ fn tell((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
     let _ = runner.send(*id);
 }
 
-/// Waits for the end of a process, and listens to what it complains of meanwhile; answers the first line of that too.
-pub(super) async fn heard_out(
-    leader: &mut Leader,
-    mut complaint: Option<Complaint>,
-) -> (Outcome, Option<String>) {
-    let status = match &mut complaint {
-        None => leader.ended().await,
-        Some(complaint) => tokio::select! {
-            biased;
-            status = leader.ended() => status,
-            () = complaint.listen() => leader.ended().await,
-        },
-    };
-    (status.map_or(Outcome::NotStarted, outcome), complaint.and_then(Complaint::first_line))
+/// Waits for the exit of a process while reading its standard error, if there is a pipe. Returns the selected line too.
+pub(super) async fn heard_out<T>(
+    exit: impl Future<Output = T>,
+    complaint: Option<Complaint<impl Excerpt>>,
+) -> (T, Option<String>) {
+    match complaint {
+        Some(complaint) => complaint.read_until(exit).await,
+        None => (exit.await, None),
+    }
 }
 
-fn outcome(status: ExitStatus) -> Outcome {
+pub(super) fn outcome(status: ExitStatus) -> Outcome {
     match (status.code(), status.signal()) {
         (Some(code), _) => Outcome::Exited(code),
         (None, Some(signal)) => Outcome::Killed(signal),

@@ -53,6 +53,22 @@ struct Fate {
 }
 
 impl Group {
+    /// The group of a running process that is not our child.
+    pub(super) fn led_by(pid: i32) -> Self {
+        let group = Self::default();
+        group.begin(pid);
+        group
+    }
+
+    /// Kills the rest of the group if it was told to end. Must directly follow the exit of the leader, before the group's id
+    /// can be reused.
+    pub(super) fn leader_exited(&self) {
+        self.fate.over.store(true, Ordering::SeqCst);
+        if self.told_to_end().is_some() {
+            self.send(Signal::SIGKILL);
+        }
+    }
+
     /// Tells all its processes to end; once the leader has, the rest is killed. Nothing happens after that. One that has yet
     /// to be started ends as soon as it is.
     pub(crate) fn end(&self, signal: Signal) {
@@ -218,6 +234,10 @@ impl Leader {
         command.spawn()
     }
 
+    pub(super) fn pid(&self) -> i32 {
+        self.group.fate.id.load(Ordering::SeqCst)
+    }
+
     /// A handle to its group.
     pub(crate) fn group(&self) -> Group {
         self.group.clone()
@@ -226,11 +246,7 @@ impl Leader {
     /// Waits for the end of the leader; the rest of its group lives on unless it was told to end.
     pub(crate) async fn ended(&mut self) -> io::Result<ExitStatus> {
         let status = self.child.wait().await;
-        // No other task runs in between, so the number is still that of the group if anyone is left in it.
-        self.group.fate.over.store(true, Ordering::SeqCst);
-        if self.group.told_to_end().is_some() {
-            self.group.send(Signal::SIGKILL);
-        }
+        self.group.leader_exited();
         status
     }
 }

@@ -292,7 +292,7 @@ impl<W: Witness> Lan<W> {
             Fact::CheckEnded(..) => {}
             Fact::File(path, value) => self.tell(host, Cause::File, Event::File { path, value }),
             Fact::ServiceEnded(worker, id, outcome) if worker == self.hosts[host].worker => {
-                self.tell(host, Cause::Service, Event::ServiceCalled(id, outcome));
+                self.tell(host, Cause::Service, Event::ServiceCalled(id, outcome.into()));
             }
             Fact::ServiceEnded(..) => {}
             Fact::StoreAnswered(worker, answer) if worker == self.hosts[host].worker => {
@@ -300,7 +300,7 @@ impl<W: Witness> Lan<W> {
             }
             Fact::StoreAnswered(..) => {}
             Fact::FenceEnded(worker, id, outcome) if worker == self.hosts[host].worker => {
-                self.tell(host, Cause::Service, Event::ServiceCalled(id, outcome));
+                self.tell(host, Cause::Service, Event::ServiceCalled(id, outcome.into()));
             }
             Fact::FenceEnded(..) => {}
         }

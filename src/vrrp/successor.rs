@@ -37,6 +37,33 @@ impl Instance {
         past: Option<&Past>,
         out: &mut Vec<Action>,
     ) {
+        let was_master = past.is_some_and(|past| past.state == State::Master);
+        self.begin_as(now, conditions, places, past, was_master, out);
+    }
+
+    /// Like [`Self::begin`], for a predecessor that advertised as MASTER while its VIPs waited for services.
+    pub fn begin_withheld(
+        &mut self,
+        now: Instant,
+        conditions: Circumstances,
+        places: HeldResources,
+        past: &Past,
+        out: &mut Vec<Action>,
+    ) {
+        // The predecessor may have died while it was removing the VIPs.
+        release(&places.routing, &places.addresses, out);
+        self.begin_as(now, conditions, places, Some(past), true, out);
+    }
+
+    fn begin_as(
+        &mut self,
+        now: Instant,
+        conditions: Circumstances,
+        places: HeldResources,
+        past: Option<&Past>,
+        was_master: bool,
+        out: &mut Vec<Action>,
+    ) {
         if let Some(past) = past {
             // The delay is for the start of a host, not for that of a successor.
             self.quiet_until = now;
@@ -46,7 +73,7 @@ impl Instance {
         self.tells_again = past.is_some_and(|past| past.hooks_wait);
         match past {
             Some(past)
-                if past.state == State::Master
+                if was_master
                     && conditions.faults.is_empty()
                     && !self.lacks_lease()
                     && conditions.duty != Duty::Maintenance =>
@@ -55,7 +82,7 @@ impl Instance {
                 self.resume(now, past.last_advert, out);
             }
             _ => {
-                if past.is_some_and(|past| past.state == State::Master) {
+                if was_master {
                     // Our predecessor could not say it any more, and we cannot go on.
                     self.conditions.path = conditions.path.clone();
                     self.send_release(now, conditions.way_out, out);
@@ -66,9 +93,13 @@ impl Instance {
         }
     }
 
-    /// A predecessor of ours died as master: the addresses are still there, and its peers do not know.
+    /// Continues the mastership of a predecessor whose peers have not noticed its death.
     fn resume(&mut self, now: Instant, last_advert: Instant, out: &mut Vec<Action>) {
-        info!(instance = %self.name, "Resuming MASTER STATE of a predecessor");
+        if self.is_withheld {
+            info!(instance = %self.name, "Resuming the adverts of a predecessor; the VIPs wait for services");
+        } else {
+            info!(instance = %self.name, "Resuming MASTER STATE of a predecessor");
+        }
         self.start_mastership(now, last_advert);
         if self.notice_stall(now) {
             self.block(&self.held().into(), out);
@@ -76,6 +107,6 @@ impl Instance {
             self.advertise(now, out);
             self.take_addresses(out);
         }
-        self.notify(NoticeKind::Entered(State::Master), out);
+        self.notify(NoticeKind::Entered(self.known_state()), out);
     }
 }

@@ -88,6 +88,7 @@ mod signals;
 mod snmp;
 mod start;
 mod steered;
+mod succession;
 mod switchover;
 mod tracked_sessions;
 mod tracking;

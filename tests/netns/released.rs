@@ -9,6 +9,7 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
 
@@ -71,7 +72,13 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     assert_eq!(site.lease(), None);
 }
 
-fn released_binary() -> PathBuf {
+/// The path of the released binary, which is built at most once.
+pub(crate) fn released_binary() -> PathBuf {
+    static PATH: LazyLock<PathBuf> = LazyLock::new(find_or_build);
+    PATH.clone()
+}
+
+fn find_or_build() -> PathBuf {
     if let Some(path) = env::var_os("RELEASED_VRRPD") {
         return fs::canonicalize(path).expect("RELEASED_VRRPD names a file");
     }

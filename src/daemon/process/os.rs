@@ -12,6 +12,8 @@ use std::num::NonZeroUsize;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 use std::ptr::NonNull;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -119,6 +121,53 @@ pub(in crate::daemon) async fn one_waits(signals: &SigSet) -> io::Result<()> {
     // SAFETY: it holds one private descriptor, which stays open for as long as it lives.
     let signals = unsafe { AsyncFd::register_with_interest(signals, Interest::READABLE) }?;
     signals.readable().await.map(drop)
+}
+
+/// A pidfd (Linux 5.3), which refers to a process that need not be our child.
+pub(in crate::daemon) struct PidFd(AsyncFd<OwnedFd>);
+
+impl PidFd {
+    /// Needs the runtime.
+    pub(in crate::daemon) fn open(pid: i32) -> io::Result<Self> {
+        // SAFETY: the call takes integers only, and returns a new descriptor.
+        let pidfd = unsafe { new_descriptor(libc::syscall(libc::SYS_pidfd_open, pid, 0)) }?;
+        // SAFETY: it holds one private descriptor, which stays open for as long as it lives.
+        Ok(Self(unsafe { AsyncFd::register_with_interest(pidfd, Interest::READABLE) }?))
+    }
+
+    /// Waits until the process has exited.
+    pub(in crate::daemon) async fn exited(&self) -> io::Result<()> {
+        self.0.readable().await.map(drop)
+    }
+
+    /// Duplicates a descriptor of the process (Linux 5.6).
+    pub(in crate::daemon) fn duplicate(&self, descriptor: RawFd) -> io::Result<OwnedFd> {
+        // SAFETY: the call takes integers only, and returns a new descriptor.
+        unsafe { new_descriptor(libc::syscall(libc::SYS_pidfd_getfd, self.0.as_raw_fd(), descriptor, 0)) }
+    }
+
+    /// The exit status of the process after it has been reaped (Linux 6.15).
+    pub(in crate::daemon) fn exit_status(&self) -> Option<ExitStatus> {
+        let wanted = u64::from(libc::PIDFD_INFO_EXIT);
+        // SAFETY: the structure consists of integers.
+        let mut info: libc::pidfd_info = unsafe { std::mem::zeroed() };
+        info.mask = wanted;
+        // SAFETY: the request encodes the size of `info`, and the kernel writes no more than that.
+        let result = unsafe { libc::ioctl(self.0.as_raw_fd(), libc::PIDFD_GET_INFO, &raw mut info) };
+        (result == 0 && info.mask & wanted != 0).then(|| ExitStatus::from_raw(info.exit_code))
+    }
+}
+
+/// Takes ownership of the descriptor that a system call has returned.
+///
+/// # Safety
+/// `result` is negative, or a descriptor without another owner.
+unsafe fn new_descriptor(result: libc::c_long) -> io::Result<OwnedFd> {
+    match RawFd::try_from(result) {
+        // SAFETY: guaranteed by the caller.
+        Ok(descriptor @ 0..) => Ok(unsafe { OwnedFd::from_raw_fd(descriptor) }),
+        _ => Err(io::Error::last_os_error()),
+    }
 }
 
 /// Whether nobody has this file open to write to it, which is open to be read here; also false when its file system cannot

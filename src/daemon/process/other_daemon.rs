@@ -1,18 +1,15 @@
 //! Daemons that run here without a lock on their pid files: keepalived took none before 2.3, and two over the same
 //! addresses would fight.
 
-use std::ffi::OsString;
 use std::fs;
-use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use nix::time::{ClockId, clock_gettime};
-use nix::unistd::{SysconfVar, sysconf};
 use tracing::warn;
 
 use super::pid_file;
+use super::procfs::{ProcessId, Stat};
 use crate::cli::Options;
 
 /// Between two looks at a process that is to end.
@@ -103,23 +100,14 @@ struct Process {
     pid: i32,
     parent: i32,
     name: String,
-    /// Start time in clock ticks since boot.
-    started: u64,
+    id: ProcessId,
 }
 
 impl Process {
-    /// One that is more than an entry in the table of processes.
+    /// The process with this pid, unless it has exited.
     fn of(pid: i32) -> Option<Self> {
-        let text = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        let text = String::from_utf8_lossy(&text);
-        // The name stands in brackets and may hold some itself.
-        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
-        let mut rest = rest.split_ascii_whitespace();
-        let lives = !matches!(rest.next()?, "Z" | "X" | "x");
-        let parent = rest.next()?.parse().ok()?;
-        // Field 22 of proc_pid_stat(5); the parent is field 4.
-        let started = rest.nth(17)?.parse().ok()?;
-        lives.then_some(Self { pid, parent, name: name.to_owned(), started })
+        let Stat { id, name, parent, .. } = Stat::running(pid)?;
+        Some(Self { pid, parent, name, id })
     }
 
     /// Whether the pid file at `path`, which contains this process's pid, was written for it. After a crash or a reboot,
@@ -152,14 +140,7 @@ impl Process {
     fn is_newer_than(&self, path: &Path) -> bool {
         let file_age =
             fs::metadata(path).and_then(|file| file.modified()).ok().and_then(|at| at.elapsed().ok());
-        file_age.zip(self.age()).is_some_and(|(file, process)| file > process + TIMESTAMP_RESOLUTION)
-    }
-
-    fn age(&self) -> Option<Duration> {
-        let ticks_per_second = u32::try_from(sysconf(SysconfVar::CLK_TCK).ok()??).ok()?;
-        let started = Duration::from_secs(self.started).checked_div(ticks_per_second)?;
-        let uptime = Duration::from(clock_gettime(ClockId::CLOCK_BOOTTIME).ok()?);
-        Some(uptime.saturating_sub(started))
+        file_age.zip(self.id.age()).is_some_and(|(file, process)| file > process + TIMESTAMP_RESOLUTION)
     }
 
     /// The name of its program if that is keepalived or vrrpd. `process_name` changes the process's own name, and a
@@ -191,10 +172,7 @@ impl Process {
 
     /// What its command line asks for, when that can be understood.
     fn options(&self) -> Option<Options> {
-        let line = fs::read(format!("/proc/{}/cmdline", self.pid)).ok()?;
-        let line = line.strip_suffix(b"\0").unwrap_or(&line);
-        let words = line.split(|byte| *byte == 0).skip(1).map(|word| OsString::from_vec(word.to_vec()));
-        Options::of_other_process(words)
+        Options::of_other_process(self.id.arguments().into_iter().skip(1))
     }
 }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::unistd::geteuid;
-use tracing::warn;
+use serde::{Deserialize, Serialize};
 
 use super::pid_file::lock_within;
 
@@ -23,11 +23,8 @@ pub(super) const PREFIX: &str = "vrrpd-";
 /// More than the addresses of any configuration take.
 const LONGEST: u64 = 1 << 30;
 
-/// How long a worker without a supervisor may take; its hooks may take longer, but not its addresses.
-const ORDERLY_END: Duration = Duration::from_secs(1);
-
 /// A file that a successor may find.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::daemon) struct RunFile(pub(super) PathBuf);
 
 impl fmt::Display for RunFile {
@@ -51,6 +48,11 @@ impl RunFile {
             .then(|| Self(Path::new(SHARED_MEMORY).join(format!("{PREFIX}{flat}"))))
     }
 
+    /// The file for `what` of the same worker.
+    pub(in crate::daemon) fn sibling(&self, what: &str) -> Self {
+        Self(self.0.with_extension(what))
+    }
+
     /// What a predecessor wrote; `None` when there is nothing.
     ///
     /// # Errors
@@ -71,16 +73,12 @@ impl RunFile {
         Ok(Some(text))
     }
 
-    /// Waits for the end of all processes that have the file from [`Self::replace`]: a worker whose supervisor was killed
-    /// needs a moment to give everything up.
-    pub(in crate::daemon) fn until_abandoned(&self) {
-        let file =
-            OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(&self.0);
-        if let Ok(file) = file
-            && let Err(error) = lock_within(&file, libc::F_RDLCK, ORDERLY_END)
-        {
-            warn!("{self} is still in use: {error}");
-        }
+    /// Waits at most `timeout` for the exit of all processes that hold the file from [`Self::replace`]. Returns the file if it
+    /// is still held then.
+    pub(in crate::daemon) fn still_held_after(&self, timeout: Duration) -> Option<File> {
+        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+        let file = OpenOptions::new().read(true).custom_flags(flags).open(&self.0).ok()?;
+        lock_within(&file, libc::F_RDLCK, timeout).is_err().then_some(file)
     }
 
     /// Puts a new file in its place, held by whoever inherits it: whoever reads finds the old text or the new one, whole.

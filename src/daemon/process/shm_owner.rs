@@ -19,7 +19,7 @@ use super::run_files::{PREFIX, RunFile, SHARED_MEMORY, is_memory};
 /// File name extension of an owner file.
 const OWNER: &str = "owner";
 /// File name extensions of all other run files.
-const KINDS: [&str; 4] = ["state", "inventory", "servers", "balancing"];
+const KINDS: [&str; 5] = ["state", "takeovers", "inventory", "servers", "balancing"];
 
 /// The content of an owner file.
 #[derive(Serialize, Deserialize)]

@@ -1,16 +1,29 @@
 //! What a daemon that was killed as a whole left: masters whose peers have noticed nothing yet go on, everything else
 //! is taken away before anybody serves.
 
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tracing::{error, info, warn};
 
 use super::inventory::Inventory;
 use super::leftovers::{Leftovers, remove_interfaces};
 use crate::config::model::{Model, VrrpInstance};
+use crate::daemon::process::heartbeat::Heartbeat;
+use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::vrrp_worker::state_file::{Record, Records};
-use crate::kernel::ChangedSetting;
+use crate::daemon::systemd;
+use crate::daemon::vrrp_worker::state_file::{Record, Records, last_sign};
+use crate::kernel::{self, ChangedSetting};
 use crate::units::Instant;
 use crate::vrrp::{Memory, Past, State};
+
+/// Time for a worker without a supervisor to remove its VIPs, unless it has services to stop. Its notify scripts may take longer.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A daemon that ended without a word, or nobody.
 #[derive(Debug, Default)]
@@ -20,8 +33,11 @@ pub(in crate::daemon) struct Predecessor {
 }
 
 impl Predecessor {
-    /// Reads what it left.
+    /// Waits for the exit of its worker, then reads what it left.
     pub(in crate::daemon) fn find(states: Option<&RunFile>, inventory: Option<&RunFile>) -> Self {
+        if let Some(states) = states {
+            wait_for_worker(states);
+        }
         Self { records: Records::left_in(states), inventory: Inventory::left_in(inventory) }
     }
 
@@ -32,7 +48,9 @@ impl Predecessor {
             let record = self.records.of(&key)?;
             // Nobody looked after the addresses meanwhile, so this is stricter than the peers are.
             let young = now.since(record.last_advert) < instance.advert_interval.duration() * 2;
-            (record.state == State::Master && young).then(|| past(instance, record, Memory::default()))
+            // A master whose VIPs wait for services is recorded in another state. The worker decides whether it resumes.
+            let may_be_master = record.state == State::Master || may_withhold(model, instance, record);
+            (may_be_master && young).then(|| past(instance, record, Memory::default()))
         };
         model.instances.iter().filter_map(resumed).collect()
     }
@@ -40,7 +58,9 @@ impl Predecessor {
     /// Takes away what neither `resumed` nor the static entries of `model` go on with; answers which settings of the
     /// kernel are still changed.
     pub(in crate::daemon) fn clear_away(&self, model: &Model, resumed: &[Past]) -> Vec<ChangedSetting> {
-        let stays = |instance: &&Arc<VrrpInstance>| resumed.iter().any(|past| past.key == instance.key());
+        let stays = |instance: &&Arc<VrrpInstance>| {
+            resumed.iter().any(|past| past.key == instance.key() && past.state == State::Master)
+        };
         let stays = Leftovers::all_of(&Model {
             instances: model.instances.iter().filter(stays).cloned().collect(),
             statics: model.statics.clone(),
@@ -56,6 +76,47 @@ impl Predecessor {
         }
         settings
     }
+}
+
+/// Waits for a worker whose supervisor was killed. It advertises and calls agents until its services have stopped, so no other
+/// worker may run meanwhile.
+fn wait_for_worker(states: &RunFile) {
+    let Some(file) = states.still_held_after(EXIT_TIMEOUT) else { return };
+    if Records::left_in(Some(states)).has_takeovers() {
+        info!("Waiting for the worker of the previous daemon to stop its services");
+        let mut heartbeat = Heartbeat::new(kernel::now());
+        while !heartbeat.hangs(kernel::now(), last_sign(&file)) {
+            let next_check = heartbeat.next().since(kernel::now());
+            systemd::extend(next_check + EXIT_TIMEOUT);
+            if states.still_held_after(next_check).is_none() {
+                return;
+            }
+        }
+        error!("The worker of the previous daemon hangs; killing it");
+        kill_worker(&file);
+        if states.still_held_after(EXIT_TIMEOUT).is_none() {
+            return;
+        }
+    }
+    warn!("{states} is still in use by the worker of the previous daemon");
+}
+
+/// Kills the worker that writes this state file, which is its standard output.
+fn kill_worker(states: &File) {
+    let inode = |file: fs::Metadata| (file.dev(), file.ino());
+    let Ok(wanted) = states.metadata().map(inode) else { return };
+    for pid in Stat::all_running().map(|stat| stat.id.pid) {
+        if fs::metadata(format!("/proc/{pid}/fd/1")).is_ok_and(|output| inode(output) == wanted) {
+            // It may have exited by now.
+            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+        }
+    }
+}
+
+/// Whether `instance` may have been advertising while its VIPs waited for services.
+pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &Record) -> bool {
+    record.last_advert != Instant::ZERO
+        && model.takeovers.iter().any(|one| one.members.contains(&instance.name))
 }
 
 /// What `record` means for a successor of `instance`.

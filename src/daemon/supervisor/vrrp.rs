@@ -12,7 +12,7 @@ use tracing::{error, info, warn};
 use super::duties::Duties;
 use super::handover::{Handover, Known};
 use super::leftovers::{Leftovers, remove_interfaces};
-use super::predecessor::past;
+use super::predecessor::{may_withhold, past};
 use crate::config::model::{InstanceKey, Model, Test, VrrpInstance};
 use crate::daemon::process::child::Child;
 use crate::daemon::process::respawn::{Next, Restarts};
@@ -35,6 +35,8 @@ pub(in crate::daemon) struct VrrpProcess {
     pub(in crate::daemon) restarts: Restarts,
     /// It was killed to let another one take over.
     pub(in crate::daemon) is_replaced: bool,
+    /// The daemon is shutting down, so a successor must not start services.
+    pub(in crate::daemon) is_stopping: bool,
     /// One has served: the configuration and the permissions will do.
     pub(in crate::daemon) has_served: bool,
     /// What it writes for its successors.
@@ -63,6 +65,7 @@ impl VrrpProcess {
             next_look,
             restarts: Restarts::default(),
             is_replaced: false,
+            is_stopping: false,
             has_served: false,
             states,
             memories: FxHashMap::default(),
@@ -90,6 +93,7 @@ impl VrrpProcess {
         let (settings, proven) = (self.settings.clone(), self.proven.clone());
         let config = config.config.clone();
         let (duties, unmanaged) = (duties.kept(), duties.unmanaged());
+        let (takeover_file, is_stopping) = (self.states.takeover_file(), self.is_stopping);
         self.child.order(&Order::Run(Start {
             config,
             past,
@@ -99,6 +103,8 @@ impl VrrpProcess {
             unmanaged,
             balanced,
             on_trial,
+            takeover_file,
+            is_stopping,
         }));
     }
 
@@ -161,12 +167,15 @@ impl VrrpProcess {
     /// What it did when it died, while it ran `config`.
     pub(in crate::daemon) fn past(&self, config: &StoredConfig) -> Vec<Past> {
         let records = self.states.records();
+        let model = config.config.unpack().model;
         let past = |instance: &Arc<VrrpInstance>| {
             let key = instance.key();
-            let record = records.of(&key).filter(|record| record.state != State::Init)?;
+            let record = records
+                .of(&key)
+                .filter(|record| record.state != State::Init || may_withhold(&model, instance, record))?;
             Some(past(instance, record, self.memories.get(&key).cloned().unwrap_or_default()))
         };
-        config.config.unpack().model.instances.iter().filter_map(past).collect()
+        model.instances.iter().filter_map(past).collect()
     }
 
     /// Whether there is none while the next one waits for its turn.

@@ -13,6 +13,7 @@ use crate::config::model::{
 };
 use crate::control::{Changed, Slice};
 use crate::daemon::process::packed::Packed;
+use crate::daemon::process::run_files::RunFile;
 use crate::engine::{Balanced, InstanceId, Ordered, Steer, Steered, Unmanaged};
 use crate::kernel::{self, ChangedSetting};
 use crate::notify::FifoFiles;
@@ -227,6 +228,10 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) balanced: Balanced,
     /// If the supervisor ends before [`Order::Stay`] the program before it goes on with what is there.
     pub(in crate::daemon) on_trial: bool,
+    /// Where the state of takeovers is saved for successors.
+    pub(in crate::daemon) takeover_file: Option<RunFile>,
+    /// The predecessor died during a shutdown, and [`Order::Stop`] follows.
+    pub(in crate::daemon) is_stopping: bool,
 }
 
 /// From the supervisor.

@@ -2,12 +2,14 @@
 
 use tracing::{debug, warn};
 
+use super::orphans;
 use super::protocol::Report;
 use super::worker::Worker;
 use crate::bfd::News;
 use crate::control::{Changed, CheckStatus, Identity, Overall, Slice};
+use crate::daemon::process::procfs::Stat;
 use crate::engine::{Action, Event, InstanceId};
-use crate::script::end_orphans;
+use crate::takeover::CallId;
 use crate::track::{Check, Verdict};
 use crate::vrrp::{Instance, Memory, Notice, NoticeKind, State, Subject};
 use crate::{kernel, vrrp};
@@ -81,9 +83,11 @@ impl Worker {
         known.into_iter().for_each(|news| self.handle(Event::Bfd(news)));
     }
 
-    /// What a predecessor had started goes on.
+    /// Resumes the services of a predecessor, and adopts the agents that it left running.
     pub(super) fn assume_services(&mut self) {
-        end_orphans(&self.engine.model().takeovers);
+        let takeovers = &self.engine.model().takeovers;
+        let saved = orphans::adopt(takeovers, &mut self.takeover_file, &mut self.executor.agents);
+        self.handle(Event::Takeovers(saved));
         let known = self.executor.states.services().map(|(name, condition)| (name.to_owned(), condition));
         let known: Vec<_> = known.collect();
         if !known.is_empty() {
@@ -106,8 +110,23 @@ impl Worker {
         }
     }
 
-    /// Before an agent is called, so that no kill comes between.
+    /// Saves the process of a start or stop, which a successor could not identify once it has executed another program.
+    pub(super) fn agent_started(&mut self, id: CallId, pid: i32) {
+        if let Some(stat) = Stat::running(pid) {
+            self.takeover_file.record_process(id, stat.id);
+            self.write_services();
+        }
+    }
+
+    /// Saves the state of takeovers. Called before an agent is started, so that a successor knows of every call.
     pub(super) fn write_services(&mut self) {
+        self.write_conditions();
+        if let Some(takeovers) = self.engine.saved_takeovers() {
+            self.takeover_file.save(takeovers);
+        }
+    }
+
+    fn write_conditions(&mut self) {
         let Some(services) = self.engine.take_services() else { return };
         for (name, condition) in services {
             self.executor.states.service_told(&name, condition);

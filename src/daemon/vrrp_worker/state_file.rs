@@ -16,7 +16,7 @@ use tracing::warn;
 
 use super::state_records::{
     ALIVE, COUNT, HEAD, HOOKS_WAIT, LEASE, LEASE_UNTIL, LEFT, RECORD, SESSION_DOWN, SESSION_UNTOLD,
-    SESSION_UP, condition, condition_word, session_number, session_word, whole, word,
+    SESSION_UP, TAKEOVER_FILE, condition, condition_word, session_number, session_word, whole, word,
 };
 pub(in crate::daemon) use super::state_records::{MAGIC, Record, Records, here, number};
 use crate::config::model::InstanceKey;
@@ -79,9 +79,7 @@ impl StateFile {
 
     /// When the worker ran last; `None` before its first sign.
     pub(in crate::daemon) fn last_sign(&self) -> Option<Instant> {
-        let mut bytes = [0; 8];
-        self.file.read_exact_at(&mut bytes, ALIVE as u64 * 8).ok()?;
-        Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|sign| *sign != Instant::ZERO)
+        last_sign(&self.file)
     }
 
     /// What the worker wrote last.
@@ -97,10 +95,22 @@ impl StateFile {
         }
     }
 
-    /// The end is an orderly one.
-    pub(in crate::daemon) fn remove(&self) {
-        self.path.iter().for_each(RunFile::remove);
+    /// Where the worker saves the state of its takeovers.
+    pub(in crate::daemon) fn takeover_file(&self) -> Option<RunFile> {
+        self.path.as_ref().map(|path| path.sibling("takeovers"))
     }
+
+    /// Removes the state file and the takeover file after an orderly stop.
+    pub(in crate::daemon) fn remove(&self) {
+        self.path.iter().chain(&self.takeover_file()).for_each(RunFile::remove);
+    }
+}
+
+/// When the worker that writes this state file ran last; `None` before its first heartbeat.
+pub(in crate::daemon) fn last_sign(file: &File) -> Option<Instant> {
+    let mut bytes = [0; 8];
+    file.read_exact_at(&mut bytes, ALIVE as u64 * 8).ok()?;
+    Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|sign| *sign != Instant::ZERO)
 }
 
 /// The worker's side.
@@ -161,7 +171,9 @@ impl StateWriter {
         self.sessions.clear();
         self.services.clear();
         self.leases.clear();
+        let has_takeovers = !services.is_empty() || !leases.is_empty();
         let count = instances.len() + sessions.len() + services.len() + left.len() + 2 * leases.len();
+        let count = count + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEAD + count * RECORD);
         self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
         for (nth, (id, key)) in instances.iter().enumerate() {
@@ -202,6 +214,12 @@ impl StateWriter {
             }
         }
         self.left = left.to_vec();
+        if has_takeovers {
+            let place = HEAD + (count - 2 * leases.len() - 1) * RECORD;
+            for (offset, word) in TAKEOVER_FILE.into_iter().enumerate() {
+                self.words[place + offset].store(word, Ordering::Release);
+            }
+        }
         for (nth, name) in leases.iter().enumerate() {
             let place = HEAD + (count - 2 * (leases.len() - nth)) * RECORD;
             let key = session_number(name);
@@ -256,6 +274,12 @@ impl StateWriter {
             theirs.map(|(_, service)| (name.to_owned(), *service))
         };
         takeovers.flat_map(of).collect()
+    }
+
+    /// Whether the predecessor kept the takeover file up to date. Valid until the first [`Self::arrange`].
+    pub(in crate::daemon) fn predecessor_saved_takeovers(&self) -> bool {
+        let known = whole(&self.file).ok().and_then(|text| Records::read(&text, here()));
+        known.is_some_and(|known| known.has_takeover_file)
     }
 
     /// What was said of them last.

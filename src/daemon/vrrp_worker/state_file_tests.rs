@@ -126,6 +126,7 @@ fn a_file_of_another_boot_or_half_a_file_says_nothing() {
         services: [(1, Condition::Broken)].into_iter().collect(),
         left: [(1, 5), (2, 5)].into(),
         leases: [(2, [77, 9]), (1, [78, 0])].into(),
+        has_takeover_file: true,
     };
     let text = known.text(1);
     assert_eq!(Records::read(&text, 1), Some(known));
@@ -181,4 +182,19 @@ fn a_successor_knows_what_could_not_be_stopped() {
     assert_eq!(second.leases().count(), 1);
     second.arrange(&all, &[], &[], &names, &[]).unwrap();
     assert_eq!(known(), []);
+}
+
+#[test]
+fn the_takeover_file_counts_only_after_a_worker_that_writes_it() {
+    let services = [(session_number("fs"), Condition::Running)].into_iter().collect();
+    let released = Records { services, ..Records::default() };
+    let file = StateFile::create(None, &released).unwrap();
+    let writer = || StateWriter::of(file.share().unwrap()).unwrap();
+    assert!(file.records().has_takeovers() && !writer().predecessor_saved_takeovers());
+    writer().arrange(&instances(&[1]), &[], &["fs".to_owned()], &["web".to_owned()], &[]).unwrap();
+    assert_eq!(file.records().services, released.services);
+    file.forget();
+    assert!(writer().predecessor_saved_takeovers());
+    writer().arrange(&instances(&[1]), &[], &[], &[], &[]).unwrap();
+    assert!(!file.records().has_takeovers());
 }

@@ -37,6 +37,8 @@ pub(super) const SESSION_UNTOLD: u64 = 6;
 const SERVICE: u64 = 16;
 /// A service of earlier settings that has not stopped: its takeover, its number.
 pub(super) const LEFT: u64 = 66;
+/// The worker keeps the takeover file up to date. Release 788821e drops this record, which marks that file as stale.
+pub(super) const TAKEOVER_FILE: [u64; RECORD] = [0, 0, 67];
 /// The lease of a takeover is two records: its number, and until when it is ours.
 pub(super) const LEASE: u64 = 64;
 pub(super) const LEASE_UNTIL: u64 = 65;
@@ -63,13 +65,14 @@ pub(in crate::daemon) struct Records {
     /// Takeovers with services that may still run and that they do not have any more.
     pub(super) left: Vec<(u64, u64)>,
     pub(super) leases: Vec<(u64, [u64; 2])>,
+    /// Whether the takeover file belongs to these records.
+    pub(super) has_takeover_file: bool,
 }
 
 impl Records {
     /// What a dead daemon left in this run of this host, in this network namespace; nothing when that is not sure.
     pub(in crate::daemon) fn left_in(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
-        file.until_abandoned();
         match file.read() {
             Ok(text) => text.and_then(|text| Self::read(&text, here())).unwrap_or_default(),
             Err(error) => {
@@ -107,6 +110,7 @@ impl Records {
             _ => None,
         };
         Some(Self {
+            has_takeover_file: records.clone().any(|words| words == TAKEOVER_FILE),
             leases: records.clone().zip(records.clone().skip(1)).filter_map(lease).collect(),
             instances: records.clone().filter_map(instance).collect(),
             sessions: records.clone().filter_map(session).collect(),
@@ -143,12 +147,17 @@ impl Records {
         };
         let instances = past.iter().map(record).collect();
         let (leases, left) = (self.leases.clone(), self.left.clone());
-        Self { instances, leases, left, ..Self::default() }
+        Self { instances, leases, left, has_takeover_file: self.has_takeover_file, ..Self::default() }
     }
 
     /// Of the instance with this key.
     pub(in crate::daemon) fn of(&self, key: &InstanceKey) -> Option<&Record> {
         self.instances.get(&number(key))
+    }
+
+    /// Whether the worker has a `vrrp_takeover`, and so may take long to stop.
+    pub(in crate::daemon) fn has_takeovers(&self) -> bool {
+        self.has_takeover_file || !self.services.is_empty()
     }
 
     /// How many instances are in this state.
@@ -158,7 +167,7 @@ impl Records {
 
     pub(super) fn text(&self, here: u64) -> Vec<u8> {
         let count = self.instances.len() + self.sessions.len() + self.services.len();
-        let count = count + self.left.len() + 2 * self.leases.len();
+        let count = count + self.left.len() + 2 * self.leases.len() + usize::from(self.has_takeover_file);
         let head = [MAGIC, here, 0, count as u64];
         let instance = |(key, record): (&u64, &Record)| [*key, record.last_advert.as_nanos(), word(record)];
         let session = |(key, up): (&u64, &bool)| [*key, 0, session_word(*up)];
@@ -169,6 +178,7 @@ impl Records {
         let records =
             records.chain(self.services.iter().flat_map(service)).chain(self.left.iter().flat_map(left));
         let records = records.chain(self.leases.iter().flat_map(lease));
+        let records = records.chain(self.has_takeover_file.then_some(TAKEOVER_FILE).into_iter().flatten());
         head.into_iter().chain(records).flat_map(u64::to_ne_bytes).collect()
     }
 }

@@ -19,10 +19,11 @@ use crate::daemon::process::doing::Doing;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::signals::Signalled;
 use crate::engine::Event;
-use crate::kernel::Fact;
+use crate::kernel::{self, Fact};
 use crate::notify::HookEnded;
 use crate::report::Dump;
-use crate::script::Progress;
+use crate::script::{AgentEvent, Progress};
+use crate::takeover::CallId;
 use crate::units::Instant;
 
 /// The runtime's own tasks, hooks and checks, have timers, short ones at their start: it gets its turn after twice this
@@ -44,6 +45,7 @@ pub(super) enum Wake {
     Alone,
     ReloadWanted,
     Dump(Dump),
+    AgentStarted(CallId, i32),
     HookEnded(HookEnded),
     RoomInFifo,
     FirewallStands,
@@ -106,7 +108,10 @@ impl Worker {
                     Progress::Started(id) => Event::ScriptStarted(id),
                     Progress::Ended(id, outcome) => Event::ScriptEnded(id, outcome),
                 })),
-                (id, outcome) = agents.next() => Ok(Wake::Event(Event::ServiceCalled(id, outcome))),
+                event = agents.next() => Ok(match event {
+                    AgentEvent::Started(id, pid) => Wake::AgentStarted(id, pid),
+                    AgentEvent::Ended(id, result) => Wake::Event(Event::ServiceCalled(id, result)),
+                }),
                 answer = stores.next() => Ok(Wake::Event(Event::StoreAnswered(answer))),
                 ended = hooks.next() => Ok(Wake::HookEnded(ended)),
                 () = fifos.writable() => Ok(Wake::RoomInFifo),
@@ -131,8 +136,13 @@ impl Worker {
             if let Poll::Ready(wake) = poll_fn(|context| Poll::Ready(news.as_mut().poll(context))).await {
                 return wake;
             }
+            let until = kernel::now() + patience;
             if never_waits || !quiet.adverts(patience)? {
                 return Ok(Wake::Turn);
+            }
+            if kernel::now() < until {
+                // A task has I/O and may set a short timer, as the one does that reads the output of an agent.
+                patience = TASKS_PATIENCE;
             }
         }
     }

@@ -16,6 +16,7 @@ use super::quiet::HELD_UP;
 use super::reload::{self, Unpacked};
 use super::spare_memory::SpareMemory;
 use super::state_file::StateWriter;
+use super::takeover_file::TakeoverFile;
 use super::wake::Wake;
 use super::watches::Watches;
 use crate::cli::ProgramName;
@@ -75,6 +76,7 @@ async fn work(log: Option<HeldLog>) -> io::Result<()> {
 pub(super) struct Worker {
     pub(super) engine: Engine,
     pub(super) executor: Executor,
+    pub(super) takeover_file: TakeoverFile,
     /// There were more packets than a turn takes.
     pub(super) flooded: bool,
     pub(super) monitor: Monitor,
@@ -135,7 +137,18 @@ impl Worker {
         sessions: Listener,
         alarm: OthersAlarm,
     ) -> io::Result<Self> {
-        let Start { config, past, settings, proven, duties, unmanaged, balanced, on_trial } = start;
+        let Start {
+            config,
+            past,
+            settings,
+            proven,
+            duties,
+            unmanaged,
+            balanced,
+            on_trial,
+            takeover_file,
+            is_stopping,
+        } = start;
         let (mut config, fingerprints) = (config.unpack(), config.instances.fingerprints());
         config.model.trust(&proven);
         os::apply("vrrp", &config.model.global.process.of_worker());
@@ -146,6 +159,7 @@ impl Worker {
         let (monitor, facts) = Monitor::start(own.clone()).await.doing("read the links of this host")?;
         let states =
             StateWriter::of(io::stdout()).doing("share memory with the supervisor")?.with_alarm(alarm);
+        let takeover_file = TakeoverFile::open(takeover_file, states.predecessor_saved_takeovers());
         let mut executor = Executor::new(permissions, settings, own, model.global.firewall.clone(), states)?;
         executor.stores.tokens.follow(&model.takeovers);
         executor.tell_through(&listeners(&model.global, &fifos, |fifo| !fifo.virtual_servers_only));
@@ -155,6 +169,7 @@ impl Worker {
         let owns_firewall = !model.global.process.without_vrrp;
         let mut worker = Self {
             executor,
+            takeover_file,
             flooded: false,
             auto_priority: AutoPriority::new(&model.global.process),
             engine: Engine::new(model, kernel::now()),
@@ -210,6 +225,9 @@ impl Worker {
         worker.handle(Event::Balanced(balanced));
         worker.assume_services();
         worker.assume_leases();
+        if is_stopping {
+            worker.handle(Event::ShuttingDown);
+        }
         worker.handle(Event::Start(&past));
         worker.want_own_packets();
         if owns_firewall {
@@ -284,6 +302,7 @@ impl Worker {
                     self.is_alone = true;
                     self.stop("the supervisor is gone");
                 }
+                Wake::AgentStarted(id, pid) => self.agent_started(id, pid),
                 Wake::HookEnded(ended) => self.executor.hooks.ended(kernel::now(), ended),
                 Wake::RoomInFifo => self.executor.fifos.flush(),
                 Wake::FirewallStands => self.executor.firewall_stands(),

@@ -1,0 +1,134 @@
+//! Reads the state of other processes from `/proc`.
+
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use nix::time::{ClockId, clock_gettime};
+use nix::unistd::{SysconfVar, sysconf};
+use serde::{Deserialize, Serialize};
+
+/// Identifies a process even after its pid has been reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::daemon) struct ProcessId {
+    pub(in crate::daemon) pid: i32,
+    /// Start time in clock ticks since boot.
+    started: u64,
+}
+
+impl ProcessId {
+    /// The process, unless it has been reaped.
+    fn stat(self) -> Option<Stat> {
+        Stat::read(self.pid).filter(|stat| stat.id == self)
+    }
+
+    /// Whether the process has not exited yet.
+    pub(in crate::daemon) fn is_running(self) -> bool {
+        self.stat().is_some_and(|stat| !stat.is_zombie)
+    }
+
+    /// The exit status of a process that has exited but has not been reaped.
+    pub(in crate::daemon) fn zombie_status(self) -> Option<ExitStatus> {
+        let status = self.stat().filter(|stat| stat.is_zombie)?.exit_code?;
+        // Without ptrace access the kernel reports 0 instead of the status. This file needs the same access.
+        fs::read(format!("/proc/{}/io", self.pid)).is_ok().then(|| ExitStatus::from_raw(status))
+    }
+
+    /// Time since the process started.
+    pub(in crate::daemon) fn age(self) -> Option<Duration> {
+        let ticks_per_second = u32::try_from(sysconf(SysconfVar::CLK_TCK).ok()??).ok()?;
+        let started = Duration::from_secs(self.started).checked_div(ticks_per_second)?;
+        let uptime = Duration::from(clock_gettime(ClockId::CLOCK_BOOTTIME).ok()?);
+        Some(uptime.saturating_sub(started))
+    }
+
+    /// The command line, including the program name.
+    pub(in crate::daemon) fn arguments(self) -> Vec<OsString> {
+        self.strings("cmdline")
+    }
+
+    /// The value that an environment variable had when the program was executed.
+    pub(in crate::daemon) fn variable(self, name: &str) -> Option<String> {
+        self.strings("environ").iter().find_map(|entry| {
+            let value = entry.as_bytes().strip_prefix(name.as_bytes())?.strip_prefix(b"=")?;
+            Some(String::from_utf8_lossy(value).into_owned())
+        })
+    }
+
+    fn strings(self, file: &str) -> Vec<OsString> {
+        let text = fs::read(format!("/proc/{}/{file}", self.pid)).unwrap_or_default();
+        let text = text.strip_suffix(b"\0").unwrap_or(&text);
+        text.split(|byte| *byte == 0).map(|word| OsString::from_vec(word.to_vec())).collect()
+    }
+}
+
+/// Fields of proc_pid_stat(5).
+pub(in crate::daemon) struct Stat {
+    pub(in crate::daemon) id: ProcessId,
+    pub(in crate::daemon) name: String,
+    pub(in crate::daemon) parent: i32,
+    pub(in crate::daemon) group: i32,
+    pub(in crate::daemon) session: i32,
+    is_zombie: bool,
+    exit_code: Option<i32>,
+}
+
+impl Stat {
+    /// The process with this pid, unless it has exited.
+    pub(in crate::daemon) fn running(pid: i32) -> Option<Self> {
+        Self::read(pid).filter(|stat| !stat.is_zombie)
+    }
+
+    /// All processes that have not exited.
+    pub(in crate::daemon) fn all_running() -> impl Iterator<Item = Self> {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        entries.filter_map(|entry| Self::running(entry.file_name().to_str()?.parse().ok()?))
+    }
+
+    fn read(pid: i32) -> Option<Self> {
+        let text = fs::read(format!("/proc/{pid}/stat")).ok()?;
+        let text = String::from_utf8_lossy(&text);
+        // The name is enclosed in parentheses and may contain some itself.
+        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
+        let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
+        // By the numbers of the manual page, where the name is field 2.
+        let field = |number: usize| fields.get(number - 3).copied();
+        Some(Self {
+            id: ProcessId { pid, started: field(22)?.parse().ok()? },
+            name: name.to_owned(),
+            parent: field(4)?.parse().ok()?,
+            group: field(5)?.parse().ok()?,
+            session: field(6)?.parse().ok()?,
+            is_zombie: matches!(field(3)?, "Z" | "X" | "x"),
+            exit_code: field(52).and_then(|code| code.parse().ok()),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Command, Stdio};
+
+    use nix::sys::wait::{Id, WaitPidFlag, waitid};
+    use nix::unistd::Pid;
+
+    use super::*;
+
+    #[test]
+    fn a_process_is_followed_to_its_exit_and_not_confused_with_another() {
+        let mut child =
+            Command::new("/bin/sh").args(["-c", "read x; exit 5"]).stdin(Stdio::piped()).spawn().unwrap();
+        let id = Stat::running(child.id().cast_signed()).unwrap().id;
+        assert!(id.is_running() && id.zombie_status().is_none());
+        assert!(!ProcessId { started: id.started + 1, ..id }.is_running(), "the pid was reused");
+        drop(child.stdin.take());
+        waitid(Id::Pid(Pid::from_raw(id.pid)), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT).unwrap();
+        assert!(!id.is_running());
+        assert_eq!(id.zombie_status().and_then(|status| status.code()), Some(5));
+        child.wait().unwrap();
+        assert_eq!(id.zombie_status(), None);
+    }
+}
