@@ -195,9 +195,8 @@ fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
     lab.wait(LIMIT, "it starts again", || agents.asked(1).contains("start app"));
     agents.forget(1, "app.hang-start");
     killed();
-    lab.wait(LIMIT, "its agent is gone", || {
-        node.said("ending an agent that a killed worker had called") == 1
-    });
+    lab.wait(LIMIT, "the start is adopted", || node.said("that the previous worker began") == 1);
+    lab.wait(LIMIT, "the start times out", || node.said("does not start (start timed out") == 1);
     lab.wait(LIMIT, "it serves", || agents.serves(&node, 1));
 }
 

@@ -238,21 +238,28 @@ fn services_that_a_reload_removed_are_stopped_after_a_worker_crash() {
 }
 
 #[test]
-fn a_new_daemon_waits_for_the_worker_of_a_killed_supervisor_unless_it_hangs() {
-    for hangs in [false, true] {
-        let pair = Pair::running();
-        let worker = pair.first.worker().unwrap();
-        pair.first.signal(Signal::SIGKILL);
-        pair.wait_for_log("stop db");
-        pair.first.start_again();
-        pair.assert_waiting();
-        assert_eq!(pair.first.said("Startup complete"), 1);
-        if hangs {
-            pair.until_adopted(|| kill(worker, Signal::SIGSTOP).unwrap());
-        }
-        pair.clear("db.hold-stop");
-        pair.wait_for_log("stop db, done, stop fs, done");
-        pair.wait_for_failover();
-        pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.said("Startup complete") == 2);
+fn a_new_daemon_waits_for_the_worker_of_a_killed_supervisor() {
+    restart_after_supervisor_crash(false);
+}
+
+#[test]
+fn a_new_daemon_kills_the_hung_worker_of_a_killed_supervisor() {
+    restart_after_supervisor_crash(true);
+}
+
+fn restart_after_supervisor_crash(worker_hangs: bool) {
+    let pair = Pair::running();
+    let worker = pair.first.worker().unwrap();
+    pair.first.signal(Signal::SIGKILL);
+    pair.wait_for_log("stop db");
+    pair.first.start_again();
+    pair.assert_waiting();
+    assert_eq!(pair.first.said("Startup complete"), 1);
+    if worker_hangs {
+        pair.until_adopted(|| kill(worker, Signal::SIGSTOP).unwrap());
     }
+    pair.clear("db.hold-stop");
+    pair.wait_for_log("stop db, done, stop fs, done");
+    pair.wait_for_failover();
+    pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.said("Startup complete") == 2);
 }
