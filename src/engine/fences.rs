@@ -115,6 +115,15 @@ impl Engine {
         }
     }
 
+    /// A fence agent could not be started for lack of resources.
+    pub(super) fn fence_postponed(&mut self, now: Instant, id: CallId) {
+        for id in self.takeovers.fence_calls.postponed(id) {
+            let mut fences = self.takeovers.list.iter_mut().filter_map(|one| one.fence.as_mut());
+            // A reload may have removed the caller.
+            let _ = fences.any(|fence| fence.postpone(now, id));
+        }
+    }
+
     /// An operator says that these nodes are off.
     pub(super) fn confirm_fenced(&mut self, now: Instant, order: &Steer) {
         let mut fences = self.takeovers.list.iter_mut().filter_map(|one| one.fence.as_mut()).peekable();

@@ -309,6 +309,8 @@ impl Engine {
             self.takeovers.has_news = true;
         } else if let CallResult::Ended(outcome, _) = result {
             self.fence_called(now, id, outcome);
+        } else if result == CallResult::Postponed {
+            self.fence_postponed(now, id);
         }
     }
 

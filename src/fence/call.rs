@@ -1,12 +1,16 @@
 //! A call of a fence agent with its deadline.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{Order, Task};
 use crate::config::model::FenceNode;
 use crate::takeover::{CallId, How, Patience};
 use crate::track::Outcome;
 use crate::units::Instant;
+
+/// Delay before a call that could not be started for lack of resources is repeated.
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One that is under way.
 #[derive(Clone, Debug)]

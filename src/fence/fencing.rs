@@ -269,6 +269,13 @@ impl Fencing {
             || settings.of(&settings.own).is_some_and(|node| own.ended(now, takeover, node, id, outcome))
     }
 
+    /// An agent could not be started for lack of resources, and is called again later. Returns whether it was called here.
+    pub fn postpone(&mut self, now: Instant, id: CallId) -> bool {
+        self.unwanted.take_if(|call| call.is(id)).is_some()
+            || self.shot.as_mut().is_some_and(|shot| shot.postpone(now, id))
+            || self.own.postpone(now, id)
+    }
+
     /// Takes the next steps; what the store is to be asked, if anything. `next` are the numbers of the next question and of the next
     /// call.
     pub fn go_on(

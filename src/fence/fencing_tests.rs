@@ -182,6 +182,25 @@ fn one_that_is_to_be_off_must_say_so() {
 }
 
 #[test]
+fn a_postponed_call_is_repeated_and_is_no_failed_attempt() {
+    let mut desk = Desk::new(HOLDS, &[mark("a", 70), mark("c", 60)]);
+    // Each call is postponed for longer than its timeout, and the periodic status call of this node falls into that time.
+    for (call, status) in [("off c", 0), ("status c", 2)] {
+        for _ in 0..35 {
+            let open = std::mem::take(&mut desk.open);
+            assert!(open.contains_key(call), "{}", desk.trace);
+            assert!(open.into_values().all(|id| desk.fencing.postpone(at(desk.now), id)));
+            desk.wait(1_000);
+        }
+        desk.end(call, status);
+    }
+    desk.end("status a", 0);
+    let trace = desk.told();
+    assert!(trace.contains("Unmark(LeaseId(60)), clear") && !trace.contains("gives up"), "{trace}");
+    assert_eq!(desk.fencing.trouble(), None);
+}
+
+#[test]
 fn two_tries_fail_and_another_node_may_try_for_ten_seconds() {
     let mut desk = Desk::new(HOLDS, &[mark("a", 70), mark("b", 60)]);
     desk.end("reboot b", 1);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 
-use super::call::{Answer, Call};
+use super::call::{Answer, Call, RETRY_INTERVAL};
 use super::{Order, Remark, Task};
 use crate::config::model::FenceNode;
 use crate::takeover::CallId;
@@ -77,6 +77,15 @@ impl Own {
         let Some(call) = self.call.take_if(|call| call.is(id)) else { return false };
         self.note(now, takeover, node, call.answer(outcome));
         true
+    }
+
+    /// Repeats call `id` later and keeps the last result. Returns `false` if it is not the current call.
+    pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
+        let is_current = self.call.take_if(|call| call.is(id)).is_some();
+        if is_current {
+            self.look_at = now + RETRY_INTERVAL;
+        }
+        is_current
     }
 
     fn note(&mut self, now: Instant, takeover: &str, node: &FenceNode, answer: Answer) {

@@ -73,10 +73,18 @@ impl SharedCalls {
     /// An agent has ended so: who is to hear of it, and what. One that was ended may say that all is well, which a caller whose own
     /// time was not over would believe.
     pub fn ended(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
-        let is_it = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
-        let Some(place) = self.0.iter().position(is_it) else { return Vec::new() };
         let heard = |(caller, told): (_, Option<How>)| (caller, told.map_or(outcome, |_| ENDED));
-        self.0.swap_remove(place).callers.into_iter().map(heard).collect()
+        self.remove(id).into_iter().map(heard).collect()
+    }
+
+    /// The agent could not be started for lack of resources. Returns the calls that were waiting for it.
+    pub fn postponed(&mut self, id: CallId) -> Vec<CallId> {
+        self.remove(id).into_iter().map(|(caller, _)| caller).collect()
+    }
+
+    fn remove(&mut self, id: CallId) -> Vec<(CallId, Option<How>)> {
+        let is_it = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
+        self.0.iter().position(is_it).map(|place| self.0.swap_remove(place).callers).unwrap_or_default()
     }
 }
 

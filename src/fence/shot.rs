@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 
-use super::call::{Answer, Call};
+use super::call::{Answer, Call, RETRY_INTERVAL};
 use super::{Order, Task};
 use crate::config::model::FenceNode;
 use crate::lease::LeaseId;
@@ -37,6 +37,8 @@ enum Step {
     Calling(Call),
     /// It is said to be off, and is looked at again then.
     Looking(Instant),
+    /// The agent could not be started for lack of resources, and is called again at this time.
+    Postponed(Instant, Task),
     Over(Ending),
 }
 
@@ -67,7 +69,7 @@ impl Shot {
         match &self.step {
             Step::Ready => Some(Instant::ZERO),
             Step::Calling(call) => Some(call.until()),
-            Step::Looking(at) => Some(*at),
+            Step::Looking(at) | Step::Postponed(at, _) => Some(*at),
             Step::Over(_) => None,
         }
     }
@@ -86,7 +88,11 @@ impl Shot {
                 task
             }
             Step::Looking(at) if at <= now => Task::Status,
-            Step::Looking(_) | Step::Calling(_) | Step::Over(_) => return,
+            Step::Postponed(at, task) if at <= now => {
+                self.until = now + self.node.timeout;
+                task
+            }
+            Step::Looking(_) | Step::Postponed(..) | Step::Calling(_) | Step::Over(_) => return,
         };
         self.step = Step::Calling(Call::begin(&self.node, task, self.until, next, out));
     }
@@ -99,6 +105,17 @@ impl Shot {
         }
         let (task, answer) = (call.task, call.answer(outcome));
         self.note(now, takeover, answer, Some(task));
+        true
+    }
+
+    /// Repeats call `id` later without counting a failed attempt. Returns `false` if it is not the current call.
+    pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
+        match &self.step {
+            Step::Calling(call) if call.is(id) => {
+                self.step = Step::Postponed(now + RETRY_INTERVAL, call.task)
+            }
+            _ => return false,
+        }
         true
     }
 
