@@ -188,6 +188,47 @@ fn a_program_that_dies_after_it_has_taken_over_is_followed_by_the_one_before() {
     }
 }
 
+/// The process that waits to roll an upgrade of `node` back. Its standard output is the handover data.
+fn rollback_process(node: &Node) -> Option<Pid> {
+    std::fs::read_dir("/proc").ok()?.flatten().find_map(|entry| {
+        let program = std::fs::read_link(entry.path().join("exe")).ok()?;
+        let output = std::fs::read_link(entry.path().join("fd/1")).ok()?;
+        let is_it =
+            program.starts_with(node.directory()) && output.to_string_lossy().contains("vrrpd upgrade");
+        entry.file_name().to_str()?.parse().ok().filter(|_| is_it).map(Pid::from_raw)
+    })
+}
+
+#[test]
+fn a_supervisor_crash_as_the_upgrade_completes_leaves_no_vip_without_a_daemon() {
+    let lab = Lab::new(1);
+    let node = lab.place(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
+    wait_until_serving(&lab, &node, Protocol::V3);
+    node.keep_program();
+    let folder = node.directory().display();
+    let script = format!(
+        "#!/bin/bash\ncd {folder}\nif [ \"$1\" != __upgrade ]; then\n: > paused\nuntil [ -e resume ]; do sleep 0.02; done\nfi\n\
+         exec -a {folder}/vrrpd {folder}/kept \"$@\"\n"
+    );
+    std::fs::write(node.directory().join("script"), script).unwrap();
+    install(&node, "cat script");
+    let mut upgrade = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+    upgrade.arg("-r").arg(node.directory().join("vrrp.pid")).arg("upgrade");
+    let mut upgrade = upgrade.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    lab.wait(LIMIT, "the new program is paused", || node.directory().join("paused").exists());
+
+    // The supervisor waits a second for a stopped rollback process to exit, which widens the critical moment.
+    let rollback = rollback_process(&node).expect("a rollback process");
+    kill(rollback, Signal::SIGSTOP).unwrap();
+    std::fs::write(node.directory().join("resume"), "").unwrap();
+    lab.wait(LIMIT, "the new VRRP process is ready", || node.said("Startup complete") == 2);
+    node.signal(Signal::SIGKILL);
+    kill(rollback, Signal::SIGCONT).unwrap();
+    let is_settled = || !node.has("10.0.0.100/24") || node.said("No upgrade") > 0;
+    lab.wait(LIMIT, "the VIP is released, or the old version has resumed", is_settled);
+    upgrade.wait().unwrap();
+}
+
 #[test]
 fn hooks_fifos_orders_and_what_stands_in_the_kernel_survive_an_upgrade() {
     let lab = Lab::new(1);

@@ -75,15 +75,15 @@ impl<'a> Supervisor<'a> {
         // Every inventory names the firewall table, which a `-C` daemon does not own.
         let inventory = beside("inventory").filter(|_| !options.without_vrrp);
         let of_servers = [beside("servers"), beside("balancing")];
-        let (vrrp, resumed) = if heritage.is_some() {
+        let (vrrp, resumed) = if let Some(heritage) = &heritage {
             // Its predecessor serves on until everything else is ready.
             let states = StateFile::create(states, &Records::default())?;
-            (VrrpProcess::start(worker_log, states, listeners.vrrp)?, Vec::new())
+            (VrrpProcess::start(worker_log, states, listeners.vrrp, heritage.rollback_socket()?)?, Vec::new())
         } else {
             let predecessor = Predecessor::find(states.as_ref(), inventory.as_ref());
             let resumed = predecessor.resumed(&config.model, kernel::now());
             let states = StateFile::create(states, &predecessor.records.resumed(&resumed))?;
-            let mut vrrp = VrrpProcess::start(worker_log, states, listeners.vrrp)?;
+            let mut vrrp = VrrpProcess::start(worker_log, states, listeners.vrrp, None)?;
             vrrp.settings = predecessor.clear_away(&config.model, &resumed);
             kernel::write_initial_contents(&config.model.track_files);
             (vrrp, resumed)

@@ -18,12 +18,15 @@ use nix::unistd::{Pid, dup2_stdout};
 use serde::{Deserialize, Serialize};
 
 use super::handover::Handover;
+use super::heritage::has_hung_up;
 use super::json;
 use crate::cli::exit;
 use crate::daemon::process::os::{self, Forked};
 use crate::daemon::process::role::{self, Role};
+use crate::daemon::process::signals::end_ourselves;
 use crate::daemon::process::{channel, exec};
 use crate::daemon::systemd;
+use crate::daemon::vrrp_worker::protocol::DISMISS_ROLLBACK;
 
 /// Time for this process to be there.
 const START: Duration = Duration::from_secs(5);
@@ -33,8 +36,6 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const SIGN: u16 = 1000;
 /// Time for this process to end.
 const LAST_BREATH: Duration = Duration::from_secs(1);
-/// That the other program serves, or that nobody is to.
-const DISMISSED: [u8; 1] = [1];
 
 /// Whom it waits for.
 #[derive(Debug, Serialize, Deserialize)]
@@ -62,7 +63,7 @@ pub(super) fn post(handover: &mut Handover, left: &mut exec::LeftOpen, version: 
 /// Ends the one at the other end: nobody has to go on in the place of this process. For systemd that is the service again.
 pub(super) fn dismiss(line: OwnedFd) {
     let mut line = UnixStream::from(line);
-    let told = line.set_read_timeout(Some(LAST_BREATH)).and_then(|()| line.write_all(&DISMISSED));
+    let told = line.set_read_timeout(Some(LAST_BREATH)).and_then(|()| line.write_all(&DISMISS_ROLLBACK));
     // Until it has told systemd, which listens to nobody else.
     drop(told.and_then(|()| line.read(&mut [0])));
 }
@@ -112,13 +113,18 @@ fn wait(mut line: UnixStream, letter: &[u8], successor: &Successor) -> io::Resul
             let is_dismissed = line.read(&mut [0]).is_ok_and(|read| read > 0);
             if is_dismissed {
                 systemd::is_served_by(successor.process.cast_unsigned());
+                return Ok(None);
             }
-            // After an order to end the worker does the rest, which sees that nobody is left.
-            return Ok((!is_dismissed && !is_to_end)
-                .then(|| format!("{} ended before it served", successor.version)));
+            if is_to_end {
+                // There may be no worker left to release the VIPs. The signal stays pending for the old version, which does.
+                end_ourselves();
+            }
+            return Ok(Some(format!("{} ended before it served", successor.version)));
         }
         if Instant::now() >= until {
             let _ = kill(process, Signal::SIGKILL);
+            // Its worker must find this process still waiting, or it would release the VIPs.
+            has_hung_up(&line.into(), LAST_BREATH);
             return Ok(Some(format!("{} did not serve in {} s", successor.version, PATIENCE.as_secs())));
         }
     }

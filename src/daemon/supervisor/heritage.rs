@@ -147,6 +147,11 @@ impl Heritage {
         self.before.open.fallback.is_some()
     }
 
+    /// A copy of the socket to the rollback process, if there is one.
+    pub(super) fn rollback_socket(&self) -> io::Result<Option<OwnedFd>> {
+        self.before.open.fallback.map(|number| self.copy(number)).transpose()
+    }
+
     /// Nobody needs to go on in the place of this process any more.
     pub(super) fn dismiss_fallback(&mut self) {
         let line = self.before.open.fallback.take().and_then(|number| self.open.remove(&number));

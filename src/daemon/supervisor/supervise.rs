@@ -318,7 +318,7 @@ impl Supervisor<'_> {
                 self.vrrp.has_served = true;
                 if let Some(heritage) = self.heritage.take() {
                     // The worker first: until it is confirmed, it leaves the VIPs to the rollback process if this one dies.
-                    self.vrrp.child.order(&Order::Stay);
+                    self.vrrp.confirm_upgrade();
                     // Not before: it would give the table up if this program ended.
                     self.checkers.start().into_iter().for_each(|wanted| self.serve(wanted));
                     heritage.tell();
@@ -471,7 +471,7 @@ impl Supervisor<'_> {
         if !self.vrrp.has_served && !self.has_fallback() {
             systemd::extend(heartbeat::PATIENCE_AT_START);
         }
-        self.vrrp.run(&self.current, past, &self.duties, self.balanced.clone(), self.has_fallback());
+        self.vrrp.run(&self.current, past, &self.duties, self.balanced.clone());
         self.write_inventory();
     }
 

@@ -29,6 +29,8 @@ pub(in crate::daemon) struct VrrpProcess {
     log: LogSettings,
     /// By which it hears of BFD sessions.
     sessions: OwnedFd,
+    /// The socket to the rollback process while an upgrade is unconfirmed. Each worker gets a copy.
+    rollback: Option<OwnedFd>,
     pub(in crate::daemon) child: Child<Order, Report>,
     /// For a look whether it hangs, which it puts off while it does not: nobody is woken in vain.
     pub(in crate::daemon) next_look: DeadlineTimer,
@@ -55,12 +57,14 @@ impl VrrpProcess {
         log: LogSettings,
         states: StateFile,
         sessions: OwnedFd,
+        rollback: Option<OwnedFd>,
     ) -> io::Result<Self> {
         let next_look = DeadlineTimer::new()?;
-        let child = spawn(&log, &states, &sessions, &next_look)?;
+        let child = spawn(&log, &states, &sessions, &next_look, rollback.as_ref())?;
         Ok(Self {
             log,
             sessions,
+            rollback,
             child,
             next_look,
             restarts: Restarts::default(),
@@ -76,19 +80,23 @@ impl VrrpProcess {
 
     /// Starts another one in the place of one that is dead.
     pub(in crate::daemon) fn start_another(&mut self) -> io::Result<()> {
-        self.child = spawn(&self.log, &self.states, &self.sessions, &self.next_look)?;
+        self.child = spawn(&self.log, &self.states, &self.sessions, &self.next_look, self.rollback.as_ref())?;
         Ok(())
     }
 
-    /// Lets it run this, where a predecessor left off if there was one, and as operators have ordered. One `on_trial` leaves
-    /// everything to others if this process ends before [`Order::Stay`].
+    /// Confirms an upgrade: the worker no longer leaves the VIPs to the rollback process if the supervisor dies.
+    pub(in crate::daemon) fn confirm_upgrade(&mut self) {
+        self.child.order(&Order::Stay);
+        self.rollback = None;
+    }
+
+    /// Sends the worker its configuration, the state of its predecessor, and the administrative states.
     pub(in crate::daemon) fn run(
         &mut self,
         config: &StoredConfig,
         past: Vec<Past>,
         duties: &Duties,
         balanced: Balanced,
-        on_trial: bool,
     ) {
         let (settings, proven) = (self.settings.clone(), self.proven.clone());
         let config = config.config.clone();
@@ -102,7 +110,6 @@ impl VrrpProcess {
             duties,
             unmanaged,
             balanced,
-            on_trial,
             takeover_file,
             is_stopping,
         }));
@@ -240,8 +247,11 @@ fn spawn(
     states: &StateFile,
     sessions: &OwnedFd,
     next_look: &DeadlineTimer,
+    rollback: Option<&OwnedFd>,
 ) -> io::Result<Child<Order, Report>> {
     states.reset_sign()?;
     let (role, output) = (Role::Worker(log.clone()), Stdio::from(states.share()?));
-    Child::start_with("VRRP", &role, output, &[sessions.as_fd(), next_look.as_fd()])
+    let mut enclosed = vec![sessions.as_fd(), next_look.as_fd()];
+    enclosed.extend(rollback.map(AsFd::as_fd));
+    Child::start_with("VRRP", &role, output, &enclosed)
 }

@@ -17,6 +17,7 @@ pub(super) mod protocol;
 mod quiet;
 mod reload;
 mod reports;
+mod rollback;
 mod row;
 mod spare_memory;
 pub(super) mod state_file;

@@ -16,7 +16,11 @@ impl Worker {
             Order::Look(first) => self.report_statuses(first),
             Order::Steer(order) => self.handle(Event::Steer(order)),
             Order::Stop => self.stop("ordered by the supervisor"),
-            Order::Stay => self.on_trial = false,
+            Order::Stay => {
+                if let Some(rollback) = self.rollback.take() {
+                    rollback.dismiss();
+                }
+            }
             Order::Run(..) => warn!("told to run while running"),
         }
     }

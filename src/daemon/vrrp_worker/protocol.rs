@@ -226,20 +226,21 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) unmanaged: Unmanaged,
     /// As [`Order::Balanced`].
     pub(in crate::daemon) balanced: Balanced,
-    /// If the supervisor ends before [`Order::Stay`] the program before it goes on with what is there.
-    pub(in crate::daemon) on_trial: bool,
     /// Where the state of takeovers is saved for successors.
     pub(in crate::daemon) takeover_file: Option<RunFile>,
     /// The predecessor died during a shutdown, and [`Order::Stop`] follows.
     pub(in crate::daemon) is_stopping: bool,
 }
 
+/// Tells the rollback process of an upgrade to exit. It may run another version, so this must not change.
+pub(in crate::daemon) const DISMISS_ROLLBACK: [u8; 1] = [1];
+
 /// From the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) enum Order {
     /// The first message.
     Run(Start),
-    /// Nobody else goes on if the supervisor ends: everything is given up then.
+    /// Confirms an upgrade. From now on the worker shuts down in order if the supervisor dies.
     Stay,
     /// Run this from now on.
     Reload(PackedConfig),

@@ -14,6 +14,7 @@ use super::privileges;
 use super::protocol::{Order, Report, Start, WorkerConfig, listeners};
 use super::quiet::HELD_UP;
 use super::reload::{self, Unpacked};
+use super::rollback::Rollback;
 use super::spare_memory::SpareMemory;
 use super::state_file::StateWriter;
 use super::takeover_file::TakeoverFile;
@@ -55,7 +56,9 @@ pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
 }
 
 async fn work(log: Option<HeldLog>) -> io::Result<()> {
-    let enclosed = os::take_descriptors(io::stdin())?;
+    let mut enclosed = os::take_descriptors(io::stdin())?;
+    // A third descriptor is passed only during an upgrade.
+    let rollback = if enclosed.len() > 2 { enclosed.pop().map(Rollback::new) } else { None };
     let [sessions, alarm]: [OwnedFd; 2] = enclosed.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
     let (sessions, alarm) = (Listener::new(sessions)?, OthersAlarm::new(alarm));
     let socket = role::supervisor()?;
@@ -68,6 +71,7 @@ async fn work(log: Option<HeldLog>) -> io::Result<()> {
         // Nothing has been reported yet. A supervisor that is gone needs no reason.
         drop(channel::write(&mut last_words, &Report::CannotBegin(error.to_string())));
     })?;
+    worker.rollback = rollback;
     worker.run(&mut orders).await?;
     worker.finish().await;
     Ok(())
@@ -95,8 +99,8 @@ pub(super) struct Worker {
     pub(super) log: Option<HeldLog>,
     /// More of them than a turn takes.
     pub(super) has_lines: bool,
-    /// Another program goes on with what is there if the supervisor ends now.
-    pub(super) on_trial: bool,
+    /// Set until the supervisor confirms an upgrade.
+    pub(super) rollback: Option<Rollback>,
     /// When what is done at the moment was due, if it was.
     pub(super) due: Option<Instant>,
     /// How late adverts were.
@@ -137,18 +141,8 @@ impl Worker {
         sessions: Listener,
         alarm: OthersAlarm,
     ) -> io::Result<Self> {
-        let Start {
-            config,
-            past,
-            settings,
-            proven,
-            duties,
-            unmanaged,
-            balanced,
-            on_trial,
-            takeover_file,
-            is_stopping,
-        } = start;
+        let Start { config, past, settings, proven, duties, unmanaged, balanced, takeover_file, is_stopping } =
+            start;
         let (mut config, fingerprints) = (config.unpack(), config.instances.fingerprints());
         config.model.trust(&proven);
         os::apply("vrrp", &config.model.global.process.of_worker());
@@ -184,7 +178,7 @@ impl Worker {
             dumps: DumpWriter::default(),
             log,
             has_lines: false,
-            on_trial,
+            rollback: None,
             due: None,
             delays: AdvertDelays::default(),
             changes: Vec::new(),
@@ -295,7 +289,7 @@ impl Worker {
                     self.report(Report::NotReloaded(reason.to_owned()));
                 }
                 Wake::Stop(why) => self.stop(why),
-                Wake::Alone if self.on_trial => {
+                Wake::Alone if self.rollback.as_ref().is_some_and(Rollback::is_waiting) => {
                     return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the supervisor is gone"));
                 }
                 Wake::Alone => {
