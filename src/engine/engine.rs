@@ -285,6 +285,7 @@ impl Engine {
             }
             Event::RoutingGone(lost) => self.routing_lost(now, &lost, out),
             Event::ScriptStarted(id) => self.script_started(now, id),
+            Event::ScriptPostponed(id) => self.script_postponed(now, id, out),
             Event::ScriptEnded(id, outcome) => self.script_ended(now, id, outcome, out),
             Event::ServiceCalled(id, result) => self.service_called(now, id, result),
             Event::StoreAnswered(answer) => self.store_answered(now, answer),

@@ -59,6 +59,8 @@ pub enum Event<'a> {
     RoutingGone(Box<Routing>),
     /// The process of a run is there: its time counts from now.
     ScriptStarted(ScriptId),
+    /// A run of a check could not be started, because the host is out of PIDs, memory or file descriptors.
+    ScriptPostponed(ScriptId),
     /// A run of a check ended.
     ScriptEnded(ScriptId, Outcome),
     /// A call of the agent of a service or of a node has ended.

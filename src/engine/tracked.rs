@@ -128,6 +128,15 @@ impl Engine {
         }
     }
 
+    pub(super) fn script_postponed(&mut self, now: Instant, id: ScriptId, out: &mut Vec<Action>) {
+        self.check_turns.ended(now, id);
+        let Some(&check) = self.index.checks.get(&id) else { return };
+        self.order_check(now, check, out, |check, _| {
+            check.postpone(now);
+            false
+        });
+    }
+
     /// A few of those that are due; the deadline stays where it is while there are more.
     pub(super) fn checks_due(&mut self, now: Instant, out: &mut Vec<Action>) {
         for _ in 0..CheckTurns::AT_A_TIME {

@@ -21,6 +21,7 @@ use super::starter::Starter;
 use super::{ScriptPermission, ScriptPermissions};
 use crate::config::model::{Test, VrrpScript};
 use crate::engine::ScriptId;
+use crate::resources::{blocking, shortage};
 use crate::track::{Outcome, Signal};
 use crate::units::any_bytes::path_of;
 
@@ -29,6 +30,8 @@ use crate::units::any_bytes::path_of;
 pub enum Progress {
     /// Its process is there.
     Started(ScriptId),
+    /// The host lacks the resources to start it, so it has no outcome.
+    Postponed(ScriptId),
     /// It is over.
     Ended(ScriptId, Outcome),
 }
@@ -110,8 +113,9 @@ impl Runner {
                 (id, outcome)
             });
         } else if let Test::Readable(path) = &script.test {
-            let path = path.clone();
-            self.ended.spawn_blocking(move || (id, Ok(readable(&path))));
+            let (path, name) = (path.clone(), script.name.clone());
+            let opened = async { blocking::try_spawn(move || readable(&path))?.await };
+            self.ended.spawn(async move { (id, opened.await.map_err(|error| NotStarted { name, error })) });
         }
         self.runs.insert(id, group);
     }
@@ -150,24 +154,31 @@ impl Runner {
                     // A task that panicked or was cancelled has no outcome; none of ours does either.
                     let Ok((id, ended)) = ended else { continue };
                     self.runs.remove(&id);
-                    return Progress::Ended(id, self.outcome_of(id, ended));
+                    return self.progress_of(id, ended);
                 }
             }
         }
     }
 
-    /// Tells once why a check cannot be started, however often that is tried.
-    fn outcome_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Outcome {
+    /// Logs why a check cannot be started, without repeating that for every attempt.
+    fn progress_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Progress {
         match ended {
             Ok(outcome) => {
                 self.told.remove(&id);
-                outcome
+                Progress::Ended(id, outcome)
+            }
+            Err(NotStarted { name, error }) if shortage::is_shortage(&error) => {
+                shortage::report(
+                    format_args!("Cannot start track script {name}, keeping its last result"),
+                    &error,
+                );
+                Progress::Postponed(id)
             }
             Err(NotStarted { name, error }) => {
                 if self.told.insert(id) {
                     warn!("Track script {name} cannot be started: {error}");
                 }
-                Outcome::NotStarted
+                Progress::Ended(id, Outcome::NotStarted)
             }
         }
     }
@@ -251,11 +262,14 @@ pub(super) fn outcome(status: ExitStatus) -> Outcome {
     }
 }
 
-/// Opens without waiting: a FIFO without a writer must not hold us up.
-fn readable(path: &str) -> Outcome {
+/// Checks that a file can be opened, without blocking on a FIFO that has no writer. Fails only in a resource shortage.
+fn readable(path: &str) -> io::Result<Outcome> {
     let mut options = OpenOptions::new();
     let opened = options.read(true).custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY).open(path_of(path));
-    Outcome::Exited(i32::from(opened.is_err()))
+    match opened {
+        Err(error) if shortage::is_shortage(&error) => Err(error),
+        opened => Ok(Outcome::Exited(i32::from(opened.is_err()))),
+    }
 }
 
 #[cfg(test)]

@@ -16,6 +16,8 @@ const INSIST: Duration = Duration::from_secs(10);
 /// Whoever notices so much too late that the time of a run is over did not run itself: the end of the run may wait to be
 /// heard.
 const STALLED: Duration = Duration::from_millis(50);
+/// Maximum delay before a run that could not be started for lack of resources is retried.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How one run of a check ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,6 +185,12 @@ impl Check {
             Some(_) => self.result(outcome),
             None => false,
         }
+    }
+
+    /// The host lacks the resources to start the run. That is no result: the verdict and the `rise` and `fall` counts stay.
+    pub fn postpone(&mut self, now: Instant) {
+        self.run = None;
+        self.next_run = self.next_run.min(now + RETRY_INTERVAL);
     }
 
     /// The check is no longer wanted.
@@ -353,6 +361,19 @@ mod tests {
     fn death_by_signal_and_failure_to_start_are_failures() {
         for outcome in [Outcome::Killed(9), Outcome::NotStarted, Outcome::Exited(127)] {
             assert_eq!(run(&mut check(script(1, 1)), outcome), Verdict::Down, "{outcome:?}");
+        }
+    }
+
+    #[test]
+    fn a_postponed_run_is_no_result_and_is_retried_within_a_second() {
+        let mut check = check(script(1, 1));
+        assert_eq!(run(&mut check, OK), Verdict::Up);
+        for _ in 0..10 {
+            let (now, mut out) = (check.deadline(), Vec::new());
+            assert!(!check.due(now, &mut out));
+            assert_eq!(out, [ScriptAction::Run { first: false }]);
+            check.postpone(now);
+            assert_eq!((check.verdict(), check.deadline()), (Verdict::Up, now + RETRY_INTERVAL));
         }
     }
 

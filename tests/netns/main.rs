@@ -83,6 +83,7 @@ mod service;
 mod service_commands;
 mod services;
 mod shared;
+mod shortages;
 mod side_effects;
 mod signals;
 mod snmp;

@@ -106,6 +106,7 @@ impl Worker {
                 (interface, claim) = claims.next() => Ok(Wake::Event(Event::Claimed(interface, claim))),
                 progress = scripts.next() => Ok(Wake::Event(match progress {
                     Progress::Started(id) => Event::ScriptStarted(id),
+                    Progress::Postponed(id) => Event::ScriptPostponed(id),
                     Progress::Ended(id, outcome) => Event::ScriptEnded(id, outcome),
                 })),
                 event = agents.next() => Ok(match event {
