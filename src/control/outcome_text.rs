@@ -50,6 +50,7 @@ fn is_done(ending: &Ending) -> bool {
         | Ending::NobodyCame(..)
         | Ending::NoStore
         | Ending::NoGrant(_)
+        | Ending::Unmanaged(_)
         | Ending::StaysBackup(..)
         | Ending::Fenced(
             _,
@@ -103,7 +104,7 @@ fn sentence(name: &str, ending: &Ending) -> String {
                     "Fix the service and try again, or add --force to risk running it on both nodes"
                 }
                 Abort::NoPeer => "Check that vrrpd runs on the other node and is not in FAULT or maintenance",
-                Abort::PeerFailed(_) => "`vrrpd status` on that node shows the cause",
+                Abort::PeerFailed(_) | Abort::PeerStalled(_) => "`vrrpd status` on that node shows the cause",
             };
             format!("{name}: {}. The command was undone: {state}. {advice}.", abort_text(abort))
         }
@@ -141,6 +142,10 @@ fn sentence(name: &str, ending: &Ending) -> String {
         Ending::NoGrant(error) => format!(
             "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
              --force` releases the VIP anyway"
+        ),
+        Ending::Unmanaged(service) => format!(
+            "{name}: still MASTER, because service {service} is unmanaged. Run `vrrpd service {service} manage` first, or add \
+             --force to stop it anyway"
         ),
         Ending::NoStore => format!(
             "{name}: the store does not answer, and without it no other node takes over; `vrrpd maintenance on {name} --force` \
@@ -200,6 +205,11 @@ fn abort_text(abort: &Abort) -> String {
         Abort::StopFailed(error) => stop_error_text(error.as_ref()),
         Abort::StopTimedOut => "the services did not stop within their timeouts".to_owned(),
         Abort::NoPeer => "no other node took over".to_owned(),
+        Abort::PeerStalled(peer) => {
+            format!(
+                "{peer} advertises as MASTER, but has not announced the VIP within the timeouts of its services"
+            )
+        }
         Abort::PeerFailed(peer) => {
             format!(
                 "{peer} took over, but released the VIP or stopped advertising before its services had started"

@@ -64,6 +64,11 @@ impl PeerWatch {
         received(ClaimKind::Ready) || (vip_is_last && received(ClaimKind::Announcement))
     }
 
+    /// Whether the advertising peer has announced a VIP at all.
+    pub(super) fn has_announcement(&self) -> bool {
+        self.announced.iter().any(|(_, kind)| matches!(kind, ClaimKind::Announcement | ClaimKind::Ready))
+    }
+
     /// The peer that failed last.
     pub(super) fn last_failed(&self) -> Option<IpAddr> {
         self.failed.last().copied()

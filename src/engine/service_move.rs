@@ -15,7 +15,7 @@ use super::peer_watch::{PeerChange, PeerWatch};
 use super::readiness::needs_readiness_announcement;
 use super::steering::{Ending, Ordered};
 use super::takeovers::Guarded;
-use crate::config::model::{OnFail, VrrpService};
+use crate::config::model::{OnFail, Transport, VrrpService};
 use crate::takeover::{Failure, ServiceState, ServiceStatus, Task};
 use crate::units::Instant;
 use crate::vrrp::{Duty, State};
@@ -43,6 +43,8 @@ pub enum Abort {
     NoPeer,
     /// This peer took over, but released the VIP or stopped advertising before its services had started.
     PeerFailed(IpAddr),
+    /// This peer advertises, but has not announced the VIP within the timeouts of its services.
+    PeerStalled(IpAddr),
 }
 
 /// The state of one command.
@@ -221,6 +223,8 @@ impl Engine {
             Some(PeerChange::Exhausted) | None => {}
         }
         let is_confirmed = self.is_confirmed(watch, members);
+        // A peer keeps advertising without the VIP if a failed start is followed by a failed stop.
+        let is_stalled = !watch.has_announcement() && self.expects_announcement(members);
         let is_late = now >= one.until;
         let Some((peer, _)) = master.filter(|_| change != Some(PeerChange::Exhausted)) else {
             if master.is_none() && !is_late {
@@ -235,7 +239,14 @@ impl Engine {
         if !(is_late || (is_confirmed && self.is_clear(members))) {
             return None;
         }
+        if is_stalled && !one.is_final() {
+            self.set_duty(now, members, Ordered::default(), out);
+            return Some(Ending::Undone(Abort::PeerStalled(peer), false));
+        }
         self.set_duty(now, members, one.then.clone(), out);
+        if is_stalled {
+            return Some(Ending::ForcedOut(Abort::PeerStalled(peer)));
+        }
         let way_back = self.way_back(members, one.then.duty);
         Some(if is_confirmed {
             Ending::HandedOver(master, now.since(one.since), way_back)
@@ -256,7 +267,7 @@ impl Engine {
                 Abort::StopFailed(_) | Abort::StopTimedOut => {
                     warn!("({name}) handover aborted: a service failed to stop; staying MASTER");
                 }
-                Abort::PeerFailed(peer) => {
+                Abort::PeerFailed(peer) | Abort::PeerStalled(peer) => {
                     warn!(
                         "({name}) handover aborted: {peer} did not start its services; taking the VIP back"
                     );
@@ -273,6 +284,21 @@ impl Engine {
             let vip_is_last = !needs_readiness_announcement(guard.takeover.settings());
             guard.members.iter().any(|slot| watch.is_confirmed(self.routers[*slot].id, vip_is_last))
         })
+    }
+
+    /// Whether a peer's gratuitous ARP or NA for `members` must reach this node. Unicast VRRP is common on networks without
+    /// broadcast.
+    fn expects_announcement(&self, members: &[usize]) -> bool {
+        members.iter().map(|slot| &self.routers[*slot].instance).any(|instance| {
+            matches!(instance.settings().transport, Transport::Multicast { .. })
+                && !instance.announceable().is_empty()
+        })
+    }
+
+    /// An unmanaged service of `members`. The node could not start it again if the move failed.
+    pub(super) fn unmanaged_service(&self, members: &[usize]) -> Option<String> {
+        let mut statuses = self.guards_of(members).flat_map(|guard| guard.takeover.statuses());
+        statuses.find(|status| !status.is_managed).map(|status| status.name)
     }
 
     /// The takeovers of `members` that have at least one service.

@@ -152,6 +152,8 @@ pub enum Ending {
     NoStore,
     /// etcd would not grant a peer the lease, for this reason, so nothing was changed.
     NoGrant(String),
+    /// Nothing was begun, because this service is unmanaged.
+    Unmanaged(String),
     /// It is in maintenance, and this one serves.
     InMaintenance(Heard),
     /// It takes part again: its priority, whether it takes over from a worse master, and who serves.

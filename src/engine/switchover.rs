@@ -90,10 +90,13 @@ impl Engine {
         then: Duty,
         out: &mut Vec<Action>,
     ) -> Option<Ending> {
-        // `switchover --force` overrides only a failed stop. `maintenance --force` also leaves the VIP to no node.
+        // `switchover --force` overrides a failed stop and an unmanaged service. `maintenance --force` also leaves the VIP to no node.
         let is_final = force && then == Duty::Maintenance;
         if !is_final && self.is_bound_to(members) {
             return Some(Ending::NoStore);
+        }
+        if !force && let Some(service) = self.unmanaged_service(members) {
+            return Some(Ending::Unmanaged(service));
         }
         if !is_final && let Some(error) = self.grant_error(members) {
             return Some(Ending::NoGrant(error));

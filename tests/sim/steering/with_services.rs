@@ -286,11 +286,27 @@ fn a_third_node_completes_the_move_when_the_second_fails() {
 
 #[test]
 fn without_a_confirmation_the_command_waits_out_the_timeouts_and_reports_that() {
-    let mut cluster = Cluster::new(2, plain);
+    let unicast = |node, priority| {
+        let lines = format!("{NOPREEMPT} unicast_peer {{\n  198.51.100.{}\n }}\n", 2 - node);
+        model(&(instance("VI", 51, "eth0", priority, &lines) + SERVICES))
+    };
+    let mut cluster = Cluster::new(2, unicast);
     cluster.lan.network.drops_announcements = true;
     let reply = cluster.run(0, MAINTENANCE);
     assert!(reply.succeeded && reply.text.contains("did not arrive") && reply.took > secs(12), "{reply:?}");
     assert_eq!(cluster.active(), Some(1));
+}
+
+#[test]
+fn a_peer_that_advertises_but_can_neither_start_nor_stop_is_not_reported_as_success() {
+    let mut cluster = Cluster::new(2, plain);
+    cluster.lan.set_agent(1, "fs", Start, Habit::Fails).unwrap();
+    cluster.lan.set_agent(1, "fs", Stop, Habit::Fails).unwrap();
+    let reply = cluster.run(0, MAINTENANCE);
+    assert!(!reply.succeeded && reply.text.contains("has not announced the VIP"), "{reply:?}");
+    cluster.lan.set_agent(1, "fs", Stop, Habit::Works).unwrap();
+    cluster.lan.run_for(secs(70));
+    assert_eq!(cluster.active(), Some(0), "the maintenance was undone");
 }
 
 #[test]
