@@ -67,10 +67,12 @@ pub(super) struct Service {
     call: Option<Call>,
     monitor_at: Option<Instant>,
     retry: Option<Retry>,
-    /// The start in progress must be followed by a restart.
-    is_start_outdated: bool,
+    /// It must be stopped once, even if a start or probe in progress finds it running.
+    needs_restart: bool,
     /// It counts as running because of a probe, not because of a start.
     is_found_running: bool,
+    /// It counts as stopped only so that it gets started: its agent may have no `monitor` to tell.
+    is_assumed_stopped: bool,
     is_managed: bool,
     failures: ServiceFailures,
 }
@@ -83,8 +85,9 @@ impl Service {
             call: None,
             monitor_at: None,
             retry: (condition == Condition::Unclean).then_some(Retry::ProbeAt(Instant::ZERO)),
-            is_start_outdated: false,
+            needs_restart: false,
             is_found_running: false,
+            is_assumed_stopped: false,
             is_managed: true,
             failures: ServiceFailures::default(),
         }
@@ -112,6 +115,7 @@ impl Service {
     pub(super) fn saved_condition(&self) -> Condition {
         match self.call.as_ref().map(Call::task) {
             Some(Task::Start | Task::Stop) if !self.is_unclean() => Condition::Unknown,
+            _ if self.is_assumed_stopped => Condition::Unknown,
             _ => self.condition,
         }
     }
@@ -151,7 +155,7 @@ impl Service {
         match self.condition {
             Condition::Unknown | Condition::Running | Condition::Broken => true,
             Condition::Unclean => self.retry == Some(Retry::Stop),
-            Condition::Stopped => false,
+            Condition::Stopped => self.is_assumed_stopped,
         }
     }
 
@@ -162,7 +166,7 @@ impl Service {
 
     /// Whether it is running, might be, or is being started.
     pub(super) fn may_run(&self) -> bool {
-        self.condition != Condition::Stopped || self.call.is_some()
+        self.condition != Condition::Stopped || self.is_assumed_stopped || self.call.is_some()
     }
 
     /// When the next retry is due. An inactive node retries only failed stops.
@@ -208,7 +212,6 @@ impl Service {
     /// Waits for an agent that has been running since `since`.
     pub(super) fn adopt(&mut self, id: CallId, task: Task, since: Instant) {
         self.monitor_at = None;
-        self.is_start_outdated = false;
         self.call = Some(Call::new(id, task, since, &self.settings));
     }
 
@@ -226,6 +229,9 @@ impl Service {
         self.call.take_if(|call| call.is_postponed() && matches!(call.task(), Task::Start | Task::Monitor));
         if self.is_unclean() {
             self.retry = Some(if is_active { Retry::ProbeAt(now) } else { Retry::Stop });
+        } else if !is_active && !self.is_managed && self.condition == Condition::Stopped {
+            // The operator may have started it.
+            self.condition = Condition::Unknown;
         } else if self.is_retrying() && self.condition == Condition::Stopped {
             // The next takeover starts it in its place in the list again.
             self.failures.is_failed = false;
@@ -234,7 +240,7 @@ impl Service {
 
     /// Has the service stopped and started again, without counting a failure.
     pub(super) fn mark_for_restart(&mut self) {
-        self.is_start_outdated = true;
+        self.needs_restart = self.may_run();
         if self.is_running() {
             self.condition = Condition::Broken;
         }
@@ -340,9 +346,6 @@ impl Service {
             (Task::Start, Verdict::Success) => {
                 info!("({takeover}) service {name} runs");
                 self.set_condition(Condition::Running);
-                if self.is_start_outdated {
-                    self.mark_for_restart();
-                }
             }
             (Task::Stop, Verdict::Success) => {
                 info!("({takeover}) service {name} has stopped");
@@ -357,6 +360,8 @@ impl Service {
                 error!("({takeover}) service {name} does not stop: it may still run here ({failure})");
                 self.record(failure);
                 self.condition = Condition::Unclean;
+                self.needs_restart = false;
+                self.is_assumed_stopped = false;
                 self.retry = Some(Retry::ProbeAt(self.failures.backoff.record_failure(now)));
                 self.failures.is_failed |= context.is_active && self.settings.on_fail == OnFail::Retry;
                 return if self.is_retrying() { Effect::None } else { Effect::StopFailed };
@@ -395,6 +400,7 @@ impl Service {
             // `start` is idempotent.
             _ if !has_monitor && context.is_active => {
                 self.set_condition(Condition::Stopped);
+                self.is_assumed_stopped = true;
             }
             Verdict::Failed(failure) | Verdict::FailedHard(failure) if has_monitor => {
                 warn!("({takeover}) the probe of service {name} failed, so it will be stopped ({failure})");
@@ -408,8 +414,12 @@ impl Service {
     }
 
     fn set_condition(&mut self, condition: Condition) {
+        self.needs_restart &= condition != Condition::Stopped;
+        let condition =
+            if condition == Condition::Running && self.needs_restart { Condition::Broken } else { condition };
         self.condition = condition;
         self.is_found_running = false;
+        self.is_assumed_stopped = false;
         self.retry = None;
         self.failures.is_failed &= condition != Condition::Running;
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use super::failures::Failures;
 use super::service::{Context, Effect, Service, ServiceFailures};
@@ -55,8 +55,8 @@ pub struct Takeover {
     services: Vec<Service>,
     /// Services that a reload removed or changed, and that may still run.
     former: Vec<Former>,
-    /// [`VrrpService::number`] of each former service whose stop failed. It stays until the same service is configured again
-    /// and found stopped.
+    /// [`VrrpService::number`] of each former service whose stop failed. It stays until a cleanup, or until the same service
+    /// is configured again and found stopped.
     left_running: Vec<u64>,
     /// The VIPs are assigned, if the node is MASTER.
     is_open: bool,
@@ -306,6 +306,12 @@ impl Takeover {
         let index = self.position(name)?;
         self.services[index].clean_up(now);
         self.failures.forget_service(name);
+        if !std::mem::take(&mut self.left_running).is_empty() {
+            warn!(
+                "({}) cleanup: assuming that the removed services whose stop failed are no longer running",
+                self.settings.name
+            );
+        }
         if !self.services.iter().any(|service| service.is_failed() && !service.is_retrying()) {
             self.failures.lift_penalties();
         }
@@ -440,6 +446,13 @@ impl Takeover {
             return Some(self.call(index, Task::Probe));
         }
         let is_active = self.is_active();
+        if is_active
+            && self.unmanaged().next().is_some()
+            && self.former.iter().any(|one| one.service.needs_stop())
+        {
+            // A reload takes effect after the manual work, and the VIPs stay until then.
+            return None;
+        }
         let is_left = |service: &Service| {
             if is_active {
                 !service.is_retrying() && service.condition() != Condition::Stopped
@@ -489,8 +502,6 @@ impl Takeover {
         let index = self.former.len() - 1;
         if !last.service.needs_stop() {
             Some(Step::DropFormer)
-        } else if self.is_active() && self.unmanaged().next().is_some() {
-            None
         } else if self.is_open && self.former.iter().any(|former| former.is_above) {
             Some(Step::SetOpen(false))
         } else if last.service.is_unknown() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd::config::model::Model;
 use vrrpd::engine::ServiceAction::{Cleanup, Manage, Restart, Unmanage};
-use vrrpd::engine::{Remark, ServiceAction, ServiceOutcome, Steer, Steered, TakeoverStatus, Task};
+use vrrpd::engine::{Ending, Remark, ServiceAction, ServiceOutcome, Steer, Steered, TakeoverStatus, Task};
 use vrrpd::simulate::{Habit, History, Lan, wire};
 use vrrpd::takeover::{self, ServiceState, ServiceStatus};
 use vrrpd::units::Instant;
@@ -269,4 +269,28 @@ fn a_service_that_a_reload_removes_is_managed_when_it_returns() {
     }
     cluster.lan.upgrade(0).unwrap();
     assert!(cluster.service(0, "app").is_managed);
+}
+
+#[test]
+fn a_reload_that_changes_a_service_keeps_the_vip_until_the_manual_work_has_ended() {
+    let mut cluster = Cluster::new(1);
+    cluster.command(0, "app", Unmanage);
+    cluster.lan.reload(0, configuration(200, &SERVICES.replacen("/agent", "/other", 1))).unwrap();
+    cluster.lan.run_for(MONITOR_ROUND);
+    assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
+    cluster.command(0, "app", Manage);
+    cluster.lan.run_for(MONITOR_ROUND);
+    assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
+}
+
+#[test]
+fn a_switchover_is_rejected_while_a_service_is_unmanaged() {
+    let mut cluster = Cluster::new(2);
+    cluster.command(0, "app", Unmanage);
+    let task = Task::SwitchOver { release: true };
+    cluster.lan.steer(0, Steer { number: 1, names: Vec::new(), task, remark: Arc::default() }).unwrap();
+    cluster.lan.run_for(MONITOR_ROUND);
+    let rejection = Steered::Ended(vec![("VI".into(), Ending::Unmanaged("app".to_owned()))]);
+    assert_eq!(cluster.lan.answers(0), [(1, rejection)]);
+    assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
 }
