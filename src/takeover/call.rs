@@ -88,6 +88,7 @@ impl Call {
         &mut self,
         now: Instant,
         service: &Arc<VrrpService>,
+        is_active: bool,
         out: &mut Vec<Order>,
     ) -> Option<Verdict> {
         let Some(relaunch_at) = self.relaunch_at else {
@@ -97,8 +98,8 @@ impl Call {
         if now < relaunch_at {
             return None;
         }
-        // A node in FAULT waits for its stops, so these cannot be postponed without a limit.
-        if self.task == Task::Stop && now.since(self.since) >= service.stop_timeout {
+        // A shutdown or a FAULT waits for these calls, so they cannot be postponed without a limit.
+        if (self.task == Task::Stop || !is_active) && now.since(self.since) >= self.task.timeout(service) {
             return Some(Verdict::Failed(self.failure(now, FailureCause::NotStarted, None)));
         }
         self.relaunch_at = None;

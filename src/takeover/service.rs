@@ -324,7 +324,8 @@ impl Service {
 
     /// Enforces the timeout of the call in progress.
     pub(super) fn poll(&mut self, now: Instant, context: Context<'_>, out: &mut Vec<Order>) -> Effect {
-        let verdict = self.call.as_mut().and_then(|call| call.poll(now, &self.settings, out));
+        let verdict =
+            self.call.as_mut().and_then(|call| call.poll(now, &self.settings, context.is_active, out));
         verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
     }
 
