@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -186,7 +186,12 @@ fn the_process_limit_of_the_script_user_does_not_fail_a_check() {
     let node = lab.place(1).start(Program::Subject, &configuration(&blocks, "track_script {\n check\n }"));
     lab.wait(LIMIT, "the node is MASTER", || node.has(VIP));
 
+    // The kernel compares the limit with the user's other processes, so there must be one.
+    let mut other =
+        Command::new("setpriv").args(["--reuid=daemon", "cat"]).stdin(Stdio::piped()).spawn().unwrap();
     set_limit(&node, "nproc=0");
     lab.wait(LIMIT, "the cause is logged", || node.said("out of PIDs") > 0);
     lab.holds(SHORTAGE, "the node is MASTER", || node.has(VIP));
+    drop(other.stdin.take());
+    other.wait().unwrap();
 }
