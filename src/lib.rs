@@ -132,6 +132,10 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
         daemon::let_signals_through();
         return ExitCode::from(script::script_role(args));
     }
+    if args.next_if(|word| word == script::SYSTEMD_ROLE).is_some() {
+        daemon::let_signals_through();
+        return ExitCode::from(script::systemd_role(args));
+    }
     if args.next_if(|word| word == daemon::CANDIDATE_ROLE[0]).is_some() {
         // See there.
         let _version = args.next();

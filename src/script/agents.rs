@@ -13,13 +13,13 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
-use super::ScriptPermission;
 use super::complaint::Complaint;
 use super::exit_reason::ExitReason;
 use super::orphan::Orphan;
 use super::runner::{heard_out, outcome};
 use super::spawn::Group;
 use super::starter::Starter;
+use super::{ScriptPermission, systemd};
 use crate::config::model::{Agent, VrrpService};
 use crate::resources::shortage;
 use crate::takeover::{CallId, CallResult, How, Order, RunningCall, Task};
@@ -247,20 +247,9 @@ fn not_started(label: &Label, error: &io::Error) -> CallResult {
 
 /// The program and arguments that perform `task` on `service`.
 pub fn agent_command(service: &VrrpService, task: Task) -> (PathBuf, Vec<String>) {
-    (service.agent.program(), words(service, task))
-}
-
-fn words(service: &VrrpService, task: Task) -> Vec<String> {
     match &service.agent {
-        Agent::Ocf { .. } | Agent::Program(_) => vec![task.to_string()],
-        Agent::Systemd(unit) => {
-            let verb = match task {
-                Task::Start => "start",
-                Task::Stop => "stop",
-                Task::Monitor | Task::Probe => "is-active",
-            };
-            [verb, "--quiet", "--", unit].map(str::to_owned).into()
-        }
+        Agent::Systemd(unit) => systemd::command(unit, task),
+        Agent::Ocf { .. } | Agent::Program(_) => (service.agent.program(), vec![task.to_string()]),
     }
 }
 

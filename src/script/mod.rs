@@ -19,6 +19,7 @@ mod role;
 mod runner;
 mod spawn;
 mod starter;
+mod systemd;
 
 pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
 pub use complaint::STDERR_MODE;
@@ -32,5 +33,6 @@ pub use role::{SCRIPT_ROLE, script_role};
 pub use runner::{Progress, Runner};
 pub(crate) use spawn::{Group, Leader};
 pub(crate) use starter::Starter;
+pub use systemd::{SYSTEMD_ROLE, release_units, systemd_role};
 
 pub use crate::host::{AccountError, Identity};

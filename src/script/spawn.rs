@@ -24,7 +24,7 @@ use crate::units::any_bytes::word_of;
 /// Runs files that are no executable format of the kernel.
 pub(super) const SHELL: &str = "/bin/sh";
 /// Ourselves, also after the file was replaced by an upgrade.
-const OWN_EXECUTABLE: &str = "/proc/self/exe";
+pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
 /// Variables that would steer a shell or the loader of another user's program.
 const DANGEROUS: [&str; 3] = ["IFS", "LD_PRELOAD", "LD_LIBRARY_PATH"];
 

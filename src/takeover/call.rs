@@ -14,9 +14,6 @@ const OCF_ERR_INSTALLED: i32 = 5;
 const OCF_ERR_CONFIGURED: i32 = 6;
 const OCF_NOT_RUNNING: i32 = 7;
 const OCF_DEGRADED: i32 = 190;
-/// Exit statuses of `systemctl is-active`.
-const UNIT_INACTIVE: i32 = 3;
-const UNIT_UNKNOWN: i32 = 4;
 
 /// Delay before a postponed call is attempted again.
 const RELAUNCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -135,11 +132,8 @@ impl Call {
             // Like Pacemaker, a probe takes these errors for "not running": what the agent misses is often provided by a
             // service earlier in the list. Other programs exit with 2 for an action that they do not know.
             (Task::Probe, _, OCF_NOT_RUNNING | OCF_ERR_INSTALLED)
-            | (Task::Probe, Agent::Ocf { .. }, OCF_ERR_ARGS)
-            | (Task::Probe, Agent::Systemd(_), UNIT_INACTIVE | UNIT_UNKNOWN) => Verdict::NotRunning,
-            (_, Agent::Ocf { .. } | Agent::Program(_), OCF_ERR_ARGS..=OCF_ERR_CONFIGURED) => {
-                Verdict::FailedHard(failure)
-            }
+            | (Task::Probe, Agent::Ocf { .. }, OCF_ERR_ARGS) => Verdict::NotRunning,
+            (_, _, OCF_ERR_ARGS..=OCF_ERR_CONFIGURED) => Verdict::FailedHard(failure),
             _ => Verdict::Failed(failure),
         }
     }

@@ -435,7 +435,7 @@ fn the_third_failure_in_time_is_the_last() {
 fn a_service_that_cannot_run_here_is_not_started_again() {
     let unit = Agent::Systemd("fs.service".to_owned());
     for (agent, status, starts) in
-        [(None, 1, true), (None, 2, false), (None, 6, false), (Some(unit), 3, true)]
+        [(None, 1, true), (None, 2, false), (None, 6, false), (Some(unit), 5, false)]
     {
         let mut settings = settings(&["fs"], &[]);
         agent.into_iter().for_each(|agent| Arc::make_mut(&mut settings.above[0]).agent = agent);

@@ -13,6 +13,7 @@ use crate::engine::Event;
 use crate::kernel;
 use crate::kernel::{FileFact, FileWatch, Ordered};
 use crate::resources::blocking::{self, Task};
+use crate::script::release_units;
 use crate::units::Instant;
 use crate::units::ordered::set_of;
 
@@ -73,6 +74,7 @@ impl Worker {
         self.fingerprints = fingerprints;
         self.executor.reload(permissions);
         self.executor.stores.tokens.follow(&model.takeovers);
+        release_units(&self.engine.model().takeovers, &model.takeovers);
         self.executor.watch_routing(&model);
         self.executor.firewall.reconfigure(&model.global.firewall);
         self.executor.set_receive_buffer(&model.global.netlink);
