@@ -57,7 +57,7 @@ UNITS = {
     "shell.socket": f"[Socket]\nListenStream=0.0.0.0:{SHELL_PORT}\nAccept=yes\nTriggerLimitBurst=0\n",
     "shell@.service": "[Service]\nExecStart=-/bin/sh\nStandardInput=socket\nLogLevelMax=notice\n",
     # The journal reaches the host through the console.
-    "../journald.conf": "[Journal]\nStorage=volatile\nForwardToConsole=yes\nMaxLevelConsole=info\n",
+    "../journald.conf": "[Journal]\nStorage=volatile\nForwardToConsole=yes\nMaxLevelConsole=debug\n",
 }
 
 
