@@ -20,6 +20,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 #[derive(Default)]
 pub(in crate::daemon) struct StoreCache {
     addresses: HostAddresses,
+    /// `addresses` has changed since it was saved.
+    is_unsaved: bool,
     /// By takeover name, with the settings under which etcd accepted the password.
     passwords: FxHashMap<String, (Arc<LeaseStore>, String)>,
     warnings: FxHashMap<String, Instant>,
@@ -38,11 +40,15 @@ impl StoreCache {
         Request { addresses, previous_password: accepted.map(|(_, password)| password.clone()), query }
     }
 
-    /// Returns the last known addresses of the host names that `takeovers` use, for the next worker.
-    pub(in crate::daemon) fn addresses(&self, takeovers: &[VrrpTakeover]) -> HostAddresses {
-        let hosts =
-            takeovers.iter().filter_map(|takeover| takeover.lease.as_ref()).flat_map(|store| &store.hosts);
-        hosts.filter_map(|host| Some((host.name.clone(), self.addresses.get(&host.name)?.clone()))).collect()
+    /// Returns the addresses of the host names that `takeovers` use, if any address has changed since the last call.
+    pub(in crate::daemon) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<HostAddresses> {
+        if !std::mem::take(&mut self.is_unsaved) {
+            return None;
+        }
+        let stores = || takeovers.iter().filter_map(|takeover| takeover.lease.as_ref());
+        self.addresses
+            .retain(|name, _| stores().flat_map(|store| &store.hosts).any(|host| host.name == *name));
+        Some(self.addresses.clone())
     }
 
     /// Starts with the addresses that the previous worker knew.
@@ -60,6 +66,7 @@ impl StoreCache {
         let list: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         info!("({takeover}) The etcd host {name} resolves to {}", list.join(", "));
         self.addresses.insert(name, addresses);
+        self.is_unsaved = true;
     }
 
     pub(in crate::daemon) fn record_password(

@@ -97,6 +97,7 @@ impl Worker {
 
     /// The addresses that a predecessor had by a lease stay until its end.
     pub(super) fn assume_leases(&mut self) {
+        self.executor.stores.cache.restore(self.takeover_file.etcd_addresses().clone());
         let known: Vec<_> = self.executor.states.leases().collect();
         if !known.is_empty() {
             self.handle(Event::Leases(known));
@@ -121,6 +122,9 @@ impl Worker {
     /// Saves the state of takeovers. Called before an agent is started, so that a successor knows of every call.
     pub(super) fn write_services(&mut self) {
         self.write_conditions();
+        if let Some(addresses) = self.executor.stores.cache.take_unsaved(&self.engine.model().takeovers) {
+            self.takeover_file.record_etcd_addresses(addresses);
+        }
         if let Some(takeovers) = self.engine.saved_takeovers() {
             self.takeover_file.save(takeovers);
         }

@@ -1,4 +1,4 @@
-//! The takeover file: running agents, failures and removed services, saved for the next worker.
+//! The takeover file: running agents, failures, removed services and addresses of etcd hosts, saved for the next worker.
 //!
 //! It is JSON beside the state file, whose fixed records cannot hold settings and exit reasons. It is replaced atomically, and
 //! only when its content changes.
@@ -10,6 +10,7 @@ use tracing::warn;
 
 use crate::daemon::process::procfs::ProcessId;
 use crate::daemon::process::run_files::RunFile;
+use crate::daemon::store_worker::protocol::HostAddresses;
 use crate::engine::SavedTakeover;
 use crate::takeover::CallId;
 
@@ -22,6 +23,9 @@ struct Content {
     takeovers: Vec<SavedTakeover>,
     /// The agent processes of the saved calls, once they have been started.
     processes: Vec<(CallId, ProcessId)>,
+    /// Lets a successor renew its leases during a resolver outage.
+    #[serde(default)]
+    etcd_addresses: HostAddresses,
 }
 
 /// The file and its current content.
@@ -65,6 +69,17 @@ impl TakeoverFile {
         self.content.processes.retain(|(call, _)| *call != id);
         self.content.processes.push((id, process));
         self.is_written &= !is_saved(&self.content.takeovers, id);
+    }
+
+    /// Returns the last known addresses of etcd's host names.
+    pub(super) fn etcd_addresses(&self) -> &HostAddresses {
+        &self.content.etcd_addresses
+    }
+
+    /// Records the addresses of etcd's host names for the next [`Self::save`].
+    pub(super) fn record_etcd_addresses(&mut self, addresses: HostAddresses) {
+        self.content.etcd_addresses = addresses;
+        self.is_written = false;
     }
 
     /// Writes the file if it is out of date. After an error the next call tries again.
