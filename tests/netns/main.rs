@@ -45,6 +45,8 @@ mod conformance;
 mod crashes;
 mod dbus;
 mod dumps;
+mod etcd_access;
+mod etcd_server;
 mod examples;
 mod failover;
 mod fences;

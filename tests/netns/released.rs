@@ -1,21 +1,24 @@
-//! Upgrades a running daemon from the released version to this build, and rolls it back.
+//! Compatibility with the released version: an upgrade with a rollback, and a lease that both versions share.
 //!
-//! The daemon has virtual servers, a BFD session, a lease, an instance in maintenance and a drained real server, so every
+//! The upgraded daemon has virtual servers, a BFD session, a lease, an instance in maintenance and a drained real server, so every
 //! stored format is written by one version and read by the other. `RELEASED_VRRPD` names the released binary; by default
-//! `tests/upgrade/released.sh` builds it. The test needs IPVS and runs itself under user-mode Linux.
+//! `tests/upgrade/released.sh` builds it. The upgrade test needs IPVS and runs itself under user-mode Linux.
 
 use std::env;
 use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
 
 use tempfile::TempDir;
 
+use crate::asked::ask;
 use crate::checks::executable;
+use crate::cluster::{self, ADDRESS};
+use crate::etcd_server::{self, Etcd};
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
@@ -45,7 +48,7 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     let site = Site::start(&released);
     let current = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
     let notifications = site.notifications();
-    let lease = site.lease();
+    let lease = site.etcd.lease();
     for (step, binary) in [("upgrade", current), ("rollback", &released), ("second upgrade", current)] {
         site.switch_to(binary);
         site.lab.holds(OBSERVATION, &format!("{step}: the VIPs are unchanged"), || {
@@ -54,7 +57,7 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
         });
         assert_eq!(site.node.place().times_removed(LEASED_VIP), 0, "{step}");
         assert_eq!(site.router.said("Entering Down"), 0, "{step}: the BFD session stays up");
-        assert_eq!(site.lease(), lease, "{step}: the lease is kept, not acquired again");
+        assert_eq!(site.etcd.lease(), lease, "{step}: the lease is kept, not acquired again");
         assert_eq!(site.notifications(), notifications, "{step}: no notify script runs");
         let status = site.command(&["status"]);
         assert!(status.contains("kernel update") && status.contains("disk swap"), "{step}: {status}");
@@ -69,7 +72,44 @@ fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     assert!(site.node.stop(TIMEOUT).success());
     assert!(!site.node.has(LEASED_VIP));
     assert_eq!(site.table(), [""; 0]);
-    assert_eq!(site.lease(), None);
+    assert_eq!(site.etcd.lease(), None);
+}
+
+#[test]
+fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
+    let binaries = [released_binary(), env!("CARGO_BIN_EXE_vrrpd").into()];
+    let lab = Lab::new(3);
+    let etcd = Etcd::start(&lab, &etcd_server::installed(), &[]);
+    let start = |index: usize, priority| {
+        let text = cluster::configuration(priority, "release");
+        let text = text.replace(" http://10.0.0.4:2379 http://10.0.0.5:2379", "");
+        lab.place(index + 1).start_copy_of(&binaries[index], &text, &[])
+    };
+    let released = start(0, 150);
+    lab.wait(TIMEOUT, "the released version holds the VIP", || released.has(ADDRESS));
+    let current = start(1, 100);
+
+    for (master, backup) in [(&released, &current), (&current, &released)] {
+        // Without adverts, only the lease keeps the backup from taking the VIP.
+        let lease = etcd.lease();
+        backup.place().output("nft add table ip deaf");
+        backup.place().output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
+        backup.place().output("nft add rule ip deaf input ip protocol vrrp drop");
+        lab.wait(TIMEOUT, "the backup waits for the lease", || {
+            ask(backup, &["why", "web"]).1.contains("has it")
+        });
+        lab.holds(Duration::from_secs(2), "one master", || master.has(ADDRESS) && !backup.has(ADDRESS));
+        assert_eq!(etcd.lease(), lease);
+        backup.place().output("nft delete table ip deaf");
+        lab.wait(TIMEOUT, "the backup receives adverts", || {
+            !ask(backup, &["why", "web"]).1.contains("has it")
+        });
+
+        let (status, output) = ask(master, &["switchover", "web"]);
+        assert_eq!(status, Some(0), "{output}");
+        lab.wait(TIMEOUT, "the VIP has moved", || backup.has(ADDRESS) && !master.has(ADDRESS));
+        assert!(etcd.lease().is_some_and(|new| Some(new) != lease));
+    }
 }
 
 /// The path of the released binary, which is built at most once.
@@ -92,7 +132,7 @@ fn run_in_guest(released: &Path) {
     let mut guest = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/uml.sh"));
     guest.args(["env", &format!("{IN_GUEST}=1"), "PEER=vrrpd"]);
     guest.arg(format!("RELEASED_VRRPD={}", released.display()));
-    let output = guest.arg(env::current_exe().unwrap()).arg("released::").output().unwrap();
+    let output = guest.arg(env::current_exe().unwrap()).arg("released::an_upgrade").output().unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.success() && text.contains("1 passed"), "{text}");
 }
@@ -101,7 +141,7 @@ fn run_in_guest(released: &Path) {
 struct Site {
     node: Node,
     router: Node,
-    etcd: Child,
+    etcd: Etcd,
     files: TempDir,
     lab: Lab,
 }
@@ -110,7 +150,7 @@ impl Site {
     fn start(binary: &Path) -> Self {
         let lab = Lab::new(3);
         let files = TempDir::new_in("/dev/shm").unwrap();
-        let etcd = start_etcd(&lab, &files.path().join("etcd"));
+        let etcd = Etcd::start(&lab, &etcd_server::installed(), &[]);
         for port in [81, 82] {
             let listener = lab.place(2).namespace().inside(|| TcpListener::bind(("10.0.0.2", port)).unwrap());
             // Health checks would fill the accept queue.
@@ -132,7 +172,7 @@ impl Site {
             let notifications = site.notifications();
             ["web MASTER", "quorum up", "83 down"].iter().all(|line| notifications.contains(line))
         });
-        assert!(site.lease().is_some());
+        assert!(site.etcd.lease().is_some());
         site
     }
 
@@ -171,34 +211,6 @@ impl Site {
     fn notifications(&self) -> String {
         fs::read_to_string(self.files.path().join("notifications")).unwrap_or_default()
     }
-
-    /// The etcd lease ID and the creation revision of the takeover's `holder` key.
-    fn lease(&self) -> Option<(String, String)> {
-        // The key is "/vrrpd/web/holder" in base64.
-        let request = r#"{"key":"L3ZycnBkL3dlYi9ob2xkZXI="}"#;
-        let curl = format!("curl --silent --max-time 30 --data {request} http://10.0.0.3:2379/v3/kv/range");
-        let reply: serde_json::Value = serde_json::from_str(&self.lab.place(3).output(&curl)).unwrap();
-        let field = |name| Some(reply["kvs"][0][name].as_str()?.to_owned());
-        field("lease").zip(field("create_revision"))
-    }
-}
-
-impl Drop for Site {
-    fn drop(&mut self) {
-        let _already_exited = self.etcd.kill().and_then(|()| self.etcd.wait());
-    }
-}
-
-fn start_etcd(lab: &Lab, data: &Path) -> Child {
-    let url = "http://10.0.0.3:2379";
-    let mut command = Command::new("etcd");
-    command.args(["--listen-client-urls", url, "--advertise-client-urls", url, "--data-dir"]).arg(data);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let etcd = lab.place(3).namespace().inside(move || command.spawn()).expect("etcd is installed");
-    lab.wait(TIMEOUT, "etcd is healthy", || {
-        lab.place(3).output(&format!("curl --silent --max-time 5 {url}/health")).contains("true")
-    });
-    etcd
 }
 
 fn bfd_instance(neighbor: &str) -> String {

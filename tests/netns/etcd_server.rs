@@ -1,0 +1,106 @@
+//! A single etcd member on node 3 of a lab, with the administrative requests that tests need.
+
+use std::cell::Cell;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::lab::Lab;
+use crate::node::Place;
+
+pub(crate) const URL: &str = "http://10.0.0.3:2379";
+/// `/vrrpd/web/holder` in base64.
+pub(crate) const HOLDER_KEY: &str = "L3ZycnBkL3dlYi9ob2xkZXI=";
+const TIMEOUT: Duration = Duration::from_secs(90);
+
+/// Returns the etcd on `PATH`.
+pub(crate) fn installed() -> PathBuf {
+    "etcd".into()
+}
+
+/// Returns the etcd of Debian unstable. The first call downloads it.
+pub(crate) fn newest() -> PathBuf {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/newest-etcd.sh");
+    let output = Command::new(script).stderr(Stdio::inherit()).output().unwrap();
+    assert!(output.status.success(), "{script} failed");
+    String::from_utf8(output.stdout).unwrap().trim_end().into()
+}
+
+/// A running etcd, which is killed when dropped.
+pub(crate) struct Etcd {
+    process: Child,
+    place: Place,
+    has_auth: Cell<bool>,
+    _data: TempDir,
+}
+
+impl Etcd {
+    /// Starts `binary` and waits until it serves [`URL`]. `options` may override the defaults.
+    pub(crate) fn start(lab: &Lab, binary: &Path, options: &[&str]) -> Self {
+        let data = TempDir::with_prefix_in("vrrpd-etcd-", "/dev/shm").unwrap();
+        let mut command = Command::new(binary);
+        command.args(["--listen-client-urls", URL, "--advertise-client-urls", URL, "--bcrypt-cost", "4"]);
+        command.arg("--data-dir").arg(data.path().join("data")).args(options);
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let place = lab.place(3);
+        let process = place.namespace().inside(move || command.spawn()).expect("etcd is installed");
+        lab.wait(TIMEOUT, "etcd is healthy", || {
+            place.output(&format!("curl --silent --max-time 5 {URL}/health")).contains("true")
+        });
+        Self { process, place, has_auth: Cell::new(false), _data: data }
+    }
+
+    /// Sends a request as root. It must succeed.
+    pub(crate) fn post(&self, path: &str, body: &Value) -> Value {
+        let mut header = String::new();
+        if self.has_auth.get() {
+            let login = self.curl("auth/authenticate", &json!({"name": "root", "password": "root"}), "");
+            header = format!("--header Authorization:{}", login["token"].as_str().unwrap());
+        }
+        self.curl(path, body, &header)
+    }
+
+    fn curl(&self, path: &str, body: &Value, options: &str) -> Value {
+        let text = self
+            .place
+            .output(&format!("curl --silent --max-time 30 {options} --data {body} {URL}/v3/{path}"));
+        assert!(text.contains("cluster_id"), "{path}: {text}");
+        serde_json::from_str(&text).unwrap()
+    }
+
+    /// Enables authentication, with a user `vrrpd` whose role covers only [`HOLDER_KEY`].
+    pub(crate) fn enable_auth(&self, password: &str) {
+        for (name, password) in [("root", "root"), ("vrrpd", password)] {
+            self.post("auth/user/add", &json!({"name": name, "password": password}));
+            self.post("auth/role/add", &json!({"name": name}));
+            self.post("auth/user/grant", &json!({"user": name, "role": name}));
+        }
+        self.permit("READWRITE");
+        self.post("auth/enable", &json!({}));
+        self.has_auth.set(true);
+    }
+
+    /// Sets the permission of the role `vrrpd` for [`HOLDER_KEY`].
+    pub(crate) fn permit(&self, permission: &str) {
+        self.post(
+            "auth/role/grant",
+            &json!({"name": "vrrpd", "perm": {"permType": permission, "key": HOLDER_KEY}}),
+        );
+    }
+
+    /// Returns the lease ID and the creation revision of [`HOLDER_KEY`].
+    pub(crate) fn lease(&self) -> Option<(String, String)> {
+        let reply = self.post("kv/range", &json!({"key": HOLDER_KEY}));
+        let field = |name| Some(reply["kvs"][0][name].as_str()?.to_owned());
+        field("lease").zip(field("create_revision"))
+    }
+}
+
+impl Drop for Etcd {
+    fn drop(&mut self) {
+        let _already_exited = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
