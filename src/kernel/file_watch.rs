@@ -207,7 +207,7 @@ impl FileWatch {
             if self.wants_a_look(&self.files[file]) {
                 self.files[file].is_looked_at = true;
                 let path = self.files[file].path.clone();
-                self.looks.spawn(blocking::spawn_or_run(move || (file, look_at(&path))));
+                self.looks.spawn(blocking::run(move || (file, look_at(&path))));
             }
         }
         self.next_try = now() + RETRY;
