@@ -42,7 +42,7 @@ use crate::notify::{Alerts, FifoFiles, Mailer};
 use crate::report::{Dump, DumpFile, DumpWriter, LogAside, LogHandle};
 use crate::resources::shortage;
 use crate::units::Instant;
-use crate::vrrp::{Notice, Past};
+use crate::vrrp::{Notice, Past, State};
 
 /// Changes of states that follow each other are told systemd together.
 const STATUS_REST: Duration = Duration::from_secs(1);
@@ -491,6 +491,12 @@ impl Supervisor<'_> {
     }
 
     pub(super) fn clear_away(&mut self) {
+        let has_services = !self.current.longest_stop.is_zero();
+        if has_services && self.vrrp.states.records().count(State::Master) > 0 {
+            error!(
+                "Releasing the VIPs without a VRRP process to stop the services: they may still be running here"
+            );
+        }
         let models = self.models();
         self.vrrp.clear_away(&models);
         self.checkers.follow(&self.vrrp.states);
