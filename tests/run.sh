@@ -72,19 +72,15 @@ needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_toge
 # These compare with keepalived 2.4 itself.
 needs_keepalived_2_4=(configurations_do_what_they_do keepalived_2_4::)
 left_out=
-skip=(--skip conformance:: --skip released::)
-if ! tests/newest-etcd.sh > /dev/null; then
-    skip+=(--skip newest_etcd)
-    left_out+="; $(count_tests newest_etcd) left out because the etcd of Debian unstable is not available"
-fi
+tests/newest-etcd.sh > /dev/null || fail "cannot download the etcd of Debian unstable"
 if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -E '^Keepalived v(1|2\.[0-3])\.' > /dev/null; then
     skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}")
-    network_tests "${skip[@]}" "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
+    network_tests --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
     say "features that this keepalived lacks, with vrrpd as the peer"
     SUBJECT=vrrpd PEER=vrrpd network_tests "${needs_current_peer[@]}" "${skip_2_4[@]}"
     left_out+="; $(count_tests "${needs_keepalived_2_4[@]}") left out because KEEPALIVED does not name keepalived 2.4"
 else
-    network_tests "${skip[@]}"
+    network_tests --skip conformance:: --skip released::
 fi
 say "an upgrade from the released version, and a rollback"
 if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
