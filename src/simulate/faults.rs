@@ -24,7 +24,8 @@ impl<W: Witness> Lan<W> {
     pub fn start(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Off, Life::Stopped, Life::WorkerDead])?;
         self.hosts[host].past.clear();
-        self.hosts[host].saved = SavedServices::default();
+        self.hosts[host].saved.forget_conditions();
+        self.hosts[host].is_stopping = false;
         self.hosts[host].leases.clear();
         self.boot(host, Cause::Start);
         Ok(())
@@ -42,6 +43,7 @@ impl<W: Witness> Lan<W> {
 
     pub(super) fn has_stopped(&mut self, host: usize) {
         self.hosts[host].is_stopping = false;
+        self.hosts[host].saved = SavedServices::default();
         self.fall_silent(host);
         self.hosts[host].life = Life::Stopped;
         if self.hosts[host].restart_pending {
@@ -86,7 +88,6 @@ impl<W: Witness> Lan<W> {
         self.expect(host, &[Life::Running, Life::Paused])?;
         let host = &mut self.hosts[host];
         let engine = host.engine.take();
-        host.is_stopping = false;
         host.leases = engine.iter().flat_map(Engine::leases).collect();
         let past = engine.map(|engine| engine.past()).unwrap_or_default();
         // INIT is never reported: the supervisor still has the state before it.
@@ -112,10 +113,13 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// The supervisor starts another worker, which goes on where the last one died.
+    /// The supervisor starts another worker, which continues where the last one died, also with a shutdown.
     pub fn respawn_worker(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::WorkerDead])?;
         self.boot(host, Cause::Resume);
+        if self.hosts[host].is_stopping {
+            self.tell(host, Cause::Stop, Event::Stop);
+        }
         Ok(())
     }
 
@@ -305,7 +309,9 @@ impl<W: Witness> Lan<W> {
         booted.life = Life::Running;
         booted.restart_pending = false;
         booted.store_process_since = Instant::ZERO;
-        booted.services.kill_agents();
+        let Host { services, saved, worker, .. } = booted;
+        services.kill_monitors();
+        saved.adopt_calls(|id| services.adopt(*worker, id, self.random.chance(500)));
         booted.listens.clear();
         // The first rules of a worker take the place of all that another one left.
         booted.blocked.clear();
@@ -330,6 +336,9 @@ impl<W: Witness> Lan<W> {
         self.tell(host, Cause::Gathering, Event::Unmanaged(unmanaged));
         for event in self.hosts[host].saved.events() {
             self.tell(host, Cause::Gathering, event);
+        }
+        if self.hosts[host].is_stopping {
+            self.tell(host, Cause::Gathering, Event::ShuttingDown);
         }
         let leases = std::mem::take(&mut self.hosts[host].leases);
         self.tell(host, Cause::Gathering, Event::Leases(leases));

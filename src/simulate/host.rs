@@ -16,7 +16,7 @@ use crate::config::model::{InstanceKey, Model, Prefix, VrrpScript};
 use crate::engine::{Engine, InstanceId, KnownLease, Listen, Ordered, ScriptId, Steered, Unmanaged};
 use crate::lease::Answer;
 use crate::packet::ReceivedClaim;
-use crate::takeover::{CallId, Task};
+use crate::takeover::{CallId, CallResult, Task};
 use crate::track::{Link, LinkAddress, Outcome};
 use crate::units::{IfIndex, IfName, Instant, MacAddr};
 use crate::vrrp::{Past, Routing};
@@ -83,7 +83,7 @@ pub(super) enum Fact {
     /// Another host announced an address on this interface.
     Claimed(IfIndex, ReceivedClaim),
     /// An agent has exited: the worker that waits for it, the call and the outcome.
-    ServiceEnded(u32, CallId, Outcome),
+    ServiceEnded(u32, CallId, CallResult),
     /// The path and the new value of a tracked file.
     File(String, i32),
     /// Of which worker, which check, and whether it succeeded.
@@ -273,6 +273,11 @@ impl Host {
     /// The agent actions in progress, by service, including those that a dead worker or a killed agent has left behind.
     pub fn agent_actions(&self) -> impl Iterator<Item = (&str, Task)> {
         self.services.actions()
+    }
+
+    /// Whether the worker has lost its supervisor, so that it would get no successor.
+    pub fn is_unsupervised(&self) -> bool {
+        self.restart_pending
     }
 
     /// Whether the daemon is shutting down and waits for its services to stop.

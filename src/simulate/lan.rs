@@ -291,8 +291,8 @@ impl<W: Witness> Lan<W> {
             }
             Fact::CheckEnded(..) => {}
             Fact::File(path, value) => self.tell(host, Cause::File, Event::File { path, value }),
-            Fact::ServiceEnded(worker, id, outcome) if worker == self.hosts[host].worker => {
-                self.tell(host, Cause::Service, Event::ServiceCalled(id, outcome.into()));
+            Fact::ServiceEnded(worker, id, result) if worker == self.hosts[host].worker => {
+                self.tell(host, Cause::Service, Event::ServiceCalled(id, result));
             }
             Fact::ServiceEnded(..) => {}
             Fact::StoreAnswered(worker, answer) if worker == self.hosts[host].worker => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::host::Fact;
 use super::lan::Coming;
 use super::{Error, Lan, Life, Witness};
-use crate::takeover::{CallId, How, Order, Task};
+use crate::takeover::{CallId, CallResult, How, Order, Task};
 use crate::track::Outcome;
 
 /// Duration of an ordinary agent call.
@@ -69,6 +69,8 @@ struct Job {
     habit: Habit,
     /// The worker that waits for the agent, and its ID for the call. `None` once the agent has been killed.
     caller: Option<(u32, CallId)>,
+    /// The agent was adopted, and the kernel does not report its exit status (Linux before 6.15).
+    is_status_lost: bool,
 }
 
 /// The services of a host.
@@ -109,11 +111,19 @@ impl Services {
         self.jobs.values().map(|job| (job.service.as_str(), job.task))
     }
 
-    /// Kills every agent process.
-    pub(super) fn kill_agents(&mut self) {
-        for number in self.jobs.keys().copied().collect::<Vec<_>>() {
-            self.kill(number);
-        }
+    /// Kills the monitors and probes of a dead worker.
+    pub(super) fn kill_monitors(&mut self) {
+        self.jobs.retain(|_, job| matches!(job.task, Task::Start | Task::Stop));
+    }
+
+    /// Makes `worker` wait for the agent of its predecessor's call. Returns whether that agent is still running.
+    pub(super) fn adopt(&mut self, worker: u32, id: CallId, is_status_lost: bool) -> bool {
+        let Some(job) = self.jobs.values_mut().find(|job| job.caller == Some((worker - 1, id))) else {
+            return false;
+        };
+        job.caller = Some((worker, id));
+        job.is_status_lost = is_status_lost;
+        true
     }
 
     /// Starts an agent. Returns the job number and the duration of the job.
@@ -123,7 +133,8 @@ impl Services {
             self.active.entry(service.to_owned()).or_insert(Activity::Partial);
         }
         self.next_job += 1;
-        let job = Job { service: service.to_owned(), task, habit, caller: Some(caller) };
+        let job =
+            Job { service: service.to_owned(), task, habit, caller: Some(caller), is_status_lost: false };
         self.jobs.insert(self.next_job, job);
         (self.next_job, habit.duration())
     }
@@ -221,7 +232,7 @@ impl<W: Witness> Lan<W> {
             }
             Order::End(id, how) => {
                 if services.signal((worker, *id), *how) {
-                    let ended = Fact::ServiceEnded(worker, *id, Outcome::Killed(9));
+                    let ended = Fact::ServiceEnded(worker, *id, Outcome::Killed(9).into());
                     self.push(self.now, host, Coming::Fact(ended));
                 }
             }
@@ -241,7 +252,8 @@ impl<W: Witness> Lan<W> {
             *services.failed_stops.entry(job.service).or_default() += 1;
         }
         if let Some((worker, id)) = job.caller {
-            self.happen(host, Fact::ServiceEnded(worker, id, outcome));
+            let result = if job.is_status_lost { CallResult::Unknown } else { outcome.into() };
+            self.happen(host, Fact::ServiceEnded(worker, id, result));
         }
     }
 }
