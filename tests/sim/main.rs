@@ -6,6 +6,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "all of this is test code: a failure ends the test")]
 
+mod agent_faults;
 mod announce;
 mod conf;
 mod configurations;

@@ -1,0 +1,98 @@
+//! Services under random agent faults, commands and process crashes, on a healthy network with `nopreempt`.
+//!
+//! In: a seed, which determines the cluster and the events. Out: on a violation, the seed, the fewest events that still
+//! cause it, and a trace of that run. Never here: network faults, which `leases.rs` and `fences.rs` cover.
+//!
+//! `SEED=N` repeats one seed and `SEEDS=N` runs more. The invariants are listed in [`referee::Rule`].
+
+mod cluster;
+mod events;
+mod log;
+mod referee;
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::panic::catch_unwind;
+use std::time::Duration;
+
+use vrrpd::simulate::Random;
+
+use self::cluster::{Cluster, Layout};
+use self::events::Event;
+use self::referee::{Rule, Violation};
+use crate::conf::secs;
+
+const DEFAULT_SEEDS: u64 = 300;
+/// From the end of the faults until one node runs everything: the longest backoff (60 s), plus the time to stop and start
+/// three slow services twice.
+const RECOVERY_LIMIT: Duration = secs(180);
+/// How long that node must then keep everything running. Longer than any backoff.
+const STABLE_FOR: Duration = secs(70);
+
+/// Events, each with the time that passes after it.
+type Schedule = Vec<(Event, Duration)>;
+
+fn run(layout: &Layout, schedule: &Schedule, is_traced: bool) -> Result<(), Violation> {
+    let result = catch_unwind(|| {
+        let mut cluster = Cluster::new(layout, is_traced);
+        for (event, pause) in schedule {
+            cluster.apply(*event);
+            cluster.run_for(*pause);
+        }
+        cluster.recover(RECOVERY_LIMIT, STABLE_FOR);
+    });
+    result.map_err(|payload| match payload.downcast() {
+        Ok(violation) => *violation,
+        Err(_) => Violation { rule: Rule::NoPanic, detail: "see above".to_owned(), trace: Vec::new() },
+    })
+}
+
+/// Removes every event that is not needed to break `rule`.
+fn minimize(layout: &Layout, mut schedule: Schedule, rule: Rule) -> Schedule {
+    for index in (0..schedule.len()).rev() {
+        let mut shorter = schedule.clone();
+        let (_, pause) = shorter.remove(index);
+        if let Some((_, previous)) = shorter[..index].last_mut() {
+            *previous += pause;
+        }
+        if run(layout, &shorter, false).is_err_and(|violation| violation.rule == rule) {
+            schedule = shorter;
+        }
+    }
+    schedule
+}
+
+fn scenario(seed: u64) -> (Layout, Schedule) {
+    let mut random = Random::new(seed);
+    let layout = Layout::random(&mut random);
+    let schedule = events::schedule(&mut random, &layout);
+    (layout, schedule)
+}
+
+/// The trace of the shortest run in which this seed breaks `rule`.
+fn explain(seed: u64, rule: Rule) -> String {
+    let (layout, schedule) = scenario(seed);
+    let schedule = minimize(&layout, schedule, rule);
+    let violation = log::capture(|| run(&layout, &schedule, true)).unwrap_err();
+    format!("SEED={seed} {layout:?}\n{}\n{rule:?}: {}", violation.trace.join("\n"), violation.detail)
+}
+
+#[test]
+fn a_service_never_runs_twice_commands_report_the_truth_and_one_node_recovers() {
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let seeds = number("SEED").map_or(0..number("SEEDS").unwrap_or(DEFAULT_SEEDS), |seed| seed..seed + 1);
+    let mut failures: BTreeMap<Rule, Vec<u64>> = BTreeMap::new();
+    for seed in seeds {
+        let (layout, schedule) = scenario(seed);
+        if let Err(violation) = run(&layout, &schedule, false) {
+            failures.entry(violation.rule).or_default().push(seed);
+        }
+    }
+    let mut report = String::new();
+    for (rule, seeds) in &failures {
+        let first = &seeds[..seeds.len().min(20)];
+        let trace = explain(seeds[0], *rule);
+        write!(report, "\n{} seeds break {rule:?}, first {first:?}\n{trace}\n", seeds.len()).unwrap();
+    }
+    assert!(failures.is_empty(), "{report}");
+}
