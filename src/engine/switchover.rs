@@ -162,7 +162,7 @@ impl Engine {
         then: Ordered,
         force: bool,
     ) {
-        let patience = self.election_timeout(members);
+        let election = self.election_timeout(members);
         let clears = match stage {
             Stage::Clearing => self.time_to_clear(members),
             // The peer reads the request from etcd, finishes a running start and stops its services.
@@ -177,7 +177,7 @@ impl Engine {
             members: members.iter().map(|slot| self.routers[*slot].id).collect(),
             stage,
             since: now,
-            until: now + patience + clears,
+            until: now + election + clears,
             then,
             force,
             touched: true,
@@ -226,7 +226,7 @@ impl Engine {
 
     /// How long a backup may take that is configured as we are: until it has missed its master, after the delay that it may
     /// have before it takes over from a worse one.
-    fn patience(&self, slot: usize) -> Duration {
+    fn takeover_timeout(&self, slot: usize) -> Duration {
         let settings = &self.model.instances[slot];
         let delay = match settings.preemption {
             Preemption::Delayed(delay) => delay,
@@ -236,9 +236,9 @@ impl Engine {
         settings.advert_interval.duration() * adverts + Duration::from_secs(1) + delay
     }
 
-    /// The longest [`Self::patience`] of `members`, plus the time that a slow etcd may add.
+    /// The longest [`Self::takeover_timeout`] of `members`, plus the time that a slow etcd may add.
     pub(super) fn election_timeout(&self, members: &[usize]) -> Duration {
-        members.iter().map(|slot| self.patience(*slot)).max().unwrap_or_default()
+        members.iter().map(|slot| self.takeover_timeout(*slot)).max().unwrap_or_default()
             + self.handover_extension(members)
     }
 

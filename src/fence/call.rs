@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{Order, Task};
 use crate::config::model::FenceNode;
-use crate::takeover::{CallId, How, Patience};
+use crate::takeover::{CallId, CallTimeout, How};
 use crate::track::Outcome;
 use crate::units::Instant;
 
@@ -17,7 +17,7 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Call {
     id: CallId,
     pub(super) task: Task,
-    patience: Patience,
+    timeout: CallTimeout,
 }
 
 /// What an agent said.
@@ -43,12 +43,12 @@ impl Call {
     ) -> Self {
         let id = CallId::fresh(next);
         out.push(Order::Call(id, node.clone(), task));
-        Self { id, task, patience: Patience::new(until) }
+        Self { id, task, timeout: CallTimeout::new(until) }
     }
 
     /// When something is to be done about it.
     pub(super) fn until(&self) -> Instant {
-        self.patience.until()
+        self.timeout.until()
     }
 
     pub(super) fn is(&self, id: CallId) -> bool {
@@ -57,8 +57,8 @@ impl Call {
 
     /// It is of no use any more, or late.
     pub(super) fn end(&mut self, now: Instant, out: &mut Vec<Order>) {
-        if !self.patience.has_ended() {
-            self.patience.end(now, How::Politely, |how| out.push(Order::End(self.id, how)));
+        if !self.timeout.has_ended() {
+            self.timeout.end(now, How::Politely, |how| out.push(Order::End(self.id, how)));
         }
     }
 
@@ -69,7 +69,7 @@ impl Call {
 
     /// Looks at the deadline; whether nobody waits for it any more.
     pub(super) fn is_given_up(&mut self, now: Instant, out: &mut Vec<Order>) -> bool {
-        self.patience.is_over(now, |how| {
+        self.timeout.is_over(now, |how| {
             out.push(if how == How::Politely { Order::Late(self.id) } else { Order::End(self.id, how) });
         })
     }
@@ -77,7 +77,7 @@ impl Call {
     /// The agent has ended so.
     pub(super) fn answer(&self, outcome: Outcome) -> Answer {
         match outcome {
-            _ if self.patience.has_ended() => Answer::Late,
+            _ if self.timeout.has_ended() => Answer::Late,
             Outcome::Exited(0) => Answer::Done,
             Outcome::Exited(2) if self.task == Task::Status => Answer::Off,
             Outcome::Exited(_) | Outcome::Killed(_) | Outcome::NotStarted | Outcome::Refused => {

@@ -60,7 +60,7 @@ impl Group {
         group
     }
 
-    /// Kills the rest of the group if it was told to end. Must directly follow the exit of the leader, before the group's id
+    /// Kills the rest of the group if it was sent a signal. Must directly follow the exit of the leader, before the group's id
     /// can be reused.
     pub(super) fn leader_exited(&self) {
         self.fate.over.store(true, Ordering::SeqCst);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{CallId, CallResult, Failure, FailureCause, How, Order, Patience, Task};
+use super::{CallId, CallResult, CallTimeout, Failure, FailureCause, How, Order, Task};
 use crate::config::model::{Agent, VrrpService};
 use crate::track::Outcome;
 use crate::units::Instant;
@@ -24,7 +24,7 @@ pub(super) struct Call {
     id: CallId,
     task: Task,
     since: Instant,
-    timeout: Patience,
+    timeout: CallTimeout,
     /// Set while the host lacks the resources to start the agent.
     relaunch_at: Option<Instant>,
     is_cancelled: bool,
@@ -46,7 +46,7 @@ pub(super) enum Verdict {
 
 impl Call {
     pub(super) fn new(id: CallId, task: Task, since: Instant, service: &VrrpService) -> Self {
-        let timeout = Patience::new(since + task.timeout(service));
+        let timeout = CallTimeout::new(since + task.timeout(service));
         Self { id, task, since, timeout, relaunch_at: None, is_cancelled: false }
     }
 
@@ -100,7 +100,7 @@ impl Call {
             return Some(Verdict::Failed(self.failure(now, FailureCause::NotStarted, None)));
         }
         self.relaunch_at = None;
-        self.timeout = Patience::new(now + self.task.timeout(service));
+        self.timeout = CallTimeout::new(now + self.task.timeout(service));
         out.push(Order::Call(self.id, service.clone(), self.task));
         None
     }

@@ -7,11 +7,11 @@
 mod backoff;
 mod call;
 mod failures;
-mod patience;
 mod service;
 mod status;
 #[expect(clippy::module_inception, reason = "the room is named after its one owner")]
 mod takeover;
+mod timeout;
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use patience::Patience;
 pub use service::Condition;
 pub use status::{Failure, FailureCause, ServiceState, ServiceStatus};
 pub use takeover::{Aim, FailureRecord, ServiceError, Takeover};
+pub(crate) use timeout::CallTimeout;
 
 use crate::config::model::VrrpService;
 use crate::track::Outcome;
