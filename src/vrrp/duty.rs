@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::instance::Instance;
+use super::leased::{ASKING, Permission};
 use super::phase::{Backup, Phase, Wait};
 use super::{Action, Circumstances, Reason, skew};
 use crate::config::model::Preemption;
@@ -77,9 +78,16 @@ impl Instance {
 
     /// How long other nodes may take to claim a released VIP: the skew time of the lowest priority.
     pub(super) fn chance_of_others(&self) -> Duration {
-        // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
-        let margin = if self.is_withheld { LEAST_CHANCE } else { Duration::ZERO };
-        skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE) + margin
+        let chance = skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE);
+        if !self.is_withheld {
+            chance
+        } else if self.lease == Permission::Unneeded {
+            // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
+            chance + LEAST_CHANCE
+        } else {
+            // A peer that finds the lease not yet returned waits its skew time again, and then needs a grant.
+            chance * 2 + ASKING
+        }
     }
 
     /// Whether it may become MASTER at all.
