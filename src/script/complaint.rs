@@ -129,8 +129,8 @@ fn first_line(text: &[u8]) -> Option<String> {
 pub(super) fn printable(line: &str) -> String {
     let mut shown = String::new();
     for c in line.chars().take(SHOWN) {
-        let is_unsafe = c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if is_unsafe { shown.extend(c.escape_default()) } else { shown.push(c) }
+        let needs_escape = c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if needs_escape { shown.extend(c.escape_default()) } else { shown.push(c) }
     }
     if line.chars().nth(SHOWN).is_some() {
         shown.push_str("...");
