@@ -35,7 +35,6 @@ vrrp_instance db {{
     nopreempt
     virtual_router_id 51
     priority {priority}
-    advert_int 3
     virtual_ipaddress {{
         {vip}/24
     }}
@@ -118,9 +117,7 @@ class Cluster:
         fences = "".join(start_bmc(guest, port) for port, guest in enumerate(self.guests, 6231))
         if os.environ.get("WITHOUT_FENCE"):
             fences = ""
-        # In a switchover, the peer has one advert interval less its skew time to get the lease. Guests on a busy host are
-        # slow, hence the long interval and the high priorities.
-        for guest, priority in zip(self.guests, (254, 253)):
+        for guest, priority in zip(self.guests, (150, 100)):
             text = CONFIGURATION.format(priority=priority, vip=VIP, host=HOST, binaries=BINARIES, fences=fences)
             guest.add_file("/etc/keepalived/keepalived.conf", text).chmod(0o600)
             guest.add_file("/etc/default/vrrpd", "VRRPD_OPTIONS=--log-detail\n")
