@@ -316,7 +316,7 @@ impl Engine {
 
     /// Whether the end of the daemon must wait for services; they begin to stop then.
     pub(super) fn stops_services(&mut self) -> bool {
-        let busy = self.takeovers.list.iter().any(|one| !one.takeover.is_at_rest());
+        let busy = self.takeovers.list.iter().any(|one| !one.takeover.is_idle());
         if busy && !self.takeovers.is_stopping {
             info!("services stop first");
         }
@@ -343,7 +343,7 @@ impl Engine {
         }
         self.answer_confirmations();
         self.look_for_troubles(now, out);
-        if self.takeovers.is_stopping && self.takeovers.list.iter().all(|one| one.takeover.is_at_rest()) {
+        if self.takeovers.is_stopping && self.takeovers.list.iter().all(|one| one.takeover.is_idle()) {
             self.takeovers.is_stopping = false;
             self.stop(now, out);
         }

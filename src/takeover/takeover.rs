@@ -142,11 +142,16 @@ impl Takeover {
     /// Whether nothing is left to stop, so that the node may release its mastership.
     pub fn is_at_rest(&self) -> bool {
         let is_idle = |service: &Service| {
-            // A shutdown does not wait for the retries of a failed stop, which never end.
+            // The retries of a failed stop may never end.
             (self.aim == Aim::Rest && service.is_unclean())
                 || (!service.needs_stop() && service.call().is_none())
         };
         (!self.is_open || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
+    }
+
+    /// Whether the daemon may exit: it is at rest, and no agent is running, not even for a retry.
+    pub fn is_idle(&self) -> bool {
+        self.is_at_rest() && !self.is_busy()
     }
 
     /// Whether no service can be running here, not even after a failed stop.
@@ -270,7 +275,12 @@ impl Takeover {
 
     /// The condition of each service, for a successor process.
     pub fn conditions(&self) -> impl Iterator<Item = (&str, Condition)> {
-        self.services.iter().map(|service| (service.name(), service.saved_condition()))
+        self.services.iter().map(|service| {
+            // What the probe of a changed service found may be its former self, which is about to be stopped.
+            let has_former = self.former.iter().any(|former| former.service.name() == service.name());
+            let is_doubtful = has_former && service.is_running();
+            (service.name(), if is_doubtful { Condition::Unknown } else { service.saved_condition() })
+        })
     }
 
     /// The failures and penalties, for a successor process.
@@ -361,7 +371,10 @@ impl Takeover {
             return None;
         }
         let services = self.services.iter().enumerate();
-        services.filter_map(|(index, service)| Some((service.retry_at(self.is_active())?, index))).min()
+        let mut retries =
+            services.filter_map(|(index, service)| Some((service.retry_at(self.is_active())?, index)));
+        // One service at a time, in stop order, leaves a pause between retries in which the daemon can exit.
+        if has_left { retries.next_back() } else { retries.min() }
     }
 
     fn is_busy(&self) -> bool {

@@ -316,10 +316,11 @@ fn the_death_of_a_worker_makes_nobody_forget_what_was_being_stopped() {
         lan.run_for(ms(50));
         lan.respawn_worker(0).unwrap();
         lan.run_for(secs(5));
-        assert_eq!(serves(&lan), Some(0));
+        let running: Vec<&str> = lan.hosts()[0].services().collect();
+        assert_eq!(running, if is_removed { &["fs"][..] } else { &["app", "fs"] });
         lan.stop(0).unwrap();
         let (host, _) = serves_next(&mut lan, Some(0), secs(20));
-        assert_eq!((host, lan.shots), (1, 1), "{is_removed}");
+        assert_eq!((host, lan.shots), (1, 0), "the adopted stop succeeded; removed: {is_removed}");
     }
 }
 

@@ -39,7 +39,7 @@ pub(super) enum Revision {
     Timeouts,
     /// Other `params` for this service.
     Params(&'static str),
-    /// This service is removed.
+    /// This service is removed, unless it is the only one.
     Without(&'static str),
 }
 
@@ -152,8 +152,12 @@ impl Layout {
 
 fn revised(mut model: Model, revision: Revision) -> Model {
     let takeover = &mut model.takeovers[0];
+    // A node without any service cannot know that its peers have some to wait for.
+    let is_only = takeover.services().count() == 1;
     for services in [&mut takeover.above, &mut takeover.below] {
-        services.retain(|service| !matches!(revision, Revision::Without(name) if name == service.name));
+        services.retain(|service| {
+            is_only || !matches!(revision, Revision::Without(name) if name == service.name)
+        });
         for service in services.iter_mut().map(Arc::make_mut) {
             match revision {
                 Revision::Timeouts => {
