@@ -8,9 +8,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 
+use super::GaveUp;
 use super::engine::Engine;
 use super::steering::{Remark, Steer, Steered};
-use super::takeover_status::GaveUp;
 use super::takeovers::Takeovers;
 use crate::config::model::VrrpService;
 use crate::config::nearest;
