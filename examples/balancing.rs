@@ -17,11 +17,11 @@ use lan::contest::{Contestant, contestants, median};
 use lan::observer::Observer;
 use lan::{Daemon, Host, guest, own_time, processor_time, table, two_hosts};
 use vrrpd::config::model::virtual_server::{Forwarding, Protocol};
-use vrrpd::kernel::Ipvs;
 use vrrpd::units::Family;
-use vrrpd::virtual_server::{
+use vrrpd_proto::balancer::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings,
 };
+use vrrpd_sys::kernel::Ipvs;
 
 /// Time for the guest itself, and for one round.
 const BOOT: Duration = Duration::from_secs(60);

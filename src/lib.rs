@@ -1,117 +1,33 @@
 //! vrrpd: a VRRP failover daemon that reads keepalived.conf.
 //!
-//! ```text
-//! keepalived.conf ─▶ config ─▶ Model ─────────┐
-//!                                             ▼
-//! kernel, scripts, signals ─▶ Event ─▶ engine ─▶ Action ─▶ kernel, script, notify
-//!                                      └─▶ Snapshot ─▶ log, supervisor
-//! ```
+//! This crate holds the command line and the daemon's processes; `docs/architecture.md` describes the library crates below it.
 //!
-//! Facts move right as Events, orders move right as Actions; what came of an Action returns as an Event.
-//!
-//! - Values, which know nothing outside: [`units`] (numbers with their meaning), [`packet`] (bytes to types and back),
-//!   [`config`] (keepalived.conf to a checked Model, or to problems with their places).
-//! - Questions: `netlink` (to the kernel), `host` (what this host has, and whom a program may run as).
-//! - `resources`: blocking work and errors on a host that is out of threads, PIDs or file descriptors.
-//! - Rules, events in and actions out, without socket, clock, file or task: [`vrrp`] (the election of one virtual
-//!   router), [`track`] (what interfaces and scripts weigh), [`takeover`] (services around an address), [`lease`] (whether a
-//!   store permits it), [`engine`] (the only owner of all four), [`bfd`] (whether a path carries packets).
-//! - Execution of actions: [`kernel`] (sockets, addresses, links, neighbours), [`script`] (children),
-//!   [`notify`] (hooks), [`report`] (the log).
-//! - Trials: [`simulate`] (the rules on a LAN in memory), [`trial`] (a failover tried before it happens).
-//! - Shell: [`cli`] (keepalived's options and exit statuses), [`daemon`] (supervisor, worker, signals, reload).
-//!
-//! Programs that embed the daemon may rely on [`main`], [`units`], [`packet`], and on what reads a configuration in
-//! [`config`]. Everything else is open for tests alone (feature `rooms`) and changes as it likes.
+//! The stable API is [`main`], [`units`], [`packet`], [`config`], [`script::SCRIPT_ROLE`] and [`daemon::has_role`]. Everything
+//! else is public only for the tests and may change.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
-pub mod config;
-pub mod packet;
-pub mod units;
-
-mod host;
-mod netlink;
-mod resources;
-
-#[cfg(feature = "rooms")]
-pub mod bfd;
-#[cfg(feature = "rooms")]
-pub mod checker;
-#[cfg(feature = "rooms")]
 pub mod cli;
-#[cfg(feature = "rooms")]
-pub mod control;
-#[cfg(feature = "rooms")]
 pub mod daemon;
-#[cfg(feature = "rooms")]
-pub mod engine;
-#[cfg(feature = "rooms")]
-pub mod fence;
-#[cfg(feature = "rooms")]
-pub mod kernel;
-#[cfg(feature = "rooms")]
-pub mod lease;
-#[cfg(feature = "rooms")]
-pub mod lint;
-#[cfg(feature = "rooms")]
-pub mod notify;
-#[cfg(feature = "rooms")]
-pub mod report;
-#[cfg(feature = "rooms")]
-pub mod script;
-#[cfg(feature = "rooms")]
-pub mod simulate;
-#[cfg(feature = "rooms")]
-pub mod takeover;
-#[cfg(feature = "rooms")]
-pub mod track;
-#[cfg(feature = "rooms")]
-pub mod trial;
-#[cfg(feature = "rooms")]
-pub mod virtual_server;
-#[cfg(feature = "rooms")]
-pub mod vrrp;
+pub mod dump;
 
-#[cfg(not(feature = "rooms"))]
-mod bfd;
-#[cfg(not(feature = "rooms"))]
-mod checker;
-#[cfg(not(feature = "rooms"))]
-mod cli;
-#[cfg(not(feature = "rooms"))]
-mod control;
-#[cfg(not(feature = "rooms"))]
-mod daemon;
-#[cfg(not(feature = "rooms"))]
-mod engine;
-#[cfg(not(feature = "rooms"))]
-mod fence;
-#[cfg(not(feature = "rooms"))]
-mod kernel;
-#[cfg(not(feature = "rooms"))]
-mod lease;
-#[cfg(not(feature = "rooms"))]
-mod lint;
-#[cfg(not(feature = "rooms"))]
-mod notify;
-#[cfg(not(feature = "rooms"))]
-mod report;
-#[cfg(not(feature = "rooms"))]
-mod script;
-#[cfg(not(feature = "rooms"))]
-#[expect(dead_code, reason = "tests do more to hosts than a command can")]
-mod simulate;
-#[cfg(not(feature = "rooms"))]
-mod takeover;
-#[cfg(not(feature = "rooms"))]
-mod track;
-#[cfg(not(feature = "rooms"))]
-mod trial;
-#[cfg(not(feature = "rooms"))]
-mod virtual_server;
-#[cfg(not(feature = "rooms"))]
-mod vrrp;
+pub use vrrpd_model::units;
+pub use vrrpd_proto::packet;
+
+/// Reads keepalived.conf into a validated [`Model`](config::model::Model) and a list of problems.
+pub mod config {
+    pub use vrrpd_config::{
+        Class, Consequence, Excerpt, Fault, Fingerprint, Level, Listed, Origin, Problem, Reading, Related,
+        ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read, read_again,
+    };
+    pub use vrrpd_model::config as model;
+    pub use vrrpd_model::text::{visible, visible_path};
+}
+
+/// The argument with which the daemon executes itself to start a script; see [`main`].
+pub mod script {
+    pub use vrrpd_sys::script::SCRIPT_ROLE;
+}
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -130,11 +46,11 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
     if args.next_if(|word| word == script::SCRIPT_ROLE).is_some() {
         // What is executed inherits the mask.
         daemon::let_signals_through();
-        return ExitCode::from(script::script_role(args));
+        return ExitCode::from(vrrpd_sys::script::script_role(args));
     }
-    if args.next_if(|word| word == script::SYSTEMD_ROLE).is_some() {
+    if args.next_if(|word| word == vrrpd_sys::script::SYSTEMD_ROLE).is_some() {
         daemon::let_signals_through();
-        return ExitCode::from(script::systemd_role(args));
+        return ExitCode::from(vrrpd_sys::script::systemd_role(args));
     }
     if args.next_if(|word| word == daemon::CANDIDATE_ROLE[0]).is_some() {
         // See there.
@@ -173,7 +89,7 @@ fn command(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {
         cli::Action::Format(asked) => cli::format_config(asked).tell(),
         cli::Action::Genhash(asked) => {
             cli::warn(warnings);
-            let (out, err) = checker::genhash(&asked.target, &asked.probe, asked.verbose);
+            let (out, err) = vrrpd_sys::checker::genhash(&asked.target, &asked.probe, asked.verbose);
             cli::Outcome { out, err, status: cli::exit::OK }.tell()
         }
     }

@@ -59,7 +59,7 @@ tests/newest-etcd.sh > /dev/null 2>&1 &
 [ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing, the other node"
 say "the other node is ${KEEPALIVED:-$(command -v keepalived)}, judged is ${SUBJECT:-vrrpd}"
 say "everything but the network tests"
-cargo test --release --lib --bins --examples
+cargo test --release --workspace --lib --bins --examples
 for test in tests/*.rs tests/*/main.rs; do
     name=${test#tests/} name=${name%/main.rs} name=${name%.rs}
     [ "$name" = netns ] || cargo test --release --test "$name"

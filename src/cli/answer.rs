@@ -6,13 +6,13 @@ use std::fmt::Write;
 use clap::CommandFactory;
 use nix::sys::signal::Signal;
 use nix::sys::utsname::uname;
+use vrrpd_config::keywords;
+use vrrpd_config::lint;
 
 use super::flags::Flags;
 use super::getopt::Item;
 use super::{Outcome, ProgramName, exit};
-use crate::config::keywords;
-use crate::lint;
-use crate::report::Dump;
+use crate::dump::Dump;
 
 /// The answer to the first such option, with the faults found before it; later words are not read, as in keepalived.
 pub(super) fn at_once(name: ProgramName, items: &[Item]) -> Option<Outcome> {

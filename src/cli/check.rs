@@ -6,12 +6,14 @@ use std::io::{self, IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use vrrpd_config::lint::{Member, judge};
+use vrrpd_config::{Level, Problem, Request, Severity, read};
+use vrrpd_model::text::visible;
+
 use super::judging::placed;
 use super::message::{self, MessageFormat};
 use super::outcome::print;
 use super::{Options, exit, patterns};
-use crate::config::{Level, Problem, Request, Severity, read, visible};
-use crate::lint::{Member, judge};
 
 /// Checks the configuration of a daemon on this host; `options_status` is what the options alone come to.
 ///

@@ -21,9 +21,10 @@ pub(super) fn of(long: &str) -> Effect {
 
 #[cfg(test)]
 mod tests {
+    use clap::CommandFactory;
+
     use super::*;
     use crate::cli::flags::Flags;
-    use clap::CommandFactory;
 
     #[test]
     fn the_help_says_of_each_option_what_becomes_of_it() {

@@ -7,11 +7,12 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
+use vrrpd_config::{format, read_file};
+use vrrpd_model::text::{visible, visible_path};
+use vrrpd_model::units::any_bytes::text_of;
 
 use super::verb_options::{self, wrong};
 use super::{Options, Outcome, exit};
-use crate::config::{format, read_file, visible, visible_path};
-use crate::units::any_bytes::text_of;
 
 /// Stands for standard input.
 const INPUT: &str = "-";

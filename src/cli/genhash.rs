@@ -7,10 +7,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
+use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
+use vrrpd_proto::balancer::{HttpProbe, Target};
 
 use super::{Outcome, refusal, verb_options};
-use crate::config::model::virtual_server::{HttpProtocol, Url};
-use crate::virtual_server::{HttpProbe, Target};
 
 /// A page whose digest somebody wants to know.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
 use clap::{Arg, Command};
-
-use crate::config::nearest;
+use vrrpd_model::text::nearest;
 
 /// Options that end the list: what follows is read by other ones.
 pub(super) const GENHASH: &str = "genhash";
@@ -198,9 +197,10 @@ fn read_cluster(
 
 #[cfg(test)]
 mod tests {
+    use clap::CommandFactory;
+
     use super::*;
     use crate::cli::flags::Flags;
-    use clap::CommandFactory;
 
     /// What `line`, split at spaces, comes to: `name`, `name=value`, `(operand)`, `!fault`.
     fn said(line: &str) -> String {

@@ -7,10 +7,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
+use vrrpd_config::lint::{self, Finding};
+use vrrpd_config::{Fault, Outline, Problem, Request, Severity};
+use vrrpd_model::config::{Authentication, Model};
+use vrrpd_model::text::nearest;
+
 use super::{exit, patterns};
-use crate::config::model::{Authentication, Model};
-use crate::config::{Fault, Outline, Problem, Request, Severity, nearest};
-use crate::lint::{self, Finding};
 
 /// Denies every warning.
 const WARNINGS: &str = "warnings";
@@ -104,7 +106,7 @@ pub(super) fn placed<'f>(request: &Request<'_>, findings: impl Iterator<Item = &
 }
 
 fn has_password(model: &Model) -> bool {
-    let is_secret = |instance: &Arc<crate::config::model::VrrpInstance>| {
+    let is_secret = |instance: &Arc<vrrpd_model::config::VrrpInstance>| {
         matches!(instance.authentication, Authentication::Pass(_) | Authentication::Ah(_))
     };
     // Agents of `fence` call it by several names. A script that says it is none.
@@ -135,8 +137,9 @@ fn is_allowed_at(problem: &Problem, files: &mut HashMap<Arc<Path>, Vec<String>>)
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::read;
+
     use super::*;
-    use crate::config::read;
 
     const FILE: &str = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 3\n advert_int 0.01\n \
                         virtual_ipaddress {\n 10.0.0.1/24\n }\n}\n";

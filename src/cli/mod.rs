@@ -24,23 +24,21 @@ mod verb_options;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-use clap::{CommandFactory, FromArgMatches};
-
 pub use check::{check_cluster, check_config, config_test, warn};
+use clap::{CommandFactory, FromArgMatches};
+use effect::Effect;
+use flags::Flags;
 pub use format::{Formatting, format_config};
 pub use genhash::Genhash;
+use getopt::Item;
 pub use judging::Judging;
 pub use message::{MessageFormat, told};
 pub use options::Options;
 pub use outcome::Outcome;
 pub use program_name::ProgramName;
 pub use simulate::{Simulation, simulate};
-
-use effect::Effect;
-use flags::Flags;
-use getopt::Item;
-
-use crate::control::{self, Verb};
+use vrrpd_control as control;
+use vrrpd_control::Verb;
 
 /// What the command line asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +92,6 @@ pub fn implied_by(first_word: Option<&OsStr>) -> Option<OsString> {
 }
 
 /// The list of options, for manuals and completions.
-#[cfg(feature = "rooms")]
 pub fn command() -> clap::Command {
     Flags::command()
 }

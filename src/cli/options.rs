@@ -4,13 +4,13 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use nix::unistd::gethostname;
+use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
 use super::judging::Judging;
 use super::message::MessageFormat;
 use super::program_name::ProgramName;
 use super::verb_options;
-use crate::report::Facility;
 
 /// How the daemon is to run.
 #[derive(Clone, Debug, PartialEq, Eq)]

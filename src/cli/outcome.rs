@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::units::any_bytes::bytes_of;
+use vrrpd_model::units::any_bytes::bytes_of;
 
 /// Texts for the two streams and the status to exit with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

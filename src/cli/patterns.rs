@@ -1,9 +1,9 @@
 //! `regex` of `HTTP_GET` that nothing can match: what only the library says that is to search for them.
 
-use crate::checker::fault_of_pattern;
-use crate::config::model::Model;
-use crate::config::model::virtual_server::Checker;
-use crate::lint::{Finding, name_of_service};
+use vrrpd_config::lint::{Finding, name_of_service};
+use vrrpd_model::config::Model;
+use vrrpd_model::config::virtual_server::Checker;
+use vrrpd_sys::checker::fault_of_pattern;
 
 /// Each of them, where this host has the library.
 pub(super) fn findings(model: &Model) -> Vec<Finding> {

@@ -6,13 +6,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
+use vrrpd_config::{Level, Request, read};
+use vrrpd_simulate::scenario::{Kind, Node, Plan, Report, try_out};
 
 use super::message::{MessageFormat, told};
 use super::nodes::named;
 use super::verb_options::{self, wrong};
 use super::{Outcome, exit};
-use crate::config::{Level, Request, read};
-use crate::trial::{Kind, Node, Plan, Report, try_out};
 
 /// A trial that somebody wants to see.
 #[derive(Clone, Debug, PartialEq, Eq)]

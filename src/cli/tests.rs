@@ -1,7 +1,8 @@
 //! The command line as an operator types it.
 
+use vrrpd_sys::log::Facility;
+
 use super::*;
-use crate::report::Facility;
 
 fn words(line: &str) -> Vec<OsString> {
     line.split_whitespace().map(OsString::from).collect()
@@ -287,7 +288,7 @@ fn all_undoes_an_earlier_restriction() {
 fn the_list_of_keywords_is_json_on_stdout() {
     let outcome = stopped("--list-keywords json");
     let rows: Vec<serde_json::Value> = serde_json::from_str(&outcome.out).unwrap();
-    assert_eq!(rows.len(), crate::config::keywords().len());
+    assert_eq!(rows.len(), vrrpd_config::keywords().len());
     let of = |block: &str, keyword: &str| {
         rows.iter().find(|row| row["block"] == block && row["keyword"] == keyword).unwrap()
     };

@@ -3,10 +3,10 @@
 use std::ffi::OsString;
 
 use clap::{CommandFactory, FromArgMatches};
+use vrrpd_model::text::visible;
 
 use super::getopt::{self, Item};
 use super::{Outcome, exit};
-use crate::config::visible;
 
 /// Reads the words behind a verb whose options are `F`.
 ///

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::model::{Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, VrrpInstance};
+use vrrpd_model::config::{Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, VrrpInstance};
+use vrrpd_model::units::Priority;
+
 use super::tests::{VALID, check, on_small_host};
 use super::{Level, Request, read};
-use crate::units::Priority;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 

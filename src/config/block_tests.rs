@@ -91,7 +91,7 @@ fn what_a_group_tracks_its_members_track_with_its_weight() {
 
 #[test]
 fn tracked_files_and_processes_reach_the_model() {
-    use super::model::{InitialContent, ParameterMatch};
+    use vrrpd_model::config::{InitialContent, ParameterMatch};
     let blocks = "track_file f {\nfile /run/number\nweight -2 reverse\ninit_file 7 overwrite\n}\n\
                   track_file f {\nfile /run/other\n}\n\
                   vrrp_track_process p {\nprocess /usr/sbin/nginx -g off\nparam_match initial\nquorum 2\nquorum_max 3\n\

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use vrrpd_model::units::any_bytes::readable;
+
 use super::text::{Physical, is_blank};
-use crate::units::any_bytes::readable;
 
 /// A line as the file has it, and the bytes of it that are meant.
 #[derive(Clone, Debug, PartialEq, Eq)]

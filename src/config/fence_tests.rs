@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::model::FenceAction;
+use vrrpd_model::config::FenceAction;
+
 use super::tests::{VALID, on_small_host};
 
 const GOOD: &str = "

@@ -1,6 +1,7 @@
 //! What `accept`, strict mode and the keywords of the firewall come to in the Model.
 
-use super::model::FirewallTable;
+use vrrpd_model::config::FirewallTable;
+
 use super::tests::{VALID, on_small_host};
 
 #[test]

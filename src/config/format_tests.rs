@@ -89,7 +89,8 @@ fn readings(files: &[PathBuf]) -> Vec<(PathBuf, String)> {
 /// All configurations of this repository and those of keepalived's package; with `CONFIGURATIONS` those of a folder too.
 #[test]
 fn no_model_changes_and_a_second_time_changes_nothing() {
-    let (root, folder) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
+    let (root, folder) =
+        (Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), tempfile::tempdir().unwrap());
     let more = std::env::var_os("CONFIGURATIONS").map(PathBuf::from);
     let folders = [
         "tests/differential/files",
@@ -119,7 +120,7 @@ fn no_model_changes_and_a_second_time_changes_nothing() {
 
 #[test]
 fn the_examples_are_in_form() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
+    let folder = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
     let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     for file in files.filter(|file| file.extension().is_some_and(|end| end == "conf")) {
         let text = fs::read_to_string(&file).unwrap();

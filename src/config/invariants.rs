@@ -5,14 +5,15 @@
 use std::collections::HashSet;
 use std::path::Path;
 
-use super::model::Model;
+use vrrpd_host::Offline;
+use vrrpd_model::config::Model;
+
 use super::problem::Problems;
 use super::source;
 use super::source::memory::Memory;
 use super::text::Position;
 use super::unchanged::Before;
 use super::{Excerpt, Level, Reading, Request, read_from};
-use crate::host::Offline;
 
 /// Every byte of every logical line has its place in a physical line.
 ///

@@ -4,9 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::model::*;
+use vrrpd_model::config::*;
+use vrrpd_model::units::{Family, IfName, Priority, Version};
+
 use super::tests::{VALID, check, on_small_host, reading, reading_offline};
-use crate::units::{Family, IfName, Priority, Version};
 
 fn instance(inner: &str) -> VrrpInstance {
     let (reading, problems) = reading(&[("k.conf", &VALID.replace("@@", inner))]);

@@ -11,7 +11,7 @@ use super::{Request, keyword};
 
 /// The blocks of a configuration and the keywords in them.
 #[derive(Debug)]
-pub(crate) struct Outline {
+pub struct Outline {
     lines: Lines,
     blocks: Vec<Block>,
     whole_file: Position,
@@ -28,7 +28,7 @@ struct Block {
 
 impl Outline {
     /// Reads the file once more.
-    pub(crate) fn of(request: &Request<'_>) -> Self {
+    pub fn of(request: &Request<'_>) -> Self {
         let mut problems = Problems::default();
         let mut lines = source::read(request, &Disk, Before::default(), &mut problems);
         let whole_file = lines.whole_file(request.file);
@@ -37,7 +37,7 @@ impl Outline {
     }
 
     /// A warning at that keyword of that block, or at the block, or of the whole file.
-    pub(crate) fn warning(
+    pub fn warning(
         &self,
         code: &'static str,
         (block, name, keyword): (&str, &str, &str),
@@ -52,7 +52,7 @@ impl Outline {
     }
 
     /// The files that were read.
-    pub(crate) fn files(&self) -> impl Iterator<Item = &Path> {
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
         self.lines.files()
     }
 }

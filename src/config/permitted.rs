@@ -1,13 +1,14 @@
-//! Whether the user of each script may run it. A start decides by the same rules, in [`crate::host`].
+//! Whether the user of each script may run it. A start decides by the same rules, in [`vrrpd_host`].
 //!
 //! What nobody could run, and scripts that have no user, are told when blocks are completed.
+
+use vrrpd_host::{BadProgram, Identity};
+use vrrpd_model::config::{Command, Test};
 
 use super::Context;
 use super::draft::{Draft, GlobalDraft, HookDrafts, Located};
 use super::fault::Fault;
-use super::model::{Command, Test};
 use super::text::Position;
-use crate::host::{BadProgram, Identity};
 
 /// Reports the scripts that a start would leave out because of who should run them, and takes them out.
 pub(super) fn judge(draft: &mut Draft, context: &mut Context<'_>) {

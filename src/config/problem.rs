@@ -5,12 +5,13 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use vrrpd_model::text::{visible, visible_path};
+
 use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
 use super::fault::Fault;
 use super::keepalived_words::words;
 use super::text::{Lines, Position};
-use super::visible::{visible, visible_path};
 
 /// How bad a problem is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::model::{Gaps, GlobalDefs, Model};
+use vrrpd_model::config::{Gaps, GlobalDefs, Model};
+
 use super::tests::{VALID, reading_offline};
 
 fn model(root: &str, global: &str) -> Model {

@@ -1,8 +1,9 @@
 //! Blocks that read like one before them are not read again, and nobody can tell: a comment behind the brace keeps them from
 //! being taken for alike, and must change nothing.
 
+use vrrpd_model::config::Model;
+
 use super::hostile_tests::reading_bytes;
-use super::model::Model;
 
 /// What stands in real servers: right, wrong, with commands, with braces that are missing or too many.
 const BODIES: [&str; 14] = [

@@ -28,10 +28,9 @@ pub struct Request<'a> {
     pub namespace: Option<&'a str>,
 }
 
-#[cfg(test)]
 impl<'a> Request<'a> {
     /// Nothing but the file, without a look at the host.
-    pub(crate) fn offline(file: &'a Path) -> Self {
+    pub fn offline(file: &'a Path) -> Self {
         Self {
             file,
             config_id: "",

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use super::model::{
+use vrrpd_model::config::{
     CongestionControl, Encap, MetricValue, NextHop, Placing, Prefix, Realms, Route, RouteKind, RouteMetric,
     RouteTable, Rule, RuleAction, TrackInterface, Tunnel, VrrpInstance,
 };
+use vrrpd_model::units::{Family, IfName, Weight};
+
 use super::tests::{on_small_host, reading_offline};
-use crate::units::{Family, IfName, Weight};
 
 fn instance(block: &str, line: &str) -> VrrpInstance {
     let text = format!(

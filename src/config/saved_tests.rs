@@ -1,8 +1,9 @@
 //! Files as people save, copy and type them: each says the same as the clean one, or one message names the cause.
 
+use vrrpd_model::config::{Authentication, Password, Preemption};
+
 use super::hostile_tests::reading_bytes;
 use super::invariants::model_or_problems;
-use super::model::{Authentication, Password, Preemption};
 use super::tests::{VALID, request};
 use super::*;
 

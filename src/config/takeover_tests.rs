@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::model::{Agent, Preemption};
+use vrrpd_model::config::{Agent, Preemption};
+
 use super::tests::{VALID, check, on_small_host};
 
 const GOOD: &str = "
@@ -37,7 +38,7 @@ fn a_takeover_knows_what_runs_before_its_addresses_and_after_them() {
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0));
     let model = reading.for_start().unwrap();
     let takeover = &model.takeovers[0];
-    let names = |services: &[std::sync::Arc<super::model::VrrpService>]| {
+    let names = |services: &[std::sync::Arc<vrrpd_model::config::VrrpService>]| {
         services.iter().map(|service| service.name.clone()).collect::<Vec<_>>()
     };
     assert_eq!(

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use super::model::Authentication;
+use vrrpd_host::{Advice, BadProgram, FenceAdvice, IprouteFolders, Kind, Link, Secret};
+use vrrpd_model::config::Authentication;
+use vrrpd_model::units::IfName;
+
 use super::*;
-use crate::host::{Advice, BadProgram, FenceAdvice, IprouteFolders, Kind, Link, Secret};
-use crate::units::IfName;
 
 pub(super) const VALID: &str = "
 vrrp_instance VI_1 {

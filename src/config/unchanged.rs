@@ -7,9 +7,9 @@ use std::hash::Hasher;
 
 use rustc_hash::{FxHashMap, FxHasher};
 use serde::{Deserialize, Serialize};
+use vrrpd_model::config::virtual_server::{Checker, Service};
+use vrrpd_model::config::{Model, VirtualServer};
 
-use super::model::virtual_server::{Checker, Service};
-use super::model::{Model, VirtualServer};
 use super::problem::Problems;
 use super::text::{Lines, Position, offset};
 

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use vrrpd_host::Offline;
+use vrrpd_model::config::VirtualServer;
+
 use super::source::memory::Memory;
 use super::{Fingerprint, Origin, Reading, Request, read_from};
-use crate::config::model::VirtualServer;
-use crate::host::Offline;
 
 /// What stands in real servers and in virtual servers: right, wrong, with what hangs on other lines of the file.
 const BODIES: [&str; 16] = [

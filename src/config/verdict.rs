@@ -1,7 +1,8 @@
 //! What the problems of a configuration come to: an exit status, a start, a reload.
 
+use vrrpd_model::config::Model;
+
 use super::consequence::{Class, Consequence};
-use super::model::Model;
 use super::problem::Problem;
 use super::unchanged::Origin;
 

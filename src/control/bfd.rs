@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
 
 use super::pool_view::VirtualServer;
 use super::text::{clock, plain};
 use super::view::Timestamp;
-use crate::units::Instant;
 
 /// Something that keeps a BFD session from coming up. The BFD process reports it with an [`Instant`], and JSON output has a
 /// [`Timestamp`].

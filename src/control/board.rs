@@ -6,6 +6,14 @@ use std::time::Duration;
 
 use chrono::DateTime;
 use serde::{Deserialize, Serialize};
+use vrrpd_model::config::MetricNames;
+use vrrpd_model::text::nearest;
+use vrrpd_model::units::master_down;
+use vrrpd_model::units::{self, Family};
+use vrrpd_proto::balancer::Turn;
+use vrrpd_proto::engine::{Contribution, InstanceStatus, TakeoverStatus};
+use vrrpd_proto::takeover::fence::Remark;
+use vrrpd_proto::vrrp::{self, Duty, Reason, State};
 
 use super::bfd::{self, BfdProblem};
 use super::description::{DescribedInstance, Description};
@@ -20,13 +28,6 @@ use super::view::{
     Address, Change, Conflict, Fault, FenceRemark, Instance, Master, NoLease, Node, Refusal, Reload, SCHEMA,
     Service, Timestamp, Weight, Why,
 };
-use crate::config::model::MetricNames;
-use crate::config::nearest;
-use crate::engine::{Contribution, InstanceStatus, TakeoverStatus};
-use crate::fence::Remark;
-use crate::units::{self, Family};
-use crate::virtual_server::Turn;
-use crate::vrrp::{self, Duty, Reason, State, master_down};
 
 /// Changes that are kept of each instance.
 pub(super) const CHANGES: usize = 32;

@@ -1,9 +1,10 @@
 //! What is known of a node, and who is told what of it.
 
+use vrrpd_config::{Request, read};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::vrrp::Counters;
+
 use super::*;
-use crate::config::{Request, read};
-use crate::units::Instant;
-use crate::vrrp::Counters;
 
 fn at(seconds: u64) -> Instant {
     Instant::ZERO + Duration::from_secs(seconds)

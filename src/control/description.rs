@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::config::{
+    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, VrrpInstance,
+};
+use vrrpd_model::units::Family;
 
 use super::dbus;
 use super::identity::Identity;
 use super::snmp::{self, Objects};
-use crate::config::model::{
-    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, VrrpInstance,
-};
-use crate::units::Family;
 
 /// Everything that is shown of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

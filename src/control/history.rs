@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use vrrpd_model::config::VrrpInstance;
 
 use super::Changed;
 use super::board::CHANGES;
 use super::identity::Identity;
-use crate::config::model::VrrpInstance;
 
 /// Bytes of all changes together, some ten thousand; beyond that the oldest are forgotten.
 const MOST: usize = 256 * 1024;
@@ -130,9 +130,10 @@ fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = (T, &[u8
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
+    use vrrpd_proto::vrrp::{Reason, State};
+
     use super::*;
-    use crate::units::{AdvertInterval, Instant, Seconds, Vrid};
-    use crate::vrrp::{Reason, State};
 
     fn change(name: &str, at: u64) -> Changed {
         let state = if at.is_multiple_of(2) { State::Backup } else { State::Master };

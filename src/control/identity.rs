@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
-
-use crate::config::model::VrrpInstance;
+use vrrpd_model::config::VrrpInstance;
 
 /// Equal for two instances exactly when a reload continues one as the other.
 ///
@@ -34,8 +33,9 @@ impl Identity {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+
     use super::*;
-    use crate::units::{AdvertInterval, Seconds, Vrid};
 
     fn identities(instances: &[(&str, u8)]) -> Vec<Identity> {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());

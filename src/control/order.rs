@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use vrrpd_proto::engine::ServiceAction;
 
 use super::server_order::ServerWish;
 use super::span::LONGEST;
-use crate::engine::ServiceAction;
 
 /// An order. Its name in the request is `/v1/NAME`, its fields are the body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

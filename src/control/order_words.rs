@@ -4,11 +4,12 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use vrrpd_model::text::nearest;
+use vrrpd_proto::engine::ServiceAction;
+
 use super::order::Order;
 use super::server_order;
 use super::span::span;
-use crate::config::nearest;
-use crate::engine::ServiceAction;
 
 /// The verbs that order something, with what follows them.
 pub(super) const VERBS: [(&str, &str); 8] = [

@@ -1,10 +1,11 @@
 //! What came of an order, in words.
 
+use vrrpd_proto::engine::{Abort, Ending, FailedService, Heard, Steered, WayBack};
+use vrrpd_proto::takeover::fence::Confirmed;
+use vrrpd_proto::vrrp::State;
+
 use super::service_outcome;
 use super::steer::{Outcome, Refused};
-use crate::engine::{Abort, Ending, FailedService, Heard, Steered, WayBack};
-use crate::fence::Confirmed;
-use crate::vrrp::State;
 
 /// Done is what was done for all that were meant.
 pub fn outcome_of(steered: &Steered) -> Outcome {

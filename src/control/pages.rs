@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde::Serialize;
+use vrrpd_model::config::MetricNames;
 
 use super::http::{Answer, Request};
 use super::view::{Fault, Refusal};
-use crate::config::model::MetricNames;
 
 pub(super) const JSON: &str = "application/json";
 

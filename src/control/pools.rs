@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 
+use vrrpd_model::config::virtual_server::Forwarding;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::{CheckStatus, Part, Piece, Place, RealStatus, ServerStatus, Serving, Turn};
+
 use super::pool_view::{CheckResult, Ordered, Quorum, RealServer, SorryServer, VirtualServer, WhyServer};
 use super::view::{Change, SCHEMA, Timestamp};
-use crate::config::model::virtual_server::Forwarding;
-use crate::units::Instant;
-use crate::virtual_server::{CheckStatus, Part, Piece, Place, RealStatus, ServerStatus, Serving, Turn};
 
 /// All virtual servers: those of the last look, and those of one that is under way.
 #[derive(Debug, Default)]

@@ -1,11 +1,11 @@
 //! Virtual servers as they are told, shown and judged.
 
 use chrono::{DateTime, TimeDelta, Utc};
+use vrrpd_proto::balancer::{Cause, Finding, Serving};
 
 use super::*;
-use crate::control::view::Node;
-use crate::control::{pool_text, text};
-use crate::virtual_server::{Cause, Finding, Serving};
+use crate::view::Node;
+use crate::{pool_text, text};
 
 fn at(seconds: u64) -> Instant {
     Instant::from_nanos(seconds * 1_000_000_000)
@@ -211,9 +211,9 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
     let Piece::Real(mut checked) = real("10.0.0.1:80", false, "the session is down") else { unreachable!() };
     checked.checks[0].keyword = "BFD_CHECK".to_owned();
     checked.checks[0].target = "backend".to_owned();
-    let mut board = crate::control::board::Board::default();
+    let mut board = crate::board::Board::default();
     board.pools = pools(vec![server("fwmark:3", false), Piece::Real(checked)]);
-    let problem = |session: &str| crate::control::BfdProblem {
+    let problem = |session: &str| crate::BfdProblem {
         session: session.to_owned(),
         reason: "ttl".to_owned(),
         detail: "the TTL is too low".to_owned(),

@@ -13,6 +13,10 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, broadcast, mpsc, watch};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::MetricNames;
+use vrrpd_proto::balancer::{Part, Turn};
+use vrrpd_proto::vrrp::Rejection;
 
 use super::dbus::InstanceEvent;
 use super::http::{self, Answer};
@@ -22,10 +26,6 @@ use super::sought::{Seeking, Sought};
 use super::view::{Change, Node};
 use super::visitors::{Visit, Visitor, Visitors};
 use super::{Changed, Description, board, metrics, page};
-use crate::config::model::MetricNames;
-use crate::resources::shortage;
-use crate::virtual_server::{Part, Turn};
-use crate::vrrp::Rejection;
 
 /// Changes that wait for somebody who reads slowly.
 const CHANGES: usize = 1024;

@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::nearest;
 
 use super::span::span;
-use crate::config::nearest;
 
 /// What follows the verb.
 pub(super) const USAGE: &str =

@@ -1,10 +1,11 @@
 //! The message and the success or failure of a `vrrpd service` command.
 
+use vrrpd_model::text::visible;
+use vrrpd_proto::engine::{ServiceAction, ServiceAnswer, ServiceOutcome};
+use vrrpd_proto::takeover::services::Task;
+
 use super::service_view::word;
 use super::steer::{Outcome, Refused};
-use crate::config::visible;
-use crate::engine::{ServiceAction, ServiceAnswer, ServiceOutcome};
-use crate::takeover::Task;
 
 /// Translates the worker's answer for the operator.
 pub(super) fn outcome_of(answer: &ServiceAnswer) -> Outcome {

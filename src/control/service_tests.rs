@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use chrono::Utc;
+use vrrpd_config::{Request, read};
+use vrrpd_model::config::MetricNames;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Engine, GaveUp, Remark, TakeoverStatus};
+use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
+use vrrpd_proto::vrrp::State;
 
 use super::board::Board;
 use super::{Description, metrics, page, text};
-use crate::config::model::MetricNames;
-use crate::config::{Request, read};
-use crate::engine::{Engine, GaveUp, Remark, TakeoverStatus};
-use crate::takeover::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
-use crate::units::Instant;
-use crate::vrrp::State;
 
 const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
                       vrrp_instance wan {\ninterface eth1\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.1.100/24\n}\n}\n\

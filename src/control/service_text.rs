@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use chrono::Local;
+use vrrpd_proto::takeover::services::ServiceState;
 
 use super::service_view::{GaveUp, Service, Takeover};
 use super::text::{columns, plain};
 use super::view::{Instance, Timestamp};
-use crate::takeover::ServiceState;
 
 /// The exit statuses of a monitoring plugin.
 const WARNING: u8 = 1;

@@ -3,13 +3,14 @@
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::visible;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Remark, TakeoverStatus};
+use vrrpd_proto::takeover::services as takeover;
+use vrrpd_proto::takeover::services::{FailureCause, ServiceState, ServiceStatus};
 
 use super::standing::Standing;
 use super::view::{Instance, Timestamp};
-use crate::config::visible;
-use crate::engine::{Remark, TakeoverStatus};
-use crate::takeover::{self, FailureCause, ServiceState, ServiceStatus};
-use crate::units::Instant;
 
 /// Every state of a service.
 pub(super) const STATES: [ServiceState; 8] = [

@@ -2,11 +2,11 @@
 
 use chrono::{DateTime, Local, Utc};
 use serde::{Deserialize, Serialize};
+use vrrpd_proto::engine::{InstanceStatus, Remark};
+use vrrpd_proto::vrrp::Duty;
 
 use super::text::plain;
 use super::view::{Instance, Timestamp};
-use crate::engine::{InstanceStatus, Remark};
-use crate::vrrp::Duty;
 
 /// Who ordered it, since when, why, and until when.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

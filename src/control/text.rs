@@ -3,13 +3,13 @@
 use std::fmt::Write;
 
 use chrono::{DateTime, Local, TimeDelta, Utc};
+use vrrpd_proto::engine::Tracked;
 
 use super::bfd;
 use super::pool_text;
 use super::service_text;
 use super::standing;
 use super::view::{Change, Conflict, FenceRemark, Instance, NoLease, Node, Service, Why};
-use crate::engine::Tracked;
 
 /// A table of the instances, with what is odd about each, and one of the virtual servers.
 pub(super) fn table(node: &Node, now: DateTime<Utc>) -> String {

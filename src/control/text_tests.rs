@@ -3,7 +3,7 @@
 use chrono::{TimeZone, Utc};
 
 use super::*;
-use crate::control::view::{Address, Master, Timestamp, Weight};
+use crate::view::{Address, Master, Timestamp, Weight};
 
 fn instance(name: &str) -> Instance {
     Instance {

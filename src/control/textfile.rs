@@ -5,9 +5,10 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use vrrpd_model::config::MetricNames;
+
 use super::client::{self, Answer};
 use super::metrics;
-use crate::config::model::MetricNames;
 
 /// What came of it.
 pub(super) enum Written {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
 
 use super::board::Status;
 use super::identity::Identity;
-use crate::units::Instant;
 
 /// From the supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

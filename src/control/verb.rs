@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use chrono::Utc;
+use vrrpd_model::text::nearest;
 
 use super::client::{self, Unanswered};
 use super::give::give;
@@ -18,7 +19,6 @@ use super::text;
 use super::textfile::{self, Written};
 use super::view::{Change, Node};
 use super::{pool_text, pools};
-use crate::config::nearest;
 
 /// It was done, or is so.
 pub(super) const DONE: u8 = 0;

@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
+use vrrpd_proto::engine::Tracked;
 
 use super::bfd::BfdProblem;
 use super::pool_view::VirtualServer;
 use super::service_view::Takeover;
 use super::standing::Standing;
-use crate::engine::Tracked;
 
 /// Number of the schema.
 pub(super) const SCHEMA: u8 = 1;

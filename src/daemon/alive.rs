@@ -2,12 +2,13 @@
 
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
+use vrrpd_control as control;
+use vrrpd_control::Verb;
 
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
 use super::supervisor::command_line::CommandLine;
 use crate::cli::{Options, Outcome, exit};
-use crate::control::{self, Verb};
 
 /// Alive are a supervisor that holds its pid file and the worker that it wrote down. The configuration is not read: one
 /// that somebody is writing just now says nothing about the daemon.

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
+use vrrpd_model::config::{GlobalDefs, Model};
+use vrrpd_proto::engine::{Engine, Snapshot};
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogHandle;
 
-use crate::config::model::{GlobalDefs, Model};
-use crate::engine::{Engine, Snapshot};
-use crate::kernel;
-use crate::report::{LogHandle, configuration};
+use crate::dump::configuration;
 
 /// What all lines of `-d` together may wait for a log that is slow.
 const LOG_PATIENCE: Duration = Duration::from_secs(5);

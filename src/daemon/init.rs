@@ -7,8 +7,8 @@ use nix::errno::Errno;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, alarm, getpid};
 use tracing::error;
+use vrrpd_sys::os::{self, Forked};
 
-use super::process::os::{self, Forked};
 use crate::cli::exit;
 
 /// Seconds for a worker whose supervisor was killed to give everything up: the container ends with us.

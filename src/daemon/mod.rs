@@ -5,17 +5,14 @@
 //! Never here: rules of VRRP, words of the configuration, how a kernel call is made.
 
 mod alive;
-mod bfd_worker;
-mod checkers_worker;
-mod control_worker;
 mod dumps;
 mod init;
+mod ipc;
 mod process;
 mod startup;
-mod store_worker;
 mod supervisor;
 mod systemd;
-mod vrrp_worker;
+mod workers;
 
 pub use alive::{alive, ask};
 pub use process::role::{has_role, run_role};

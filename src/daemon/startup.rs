@@ -6,11 +6,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tracing::{error, info, warn};
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::{Model, Place};
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
+use vrrpd_sys::notify::FifoFiles;
+use vrrpd_sys::os;
 
 use super::dumps;
 use super::init;
-use super::process::os;
-use super::process::os::Caller;
 use super::process::pid_file::{self, PidFileError};
 use super::process::pid_files::PidFiles;
 use super::process::pid_paths::PidPaths;
@@ -24,13 +28,9 @@ use super::supervisor::heritage::Heritage;
 use super::supervisor::predecessor::Predecessor;
 use super::supervisor::reader::Reader;
 use super::supervisor::{Beginning, Supervisor};
-use super::vrrp_worker::protocol::WorkerConfig;
 use crate::cli::{Options, exit};
-use crate::config::model::{Model, Place};
-use crate::kernel;
-use crate::notify::FifoFiles;
-use crate::report::{LogHandle, LogSettings, start_log};
-use crate::resources::blocking;
+use crate::daemon::ipc::vrrp::WorkerConfig;
+use crate::daemon::process::background::{self, Caller};
 
 /// What a reading of the configuration gets when the daemon is to stop: most are over by then, and a stop in order knows
 /// more than one without a configuration.
@@ -266,7 +266,7 @@ fn of_process(file: &Path, what: &str) -> PathBuf {
 }
 
 fn to_background() -> Result<Caller, u8> {
-    os::to_background().map_err(|error| fatal("cannot go to the background", &error))
+    background::to_background().map_err(|error| fatal("cannot go to the background", &error))
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime, u8> {

@@ -63,7 +63,7 @@ impl Identity {
     }
 
     /// Replaces the supplementary groups with those that the user database lists for this user.
-    pub(crate) fn with_listed_groups(self) -> Self {
+    pub fn with_listed_groups(self) -> Self {
         match User::from_uid(Uid::from_raw(self.uid)) {
             Ok(Some(user)) => Self { groups: groups(&user, Gid::from_raw(self.gid)), ..self },
             _ => self,
@@ -71,12 +71,12 @@ impl Identity {
     }
 
     /// Whether this process has the same user and primary group.
-    pub(crate) fn has_own_ids(&self) -> bool {
+    pub fn has_own_ids(&self) -> bool {
         self.uid == geteuid().as_raw() && self.gid == getegid().as_raw()
     }
 
     /// Whether a child process inherits this identity, including the supplementary groups.
-    pub(crate) fn is_own(&self) -> bool {
+    pub fn is_own(&self) -> bool {
         let all = |groups: &[u32]| groups.iter().copied().chain([self.gid]).collect::<BTreeSet<u32>>();
         self.has_own_ids() && all(&self.groups) == all(&Self::own().groups)
     }

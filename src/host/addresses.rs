@@ -4,14 +4,14 @@ use std::io;
 use std::net::IpAddr;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::units::{Family, IfName};
 
 use super::links;
 use crate::netlink::{RequestSocket, RouteNetlinkMessage, own_address, request_addresses};
-use crate::units::{Family, IfName};
 
 /// All of them, asked for once: a file may name thousands.
 #[derive(Debug, Default)]
-pub(crate) struct OwnAddresses {
+pub struct OwnAddresses {
     all: FxHashSet<IpAddr>,
     by_link: FxHashMap<String, Vec<IpAddr>>,
 }
@@ -38,12 +38,12 @@ impl OwnAddresses {
     }
 
     /// Whether any interface has it.
-    pub(crate) fn has(&self, address: IpAddr) -> bool {
+    pub fn has(&self, address: IpAddr) -> bool {
         self.all.contains(&address)
     }
 
     /// Those of one interface.
-    pub(crate) fn on(&self, link: &IfName, family: Family) -> impl Iterator<Item = IpAddr> {
+    pub fn on(&self, link: &IfName, family: Family) -> impl Iterator<Item = IpAddr> {
         let there = self.by_link.get(link.as_str()).map(Vec::as_slice).unwrap_or_default();
         there.iter().copied().filter(move |address| Family::of(*address) == family)
     }

@@ -25,25 +25,25 @@ const OF_PACEMAKER: [&str; 7] =
 
 /// What an agent advises and knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Advice {
+pub struct Advice {
     /// Its parameters; `None` when it does not say.
-    pub(crate) params: Option<Vec<String>>,
+    pub params: Option<Vec<String>>,
     /// Those that it cannot do without.
-    pub(crate) required: Vec<String>,
+    pub required: Vec<String>,
     /// Time to start.
-    pub(crate) start: Option<Duration>,
+    pub start: Option<Duration>,
     /// Time to stop.
-    pub(crate) stop: Option<Duration>,
+    pub stop: Option<Duration>,
     /// Time to say whether it runs.
-    pub(crate) monitor: Option<Duration>,
+    pub monitor: Option<Duration>,
     /// Time between two such questions.
-    pub(crate) interval: Option<Duration>,
+    pub interval: Option<Duration>,
     /// A program of Pacemaker that its text names.
-    pub(crate) calls: Option<&'static str>,
+    pub calls: Option<&'static str>,
     /// The agent has a `promote` action and shows no sign of a mode that works without it.
-    pub(crate) needs_promotion: bool,
+    pub needs_promotion: bool,
     /// The program is an LSB init script.
-    pub(crate) is_init_script: bool,
+    pub is_init_script: bool,
 }
 
 /// Asks an agent; what stands behind "an agent that" when it cannot be used.

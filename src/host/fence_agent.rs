@@ -7,13 +7,13 @@ use super::agent::{attribute, elements, said_by};
 
 /// What it knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FenceAdvice {
+pub struct FenceAdvice {
     /// Its options.
-    pub(crate) params: Vec<String>,
+    pub params: Vec<String>,
     /// Those that it cannot do without, each with an older name if it has one.
-    pub(crate) required: Vec<Vec<String>>,
+    pub required: Vec<Vec<String>>,
     /// What it can do.
-    pub(crate) actions: Vec<String>,
+    pub actions: Vec<String>,
 }
 
 /// Asks an agent; what stands behind "an agent that" when it cannot be used.

@@ -10,7 +10,7 @@ const OCF_ERR_GENERIC: u8 = 1;
 const OCF_NOT_RUNNING: u8 = 7;
 
 /// Whether `program` is a script that follows the LSB convention and not the OCF one.
-pub(crate) fn is_init_script(program: &Path) -> bool {
+pub fn is_init_script(program: &Path) -> bool {
     is_init_source(&source_of(program))
 }
 
@@ -29,7 +29,7 @@ fn is_case_label(line: &str, action: &str) -> bool {
 }
 
 /// Translates the result of an init script's `status` action into the exit status of an OCF `monitor`.
-pub(crate) fn monitor_status(status: ExitStatus) -> u8 {
+pub fn monitor_status(status: ExitStatus) -> u8 {
     match status.code() {
         Some(0) => OCF_SUCCESS,
         // The service is dead but has a pid file (1) or a lock file (2), or it is stopped (3).

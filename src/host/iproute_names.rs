@@ -6,11 +6,11 @@ use rustc_hash::FxHashMap;
 
 /// The folders that hold the lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct IprouteFolders {
+pub struct IprouteFolders {
     /// The administrator's (`iproute_etc_dir`).
-    pub(crate) etc: PathBuf,
+    pub etc: PathBuf,
     /// The distribution's (`iproute_usr_dir`).
-    pub(crate) usr: PathBuf,
+    pub usr: PathBuf,
 }
 
 impl Default for IprouteFolders {

@@ -7,21 +7,21 @@ use std::path::Path;
 use nix::sched::{CloneFlags, setns};
 use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use rustc_hash::FxHashMap;
+use vrrpd_model::units::IfName;
 
 use crate::netlink::{Kind, RequestSocket, RouteNetlinkMessage, name_of, parent_of, request_links};
 use crate::resources::shortage;
-use crate::units::IfName;
 
 /// An interface as far as a configuration must know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Link {
-    pub(crate) loopback: bool,
-    pub(crate) multicast: bool,
+pub struct Link {
+    pub loopback: bool,
+    pub multicast: bool,
     /// Bytes.
-    pub(crate) mtu: u32,
-    pub(crate) kind: Kind,
+    pub mtu: u32,
+    pub kind: Kind,
     /// The interface that a macvlan or ipvlan stands on, when it is in the same network namespace.
-    pub(crate) base: Option<IfName>,
+    pub base: Option<IfName>,
 }
 
 /// All interfaces by name.

@@ -3,12 +3,13 @@
 use std::path::Path;
 use std::time::Duration;
 
+use vrrpd_model::units::IfName;
+
 use super::{BadProgram, Host, IprouteFolders, Link, Secret};
-use crate::units::IfName;
 
 /// Agrees to everything.
 #[derive(Debug)]
-pub(crate) struct Offline;
+pub struct Offline;
 
 /// What every name stands for: a number that is right everywhere. Nobody runs what comes of it.
 const ANY_NUMBER: u32 = 1;

@@ -9,9 +9,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::units::any_bytes::path_of;
 
 use super::Identity;
-use crate::units::any_bytes::path_of;
 
 /// Why a program cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -50,11 +50,11 @@ pub enum BadProgram {
 
 /// A program that may be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Program {
+pub struct Program {
     /// Its path as it was written, or found in `PATH`.
-    pub(crate) written: PathBuf,
+    pub written: PathBuf,
     /// The file, without symbolic links on the way.
-    pub(crate) real: PathBuf,
+    pub real: PathBuf,
 }
 
 /// Most symbolic links in one path, as in the kernel.
@@ -68,11 +68,7 @@ const MAX_LINKS: usize = 40;
 ///
 /// # Errors
 /// Says why it may not.
-pub(crate) fn find_program(
-    word: &str,
-    identity: &Identity,
-    script_security: bool,
-) -> Result<Program, BadProgram> {
+pub fn find_program(word: &str, identity: &Identity, script_security: bool) -> Result<Program, BadProgram> {
     let strict = script_security && identity.uid == 0;
     if word.contains('/') {
         let word = path_of(word);
@@ -207,9 +203,11 @@ fn may_execute(found: &Metadata, identity: &Identity) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::os::unix::fs::{PermissionsExt, chown, symlink};
+
     use tempfile::TempDir;
+
+    use super::*;
 
     const ROOT: Identity = Identity { uid: 0, gid: 0, groups: vec![] };
     const OTHER: Identity = Identity { uid: 4711, gid: 4711, groups: vec![] };

@@ -27,7 +27,7 @@ const MAX_DEPTH: usize = 4;
 
 /// A reason why a unit is a poor choice for a `vrrp_service`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum UnitWarning {
+pub enum UnitWarning {
     #[error(
         "runs nothing itself: it stays active when the units behind it fail, and its stop does not wait for them; name the \
          unit that runs the service (such as `postgresql@15-main` instead of `postgresql`)"
@@ -59,7 +59,7 @@ pub(crate) enum UnitWarning {
 
 impl UnitWarning {
     /// Whether the warning is irrelevant for a service that is not monitored.
-    pub(crate) fn concerns_only_monitoring(&self) -> bool {
+    pub fn concerns_only_monitoring(&self) -> bool {
         matches!(self, Self::RemainsActive | Self::EndsAtOnce)
     }
 }

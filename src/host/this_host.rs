@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::units::IfName;
 
 use super::iproute_names::names_of;
 use super::links::{self, Links};
@@ -16,14 +17,13 @@ use super::{
     Secret, find_program,
 };
 use super::{agent, fence_agent};
-use crate::units::IfName;
 
 /// What came of asking for an account.
 type Found = Result<Identity, AccountError>;
 
 /// In the network namespace of this process or another one.
 #[derive(Debug, Default)]
-pub(crate) struct ThisHost {
+pub struct ThisHost {
     /// All interfaces, asked for once; `None` when their namespace cannot be entered, so that all may exist.
     links: OnceCell<Option<Links>>,
     /// See [`Host::had_link`].
@@ -181,7 +181,7 @@ impl Host for ThisHost {
 
 impl ThisHost {
     /// The host of a running daemon that has seen interfaces with these names.
-    pub(crate) fn with_known_links(names: &[IfName]) -> Self {
+    pub fn with_known_links(names: &[IfName]) -> Self {
         Self { known_links: names.iter().cloned().collect(), ..Self::default() }
     }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use vrrpd::bfd::News;
 use vrrpd::units::Instant;
-use vrrpd::virtual_server::{Event, Outcome};
+use vrrpd_proto::balancer::{Event, Outcome};
+use vrrpd_proto::bfd::News;
 
 use crate::stage::Stage;
 
@@ -77,7 +77,7 @@ fn settings_pass_from_the_virtual_server_to_the_real_server_to_the_check() {
         let mut out = Vec::new();
         let then = stage.now + Duration::from_secs(1);
         stage.balancer.handle(then, Event::Due, &mut out);
-        let vrrpd::virtual_server::Action::Check(_, probe) = &out[0] else { panic!("{out:?}") };
+        let vrrpd_proto::balancer::Action::Check(_, probe) = &out[0] else { panic!("{out:?}") };
         assert_eq!(probe.target.timeout, Duration::from_secs(seconds), "{server_says} {real_says}");
     }
 }

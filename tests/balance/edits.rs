@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::fmt::Write as _;
 
-use vrrpd::simulate::Random;
+use vrrpd_simulate::lan::Random;
 
 /// Real servers are numbered from 1 to `HOSTS`. The health of each is that of a TCP port on 127.0.0.1.
 pub(crate) const HOSTS: usize = 4;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use vrrpd::simulate::Random;
+use vrrpd_simulate::lan::Random;
 
 /// What a file says.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use vrrpd::units::Family;
-use vrrpd::virtual_server::{
+use vrrpd_proto::balancer::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry,
 };
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd::virtual_server::{Event, ServerOrder, ServerTask};
+use vrrpd_proto::balancer::{Event, ServerOrder, ServerTask};
 
 use crate::stage::Stage;
 use crate::start::pool;
@@ -77,7 +77,7 @@ fn a_weight_counts_instead_of_the_file_s_over_reloads_and_deaths() {
     stage.expect(&[]);
     // A successor hears of them before his time begins.
     stage.balancer =
-        vrrpd::virtual_server::Balancer::new(&crate::stage::model(&text), &stage.kernel.entries(), stage.now);
+        vrrpd_proto::balancer::Balancer::new(&crate::stage::model(&text), &stage.kernel.entries(), stage.now);
     stage.handle(Event::Orders(orders));
     stage.handle(Event::Due);
     stage.handle(Event::Due);

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use vrrpd::simulate::Random;
 use vrrpd::units::Instant;
-use vrrpd::virtual_server::HookId;
+use vrrpd_proto::balancer::HookId;
+use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS, health_address};
 use crate::kernel::Kernel;

@@ -67,7 +67,7 @@ fn who_is_inhibited_stays_in_the_table_with_weight_0() {
     ] {
         assert!(log.iter().any(|known| known == line), "{log:?}");
     }
-    stage.handle(vrrpd::virtual_server::Event::Stop);
+    stage.handle(vrrpd_proto::balancer::Event::Stop);
     let line = "Shutting down (inhibited) service [10.1.0.1]:tcp:80 from VS [10.0.0.1]:tcp:80";
     assert!(stage.log().iter().any(|known| known == line));
 }

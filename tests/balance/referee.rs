@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use vrrpd::virtual_server::Outcome;
+use vrrpd_proto::balancer::Outcome;
 
 use crate::farm::{Check, Farm, Kind, Server};
 use crate::kernel::Kernel;

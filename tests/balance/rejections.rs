@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use vrrpd::virtual_server::{Event, Piece, Place};
+use vrrpd_proto::balancer::{Event, Piece, Place};
 
 use crate::stage::Stage;
 

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use vrrpd::simulate::Random;
-use vrrpd::virtual_server::Event;
+use vrrpd_proto::balancer::Event;
+use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS};
 use crate::outcome::{Health, SCRIPT, SETTLE_TIME, Simulated};

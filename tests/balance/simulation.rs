@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use vrrpd::simulate::Random;
-use vrrpd::virtual_server::{Event, Outcome};
+use vrrpd_proto::balancer::{Event, Outcome};
+use vrrpd_simulate::lan::Random;
 
 use crate::farm::{Farm, Kind};
 use crate::referee::Referee;

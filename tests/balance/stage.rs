@@ -8,11 +8,11 @@ use tracing::field::{Field, Visit};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use vrrpd::config::model::Model;
 use vrrpd::config::{Level, Request, read};
-use vrrpd::simulate::Random;
 use vrrpd::units::Instant;
-use vrrpd::virtual_server::{
+use vrrpd_proto::balancer::{
     Action, Balancer, Change, CheckId, Event, HookQueue, Outcome, Probe, ProbeKind, TableEntry, Turn,
 };
+use vrrpd_simulate::lan::Random;
 
 use crate::kernel::Kernel;
 

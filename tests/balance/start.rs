@@ -82,7 +82,7 @@ fn a_stop_gives_everything_up_and_with_omega_tells_so() {
     stage.run(5);
     stage.told();
     stage.log();
-    stage.handle(vrrpd::virtual_server::Event::Stop);
+    stage.handle(vrrpd_proto::balancer::Event::Stop);
     let removed = [
         "remove 10.0.0.1:tcp:80 > 10.1.0.1:80",
         "remove 10.0.0.1:tcp:80 > 10.1.0.2:80",
@@ -98,7 +98,7 @@ fn a_stop_gives_everything_up_and_with_omega_tells_so() {
         Stage::new(&pool(&format!("omega\nsmtp_alert no\n{scripts}"), "notify_down /bin/down", ""));
     stage.run(5);
     stage.told();
-    stage.handle(vrrpd::virtual_server::Event::Stop);
+    stage.handle(vrrpd_proto::balancer::Event::Stop);
     let told = [
         "run /bin/down",
         "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN",

@@ -1,6 +1,6 @@
 //! What people who ask hear of virtual servers.
 
-use vrrpd::virtual_server::{Outcome, Part, Piece, Place, RealStatus, Serving, Turn};
+use vrrpd_proto::balancer::{Outcome, Part, Piece, Place, RealStatus, Serving, Turn};
 
 use crate::stage::Stage;
 
@@ -96,7 +96,7 @@ fn nobody_hears_a_command_line_or_the_query_of_a_page() {
     let known = format!("{:?} {:?}", told(&stage, 100), stage.turns);
     assert!(!known.contains("hidden"), "{known}");
     let checks = &reals(&stage)[0].checks;
-    let shown = |check: &vrrpd::virtual_server::CheckStatus| {
+    let shown = |check: &vrrpd_proto::balancer::CheckStatus| {
         let words = check.last.as_ref().unwrap().words.clone();
         format!("{} {}: {words}", check.keyword, check.target)
     };

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use vrrpd::units::Instant;
-use vrrpd::virtual_server::{Event, Hook, HookId, HookQueue};
+use vrrpd_proto::balancer::{Event, Hook, HookId, HookQueue};
 
 use crate::stage::Stage;
 

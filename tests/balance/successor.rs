@@ -1,6 +1,6 @@
 //! A worker that died: its successor finds the table, and nobody loses a connection.
 
-use vrrpd::virtual_server::{Change, Event};
+use vrrpd_proto::balancer::{Change, Event};
 
 use crate::stage::Stage;
 use crate::start::pool;

@@ -1,7 +1,7 @@
 //! What `global_defs` says of the kernel's table: how it is left, and marks in the place of addresses.
 
 use vrrpd::config::model::virtual_server::Forwarding;
-use vrrpd::virtual_server::{DestinationId, Event, Piece, Place, TableEntry};
+use vrrpd_proto::balancer::{DestinationId, Event, Piece, Place, TableEntry};
 
 use crate::kernel::Kernel;
 use crate::stage::Stage;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use vrrpd::config::model::virtual_server::{Checksum, Forwarding, Protocol, Tunnel};
 use vrrpd::units::Family;
-pub(crate) use vrrpd::virtual_server::DestinationSettings;
-use vrrpd::virtual_server::{DestinationId, Selector, ServiceId, ServiceSettings, TableEntry};
+pub(crate) use vrrpd_proto::balancer::DestinationSettings;
+use vrrpd_proto::balancer::{DestinationId, Selector, ServiceId, ServiceSettings, TableEntry};
 
 /// A TCP service by round robin.
 pub(crate) fn service(address: &str) -> (ServiceId, ServiceSettings) {

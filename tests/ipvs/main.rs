@@ -13,9 +13,9 @@ use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use every_kind::{DestinationSettings, destination, every_kind, service};
-use vrrpd::kernel::{Ipvs, SyncDaemon, SyncRole, Timeouts};
 use vrrpd::units::IfName;
-use vrrpd::virtual_server::{Change, ServiceId, TableEntry};
+use vrrpd_proto::balancer::{Change, ServiceId, TableEntry};
+use vrrpd_sys::kernel::{Ipvs, SyncDaemon, SyncRole, Timeouts};
 
 const IN_THE_GUEST: &str = "in-the-guest";
 

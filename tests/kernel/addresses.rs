@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use vrrpd::config::model::{AddressFlags, Prefix, VirtualAddress};
-use vrrpd::engine::InstanceId;
-use vrrpd::kernel::{AddressError, Addresses, Fact, Monitor, OwnRemovals, Refusal};
 use vrrpd::units::{IfIndex, Instant};
-use vrrpd::vrrp::InterfaceAddress;
+use vrrpd_proto::engine::InstanceId;
+use vrrpd_proto::vrrp::InterfaceAddress;
+use vrrpd_sys::kernel::{AddressError, Addresses, Fact, Monitor, OwnRemovals, Refusal};
 
 use crate::namespace::{alone, index, ip, wait, with_link, write};
 

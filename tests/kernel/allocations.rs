@@ -11,11 +11,11 @@ use vrrpd::config::model::{
     AnnounceSchedule, Authentication, FirewallTable, Hmac, HmacKey, HmacMode, Model, OldChecksum, Password,
     Prefix, Transport, UnicastPeer, UnicastPeers, VirtualAddress, VrrpInstance,
 };
-use vrrpd::engine::{Action, Engine, Event, InstanceId};
-use vrrpd::kernel::{self, Firewall, VrrpSockets};
-use vrrpd::track::{Link, LinkAddress};
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, IfName, Instant, MacAddr, Priority, Seconds, Vrid};
-use vrrpd::vrrp::{self, InterfaceAddress, State, Transmission};
+use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
+use vrrpd_proto::track::{Link, LinkAddress};
+use vrrpd_proto::vrrp::{self, InterfaceAddress, State, Transmission};
+use vrrpd_sys::kernel::{self, Firewall, VrrpSockets};
 
 use crate::namespace::{Namespace, index, ip, wait, with_link, with_peer};
 

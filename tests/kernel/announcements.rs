@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use std::pin::pin;
 use std::time::Duration;
 
-use vrrpd::kernel::{Announcer, Claims, now};
 use vrrpd::packet::{Claim, ClaimKind, ReceivedClaim};
 use vrrpd::units::{IfIndex, MacAddr};
-use vrrpd::vrrp::Announcement;
+use vrrpd_proto::vrrp::Announcement;
+use vrrpd_sys::kernel::{Announcer, Claims, now};
 
 use crate::namespace::{index, wait, with_peer, write};
 use crate::wire::{Wire, bytes};

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use nix::sched::{CloneFlags, unshare};
 use vrrpd::config::model::{Model, VrrpInstance};
-use vrrpd::engine::Engine;
-use vrrpd::report::{DumpFile, DumpWriter};
+use vrrpd::dump::{DumpFile, DumpWriter};
 use vrrpd::units::{AdvertInterval, Instant, Seconds, Vrid};
+use vrrpd_proto::engine::Engine;
 
 #[test]
 fn a_full_disk_keeps_the_old_dump() {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use vrrpd::config::model::{FirewallTable, NameWish, OwnInterface, OwnKind, Prefix, VirtualAddress};
-use vrrpd::engine::InstanceId;
-use vrrpd::kernel::Firewall;
 use vrrpd::units::{Family, IfName, Vrid};
-use vrrpd::vrrp::InterfaceAddress;
+use vrrpd_proto::engine::InstanceId;
+use vrrpd_proto::vrrp::InterfaceAddress;
+use vrrpd_sys::kernel::Firewall;
 
 use crate::namespace::{BOUND, index, ip, wait, with_link};
 

@@ -4,9 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, Socket, Type};
-use vrrpd::kernel::{self, VrrpSockets};
 use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, Seconds, Vrid};
+use vrrpd_sys::kernel::{self, VrrpSockets};
 
 use crate::namespace::{Namespace, ip, wait, with_peer};
 use crate::packets::{GROUP4, GROUP6, Heard, group, hear, transmission};

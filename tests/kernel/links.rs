@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::process::{Command, Stdio};
 
 use vrrpd::config::model::{Prefix, VirtualAddress};
-use vrrpd::kernel::{Addresses, Fact, Monitor, OwnRemovals};
-use vrrpd::track::LinkAddress;
 use vrrpd::units::MacAddr;
-use vrrpd::vrrp::InterfaceAddress;
+use vrrpd_proto::track::LinkAddress;
+use vrrpd_proto::vrrp::InterfaceAddress;
+use vrrpd_sys::kernel::{Addresses, Fact, Monitor, OwnRemovals};
 
 use crate::namespace::{alone, index, ip, wait, with_link, with_peer};
 

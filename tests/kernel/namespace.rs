@@ -6,8 +6,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use nix::sched::{CloneFlags, unshare};
-use vrrpd::kernel::{Fact, Monitor, OwnRemovals};
 use vrrpd::units::IfIndex;
+use vrrpd_sys::kernel::{Fact, Monitor, OwnRemovals};
 
 /// Far beyond what a loaded machine needs; what never happens fails here.
 pub(crate) const BOUND: Duration = Duration::from_secs(20);

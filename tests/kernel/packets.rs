@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd::engine::{Listen, ListenTo};
-use vrrpd::kernel::{self, Contents, VrrpSockets};
 use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, IfIndex, Seconds, Vrid, WirePriority};
-use vrrpd::vrrp::Transmission;
+use vrrpd_proto::engine::{Listen, ListenTo};
+use vrrpd_proto::vrrp::Transmission;
+use vrrpd_sys::kernel::{self, Contents, VrrpSockets};
 
 use crate::namespace::{Namespace, alone, index, ip, wait, with_link, with_peer};
 use crate::wire::{Wire, bytes, is_vrrp};

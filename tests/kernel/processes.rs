@@ -4,8 +4,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use vrrpd::config::model::{ReceiveBuffer, TrackProcess};
-use vrrpd::kernel::ProcessWatch;
 use vrrpd::units::Weight;
+use vrrpd_sys::kernel::ProcessWatch;
 
 use crate::namespace::wait;
 

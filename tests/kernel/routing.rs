@@ -5,10 +5,10 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use vrrpd::config::model::{Placing, Prefix, Route, Rule, RuleAction};
-use vrrpd::engine::InstanceId;
-use vrrpd::kernel::{RoutingError, RoutingTables};
 use vrrpd::units::{Family, IfName, Instant};
-use vrrpd::vrrp::{InterfaceRoute, Routing};
+use vrrpd_proto::engine::InstanceId;
+use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
+use vrrpd_sys::kernel::{RoutingError, RoutingTables};
 
 use crate::namespace::{index, ip, wait, with_link};
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use vrrpd::config::model::{InitialContent, TrackFile};
-use vrrpd::kernel::{FileWatch, write_initial_contents};
 use vrrpd::units::Weight;
+use vrrpd_sys::kernel::{FileWatch, write_initial_contents};
 
 use crate::namespace::wait;
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use vrrpd::lint::{ALL, Lint, READING};
+use vrrpd_config::lint::{ALL, Lint, READING};
 
 const HEAD: &str = "\
 # Lints

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use vrrpd::config::model::Preemption;
-use vrrpd::simulate::{Life, Random};
 use vrrpd::units::Instant;
-use vrrpd::vrrp::State;
+use vrrpd_proto::vrrp::State;
+use vrrpd_simulate::lan::{Life, Random};
 
 use crate::conf::{Conf, pick, prio, secs, us};
 use crate::watched::Lan;

@@ -22,13 +22,12 @@ use std::env;
 use std::net::TcpListener;
 use std::process::Command;
 
-use vrrpd::kernel::Ipvs;
-use vrrpd::simulate::Random;
-
 use daemon::{Daemon, SCRIPT, calls, eventually, kill_checker_process, log_text, wait_for};
 use edits::{Config, HOSTS, health_address};
 use kernel::Kernel;
 use outcome::{Effects, Health, Outcome, Simulated};
+use vrrpd_simulate::lan::Random;
+use vrrpd_sys::kernel::Ipvs;
 
 const SEEDS: u64 = 2;
 const ROUNDS: usize = 8;

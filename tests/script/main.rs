@@ -16,10 +16,10 @@ use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 use vrrpd::config::model::{Account, Command, Test, VrrpScript};
-use vrrpd::engine::ScriptId;
-use vrrpd::script::{Progress, Runner, SCRIPT_ROLE, script_role};
-use vrrpd::track::{Outcome, Signal};
 use vrrpd::units::Weight;
+use vrrpd_proto::engine::ScriptId;
+use vrrpd_proto::track::{Outcome, Signal};
+use vrrpd_sys::script::{Progress, Runner, SCRIPT_ROLE, script_role};
 
 const CHECK: ScriptId = ScriptId(1);
 const LIMIT: Duration = Duration::from_secs(10);

@@ -8,11 +8,11 @@ mod programs;
 use std::time::{Duration, Instant};
 
 use programs::{Server, free_port};
-use vrrpd::checker::{Means, look};
 use vrrpd::config::model::TlsClient;
 use vrrpd::config::model::virtual_server::{DnsType, HttpProtocol, Url};
-use vrrpd::script::ScriptPermissions;
-use vrrpd::virtual_server::{HttpProbe, Outcome, Probe, ProbeKind, Target};
+use vrrpd_proto::balancer::{HttpProbe, Outcome, Probe, ProbeKind, Target};
+use vrrpd_sys::checker::{Means, look};
+use vrrpd_sys::script::ScriptPermissions;
 
 const PASSED: Outcome = Outcome::Passed { weight: None };
 /// For a server to start.

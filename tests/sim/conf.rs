@@ -9,8 +9,8 @@ use vrrpd::config::model::{
     Password, Preemption, Prefix, Route, Rule, RuleAction, Test, TrackScript, Transport, UnicastPeer,
     UnicastPeers, VirtualAddress, VrrpInstance, VrrpScript,
 };
-use vrrpd::simulate::Random;
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, IfName, Priority, Seconds, Vrid, Weight};
+use vrrpd_simulate::lan::Random;
 
 pub(crate) const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)

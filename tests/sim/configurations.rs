@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use vrrpd::config::model::Model;
 use vrrpd::config::{Level, Request, read};
-use vrrpd::simulate::{Error, Happening, History, Holder, Lan, Life, What, wire};
 use vrrpd::units::IfName;
-use vrrpd::vrrp::{NoticeKind, State};
+use vrrpd_proto::vrrp::{NoticeKind, State};
+use vrrpd_simulate::lan::{Error, Happening, History, Holder, Lan, Life, What, wire};
 
 use crate::conf::{ms, secs};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd::vrrp::State;
+use vrrpd_proto::vrrp::State;
 
 use crate::conf::{Conf, ms, prio, secs, us};
 use crate::watched::{Claim, Lan};

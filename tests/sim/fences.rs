@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::{FenceAction, FenceNode, Fences, Model, StoreLoss, VrrpTakeover};
-use vrrpd::engine::{Ending, Remark, Steer, Steered, Task};
-use vrrpd::fence::Confirmed;
-use vrrpd::simulate::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
-use vrrpd::takeover;
-use vrrpd::vrrp::State;
+use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
+use vrrpd_proto::takeover::fence::Confirmed;
+use vrrpd_proto::takeover::services as takeover;
+use vrrpd_proto::vrrp::State;
+use vrrpd_simulate::lan::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};
@@ -33,7 +33,7 @@ impl Witness for Referee {
             self.last.push(format!("{} host {} {:?} {:?}", step.at, step.host, step.cause, step.actions));
         }
         for service in ["fs", "app"] {
-            let runs = |host: &&vrrpd::simulate::Host| host.services().any(|one| one == service);
+            let runs = |host: &&vrrpd_simulate::lan::Host| host.services().any(|one| one == service);
             if step.hosts.iter().filter(runs).count() > 1 && !self.is_betrayed {
                 let last = self.last.len().saturating_sub(80);
                 panic!(

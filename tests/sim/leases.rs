@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::{LeaseStore, Model, StoreAccess, StoreLoss, VrrpTakeover};
-use vrrpd::engine::{Remark, Steer, Task};
-use vrrpd::simulate::{Cause, Lan, Life, Random, Step, Witness, wire};
 use vrrpd::units::{IfName, Instant};
+use vrrpd_proto::engine::{Remark, Steer, Task};
+use vrrpd_simulate::lan::{Cause, Lan, Life, Random, Step, Witness, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};
@@ -42,7 +42,7 @@ impl Witness for Referee {
     fn saw(&mut self, step: &Step<'_>) {
         let answers = |life| !matches!(life, Life::Off | Life::Suspended);
         let who_has = |vrid: &u8| -> Vec<usize> {
-            let has = |one: &vrrpd::simulate::Host| {
+            let has = |one: &vrrpd_simulate::lan::Host| {
                 answers(one.life()) && one.holds_since(address(*vrid)).is_some()
             };
             let others = (0..step.hosts.len()).filter(|host| self.excused != Some(*host));

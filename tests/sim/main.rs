@@ -1,4 +1,4 @@
-//! Everything that can happen to the hosts of a simulated LAN ([`vrrpd::simulate`]), and a referee who looks on.
+//! Everything that can happen to the hosts of a simulated LAN ([`vrrpd_simulate::lan`]), and a referee who looks on.
 //!
 //! After every single event each node is held to what it may do: who claims, when, and how often, not only who is
 //! master in the end. Whatever happens is a function of the seed, which stands in every failure together with the last

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::{Model, Preemption, StoreLoss};
-use vrrpd::engine::{Ending, Remark, Steer, Steered, Task};
-use vrrpd::simulate::{Lan, Random, wire};
 use vrrpd::units::{IfName, Priority};
+use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
+use vrrpd_simulate::lan::{Lan, Random, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use vrrpd::config::model::Preemption;
-use vrrpd::simulate::Host;
 use vrrpd::units::Instant;
-use vrrpd::vrrp::{NoticeKind, State};
+use vrrpd_proto::vrrp::{NoticeKind, State};
+use vrrpd_simulate::lan::Host;
 
 use crate::conf::{Conf, own_address};
 use crate::trace::Did;

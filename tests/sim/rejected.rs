@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use vrrpd::config::model::{self, HmacMode};
 use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm, HeaderSeal, Stamp, TrailerKey};
-use vrrpd::simulate::Packet;
 use vrrpd::units::{AdvertInterval, Centiseconds, Instant, Seconds, Vrid, WirePriority};
-use vrrpd::vrrp::State;
+use vrrpd_proto::vrrp::State;
+use vrrpd_simulate::lan::Packet;
 
 use crate::conf::{Conf, HMAC_SECRET, ms, own_address, prio, secs};
 use crate::watched::Lan;

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::Model;
-use vrrpd::engine::ServiceAction::{Cleanup, Manage, Restart, Unmanage};
-use vrrpd::engine::{Ending, Remark, ServiceAction, ServiceOutcome, Steer, Steered, TakeoverStatus, Task};
-use vrrpd::simulate::{Habit, History, Lan, wire};
-use vrrpd::takeover::{self, ServiceState, ServiceStatus};
 use vrrpd::units::Instant;
+use vrrpd_proto::engine::ServiceAction::{Cleanup, Manage, Restart, Unmanage};
+use vrrpd_proto::engine::{
+    Ending, Remark, ServiceAction, ServiceOutcome, Steer, Steered, TakeoverStatus, Task,
+};
+use vrrpd_proto::takeover::services::{self as takeover, ServiceState, ServiceStatus};
+use vrrpd_simulate::lan::{Habit, History, Lan, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};

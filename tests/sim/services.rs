@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd::engine::{Remark, Steer, Task};
-use vrrpd::simulate::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
-use vrrpd::takeover;
 use vrrpd::units::IfName;
+use vrrpd_proto::engine::{Remark, Steer, Task};
+use vrrpd_proto::takeover::services as takeover;
+use vrrpd_simulate::lan::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use vrrpd::vrrp::State;
+use vrrpd_proto::vrrp::State;
 
 use crate::conf::{Conf, ms, prio, secs};
 use crate::watched::{Claim, Lan};

@@ -5,10 +5,10 @@ mod with_services;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd::engine::{Ending, Remark, Steer, Steered, Task};
-use vrrpd::simulate::{self, Host, Life, Random, Step, Witness, wire};
 use vrrpd::units::{IfName, Instant};
-use vrrpd::vrrp::{Duty, State};
+use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
+use vrrpd_proto::vrrp::{Duty, State};
+use vrrpd_simulate::lan::{self, Host, Life, Random, Step, Witness, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};
@@ -23,7 +23,7 @@ struct Referee {
 
 impl Witness for Referee {
     fn saw(&mut self, step: &Step<'_>) {
-        if matches!(step.cause, simulate::Cause::Gathering) {
+        if matches!(step.cause, lan::Cause::Gathering) {
             return;
         }
         let owners = step.hosts.iter().filter(|host| host.holds_since(address(51)).is_some()).count();
@@ -53,7 +53,7 @@ fn steer(number: u32, names: &[&str], task: Task) -> Steer {
 }
 
 struct Lan {
-    sim: simulate::Lan<Referee>,
+    sim: lan::Lan<Referee>,
     orders: u32,
 }
 
@@ -61,7 +61,7 @@ impl Lan {
     /// All nodes run, and the first of them serves.
     fn settled(seed: u64, texts: &[String]) -> Self {
         let machines = wire(texts.iter().map(|text| model(text))).unwrap();
-        let mut sim = simulate::Lan::new(machines, seed, Referee::default()).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
         (0..texts.len()).for_each(|host| sim.start(host).unwrap());
         sim.settle(secs(3_600)).unwrap();
         let mut lan = Self { sim, orders: 0 };
@@ -303,7 +303,7 @@ fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
         let mut texts = pair(more).to_vec();
         texts.push(instance("VI", 51, "eth0", 150, more));
         let machines = wire(texts.iter().map(|text| model(text))).unwrap();
-        let mut sim = simulate::Lan::new(machines, seed, Referee::default()).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
         sim.lateness = ms(3);
         (0..3).for_each(|host| sim.start(host).unwrap());
         let (mut given, mut answered, mut lost) = (0, 0, 0);

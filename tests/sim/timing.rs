@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use vrrpd::simulate::Packet;
 use vrrpd::units::Instant;
-use vrrpd::vrrp::State;
+use vrrpd_proto::vrrp::State;
+use vrrpd_simulate::lan::Packet;
 
 use crate::conf::{Conf, ms, prio, secs, us};
 use crate::watched::{Claim, Lan};

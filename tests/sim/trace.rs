@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::fmt;
 
-use vrrpd::engine::Action;
-use vrrpd::track::ScriptAction;
 use vrrpd::units::Instant;
-use vrrpd::vrrp::{self, NoticeKind, State};
+use vrrpd_proto::engine::Action;
+use vrrpd_proto::track::ScriptAction;
+use vrrpd_proto::vrrp::{self, NoticeKind, State};
 
 use crate::referee::Cause;
 

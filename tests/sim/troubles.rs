@@ -1,9 +1,10 @@
 //! What keeps a takeover from working is told once when it lasts, and once when it is over.
 
 use vrrpd::config::model::Model;
-use vrrpd::engine::Action;
-use vrrpd::simulate::{Habit, Lan, Step, Witness, wire};
-use vrrpd::{takeover, vrrp};
+use vrrpd_proto::engine::Action;
+use vrrpd_proto::takeover::services as takeover;
+use vrrpd_proto::vrrp;
+use vrrpd_simulate::lan::{Habit, Lan, Step, Witness, wire};
 
 use crate::conf::secs;
 use crate::fences::fenced;

@@ -6,10 +6,10 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use vrrpd::config::model::Prefix;
-use vrrpd::engine::{Action, Engine};
-use vrrpd::simulate::{self, Host, Interface, Life, Machine, Network, Packet, Witness};
 use vrrpd::units::{IfName, Instant, MacAddr, Priority};
-use vrrpd::vrrp::{self, NoticeKind, State};
+use vrrpd_proto::engine::{Action, Engine};
+use vrrpd_proto::vrrp::{self, NoticeKind, State};
+use vrrpd_simulate::lan::{self, Host, Interface, Life, Machine, Network, Packet, Witness};
 
 use crate::conf::{Conf, own_address};
 use crate::referee::{Cause, Record, Step};
@@ -68,7 +68,7 @@ pub(crate) struct Book {
 
 /// The simulation with its [`Book`], which stands for it wherever something is asked.
 pub(crate) struct Lan {
-    sim: simulate::Lan<Book>,
+    sim: lan::Lan<Book>,
 }
 
 impl Deref for Lan {
@@ -110,7 +110,7 @@ impl Lan {
             did: Vec::new(),
             quarrel: Cell::new(None),
         };
-        Self { sim: simulate::Lan::new(machines, seed, book).unwrap() }
+        Self { sim: lan::Lan::new(machines, seed, book).unwrap() }
     }
 
     /// Nodes that all start now.
@@ -132,7 +132,7 @@ impl Lan {
         &mut self.sim.network
     }
 
-    pub(crate) fn rng(&mut self) -> &mut simulate::Random {
+    pub(crate) fn rng(&mut self) -> &mut lan::Random {
         &mut self.sim.random
     }
 
@@ -352,7 +352,7 @@ impl Book {
         panic!("seed {}, at {now}: {why}\n{states:?}\n{}", self.seed, self.trace)
     }
 
-    fn record(&mut self, seen: &simulate::Step<'_>) {
+    fn record(&mut self, seen: &lan::Step<'_>) {
         let (at, node) = (seen.at, seen.host);
         let priorities = self.did.iter().filter_map(|did| match did {
             Did::Send(priority) => Some(*priority),
@@ -368,7 +368,7 @@ impl Book {
         }
     }
 
-    fn judge(&mut self, seen: &simulate::Step<'_>, cause: Cause) {
+    fn judge(&mut self, seen: &lan::Step<'_>, cause: Cause) {
         let (node, host) = (seen.host, &seen.hosts[seen.host]);
         let Node { record, conf, .. } = &mut self.nodes[node];
         let step = Step {
@@ -400,7 +400,7 @@ impl Book {
         self.quarrel.set(quarrel.then(|| self.quarrel.get().unwrap_or(now)));
     }
 
-    fn check_quarrel(&self, seen: &simulate::Step<'_>) {
+    fn check_quarrel(&self, seen: &lan::Step<'_>) {
         let Some(since) = self.quarrel.get().filter(|_| seen.network.loss == 0) else { return };
         let longest = self.nodes.iter().map(|node| node.conf.interval.duration()).max().unwrap_or_default();
         // One interval to speak, one more where a master listens first.
@@ -411,43 +411,43 @@ impl Book {
     }
 
     /// What the referee has to know of a cause.
-    fn cause(&self, seen: &simulate::Step<'_>) -> Cause {
+    fn cause(&self, seen: &lan::Step<'_>) -> Cause {
         match seen.cause {
-            simulate::Cause::Start => Cause::Start,
-            simulate::Cause::Resume => Cause::Resume,
-            simulate::Cause::Due => Cause::Due,
-            simulate::Cause::Packet { packet, waited, .. } => Cause::Heard(Said {
+            lan::Cause::Start => Cause::Start,
+            lan::Cause::Resume => Cause::Resume,
+            lan::Cause::Due => Cause::Due,
+            lan::Cause::Packet { packet, waited, .. } => Cause::Heard(Said {
                 source: packet.source,
                 priority: packet.advert.priority.byte(),
                 interval: packet.advert.interval,
                 wrong: self.wrong,
                 waited,
             }),
-            simulate::Cause::Link(link) if link.up => Cause::LinkUp,
-            simulate::Cause::Link(_) => Cause::LinkDown,
-            simulate::Cause::Address(_) => Cause::Address,
-            simulate::Cause::AddressGone(_) => Cause::AddressGone,
-            simulate::Cause::Slept => Cause::Slept,
-            simulate::Cause::Check { passed: true, .. } => Cause::ScriptPassed,
-            simulate::Cause::Check { passed: false, .. } => Cause::ScriptFailed,
-            simulate::Cause::Reload => Cause::Reload,
-            simulate::Cause::Stop => Cause::Stop,
-            simulate::Cause::Gathering
-            | simulate::Cause::Session { .. }
-            | simulate::Cause::File
-            | simulate::Cause::Service
-            | simulate::Cause::Announcement
-            | simulate::Cause::Store
-            | simulate::Cause::Ordered
-            | simulate::Cause::LinkGone
-            | simulate::Cause::RoutingGone => self.end(seen.at, seen.hosts, "told of what no node has"),
+            lan::Cause::Link(link) if link.up => Cause::LinkUp,
+            lan::Cause::Link(_) => Cause::LinkDown,
+            lan::Cause::Address(_) => Cause::Address,
+            lan::Cause::AddressGone(_) => Cause::AddressGone,
+            lan::Cause::Slept => Cause::Slept,
+            lan::Cause::Check { passed: true, .. } => Cause::ScriptPassed,
+            lan::Cause::Check { passed: false, .. } => Cause::ScriptFailed,
+            lan::Cause::Reload => Cause::Reload,
+            lan::Cause::Stop => Cause::Stop,
+            lan::Cause::Gathering
+            | lan::Cause::Session { .. }
+            | lan::Cause::File
+            | lan::Cause::Service
+            | lan::Cause::Announcement
+            | lan::Cause::Store
+            | lan::Cause::Ordered
+            | lan::Cause::LinkGone
+            | lan::Cause::RoutingGone => self.end(seen.at, seen.hosts, "told of what no node has"),
         }
     }
 }
 
 impl Witness for Book {
-    fn saw(&mut self, seen: &simulate::Step<'_>) {
-        if matches!(seen.cause, simulate::Cause::Gathering) {
+    fn saw(&mut self, seen: &lan::Step<'_>) {
+        if matches!(seen.cause, lan::Cause::Gathering) {
             assert!(seen.actions.is_empty(), "acted before the start");
             return;
         }

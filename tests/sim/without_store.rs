@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::StoreLoss;
-use vrrpd::engine::{Ending, Steer, Steered, Task};
-use vrrpd::simulate::{Life, Random};
 use vrrpd::units::Instant;
+use vrrpd_proto::engine::{Ending, Steer, Steered, Task};
+use vrrpd_simulate::lan::{Life, Random};
 
 use crate::conf::{ms, secs};
 use crate::leases::{LONGEST, leased_with, mend, nodes_of, nodes_with, serves, serves_next, strike};

@@ -2,7 +2,7 @@
 //! rule for stalled when it is not.
 
 use vrrpd::config::model::HmacMode;
-use vrrpd::vrrp::State;
+use vrrpd_proto::vrrp::State;
 
 use crate::conf::{Conf, ms, prio, secs};
 use crate::watched::Lan;

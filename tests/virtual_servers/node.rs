@@ -16,7 +16,7 @@ use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
-use vrrpd::kernel::Ipvs;
+use vrrpd_sys::kernel::Ipvs;
 
 use crate::case::{Action, Case};
 use crate::mails;

@@ -2,7 +2,7 @@
 
 use vrrpd::config::model::virtual_server::{Checksum, Forwarding, Protocol, Tunnel};
 use vrrpd::units::Family;
-use vrrpd::virtual_server::{DestinationId, DestinationSettings, Selector, TableEntry};
+use vrrpd_proto::balancer::{DestinationId, DestinationSettings, Selector, TableEntry};
 
 pub(crate) fn lines(table: &[TableEntry]) -> Vec<String> {
     let entry = |entry: &TableEntry| {

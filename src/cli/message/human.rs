@@ -2,8 +2,8 @@
 
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Origin, Renderer, Snippet};
-
-use crate::config::{Excerpt, Problem, Severity, visible_path};
+use vrrpd_config::{Excerpt, Problem, Severity};
+use vrrpd_model::text::visible_path;
 
 /// Wider lines are cut around what is meant.
 const WIDTH: usize = 120;
@@ -51,8 +51,9 @@ fn snippet<'p>(
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::{Level as Depth, Request, read};
+
     use super::*;
-    use crate::config::{Level as Depth, Request, read};
 
     /// What a person reads about one file.
     fn shown(text: &str, colours: bool) -> String {

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use serde::Serialize;
-
-use crate::config::{Problem, Related, visible};
+use vrrpd_config::{Problem, Related};
+use vrrpd_model::text::visible;
 
 #[derive(Serialize)]
 struct Message<'p> {
@@ -70,8 +70,9 @@ fn elsewhere(related: &Related) -> Elsewhere<'_> {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::{Level, Request, read};
+
     use crate::cli::message::{MessageFormat, told};
-    use crate::config::{Level, Request, read};
 
     #[test]
     fn each_problem_is_one_object_with_its_place_and_code() {

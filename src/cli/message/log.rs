@@ -1,6 +1,7 @@
 //! `(file: Line n) what`, as keepalived's `-t` logs it: for tools that read that.
 
-use crate::config::{Problem, Severity, visible_path};
+use vrrpd_config::{Problem, Severity};
+use vrrpd_model::text::visible_path;
 
 /// One line. Where keepalived has words that tools look for, they come first and ours follow.
 pub(super) fn told(problem: &Problem) -> String {

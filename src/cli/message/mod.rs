@@ -13,7 +13,7 @@ mod usual_faults_tests;
 
 use std::ffi::OsStr;
 
-use crate::config::Problem;
+use vrrpd_config::Problem;
 
 /// `--message-format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use std::fmt::Write;
 
 use md5::{Digest, Md5};
 use serde_json::{Value, json};
-
-use crate::config::{Problem, Severity, visible_path};
-use crate::lint;
+use vrrpd_config::lint;
+use vrrpd_config::{Problem, Severity};
+use vrrpd_model::text::visible_path;
 
 /// From the folder in which the check runs; never from the root, so that every machine says the same.
 fn path(problem: &Problem) -> String {
@@ -122,8 +122,9 @@ fn pretty(document: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::{Request, read};
+
     use super::*;
-    use crate::config::{Request, read};
 
     fn problems() -> Vec<Problem> {
         let folder = tempfile::tempdir_in(".").unwrap();

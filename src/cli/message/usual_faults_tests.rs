@@ -1,7 +1,8 @@
 //! The three faults that people make most, as each format tells them; `human` has its own tests.
 
+use vrrpd_config::{Level, Request, read};
+
 use super::{MessageFormat, told};
-use crate::config::{Level, Request, read};
 
 /// What each format but `human` says of one file.
 fn shown(text: &str) -> String {

@@ -2,10 +2,11 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::{Authentication, Transport, VirtualAddress};
+use vrrpd_model::units::Version;
+
 use super::instance::{Basics, Block};
-use crate::config::fault::Fault;
-use crate::config::model::{Authentication, Transport, VirtualAddress};
-use crate::units::Version;
+use crate::fault::Fault;
 
 impl Block<'_, '_> {
     /// What an advert lists first, and at most.

@@ -3,8 +3,9 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use crate::config::draft::{GarpDefaults, GarpDraft};
-use crate::config::model::AnnounceSchedule;
+use vrrpd_model::config::AnnounceSchedule;
+
+use crate::draft::{GarpDefaults, GarpDraft};
 
 /// An instance's schedule; under strict mode nothing is announced after a losing advert.
 pub(super) fn schedule(draft: GarpDraft, global: &GarpDefaults, strict: bool) -> AnnounceSchedule {

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::{Authentication, Hmac, HmacMode, InitialState};
+use vrrpd_model::units::{AdvertInterval, Family, Version};
+
 use super::instance::{Basics, Block};
-use crate::config::draft::{AuthType, HmacDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{Authentication, Hmac, HmacMode, InitialState};
-use crate::units::{AdvertInterval, Family, Version};
+use crate::draft::{AuthType, HmacDraft};
+use crate::fault::Fault;
 
 impl Block<'_, '_> {
     /// Returns the instance's authentication, or `None` if its `auth_hmac` is unusable. `auth_hmac` replaces

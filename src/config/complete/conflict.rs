@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use vrrpd_model::config::{Transport, VrrpInstance};
+use vrrpd_model::units::{Family, IfName, Vrid};
 
-use crate::config::context::Context;
-use crate::config::model::{Transport, VrrpInstance};
-use crate::units::{Family, IfName, Vrid};
+use crate::context::Context;
 
 /// Pairs of instances in conflict: the later one, and the earlier one it collides with. What stands on an interface
 /// is on the same link.

@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
+use vrrpd_model::config::{FenceAction, FenceNode, Fences};
+use vrrpd_model::text::nearest;
+
 use super::takeover::{judge_agent, report, tell};
-use crate::config::context::Context;
-use crate::config::draft::{FenceDraft, Located};
-use crate::config::model::{FenceAction, FenceNode, Fences};
-use crate::config::nearest;
+use crate::context::Context;
+use crate::draft::{FenceDraft, Located};
 
 /// The blocks of one takeover.
 pub(super) fn complete(

@@ -1,9 +1,10 @@
 //! The FIFOs of `global_defs`: which of them there are, and who reads them.
 
-use crate::config::context::Context;
-use crate::config::draft::{FifoDraft, GlobalDraft};
-use crate::config::fault::Fault;
-use crate::config::model::Fifo;
+use vrrpd_model::config::Fifo;
+
+use crate::context::Context;
+use crate::draft::{FifoDraft, GlobalDraft};
+use crate::fault::Fault;
 
 /// The FIFOs in the order in which a line is written to them, no two with the same path.
 pub(super) fn complete(global: &mut GlobalDraft, context: &mut Context<'_>) -> Vec<Fifo> {

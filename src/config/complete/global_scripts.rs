@@ -1,10 +1,11 @@
 //! The scripts of `global_defs` against the host.
 
+use vrrpd_model::config::TimedCommand;
+
 use super::scripts::{DEFAULT_USER, is_tried, program};
-use crate::config::context::Context;
-use crate::config::draft::{GlobalDraft, GlobalScript, Located};
-use crate::config::fault::Fault;
-use crate::config::model::TimedCommand;
+use crate::context::Context;
+use crate::draft::{GlobalDraft, GlobalScript, Located};
+use crate::fault::Fault;
 
 /// What else the file holds, on which it depends whether keepalived looks at a script.
 #[derive(Clone, Copy, Debug)]

@@ -4,14 +4,15 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vrrpd_model::config::{InitialState, Preemption, Transport, UnicastPeers, VrrpInstance};
+use vrrpd_model::units::{AdvertInterval, Family, Priority, Version};
+
 use super::interval::{centiseconds, whole_seconds};
 use super::{announce, notification};
-use crate::config::context::Context;
-use crate::config::draft::{GlobalDraft, InstanceDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{InitialState, Preemption, Transport, UnicastPeers, VrrpInstance};
-use crate::config::text::Position;
-use crate::units::{AdvertInterval, Family, Priority, Version};
+use crate::context::Context;
+use crate::draft::{GlobalDraft, InstanceDraft};
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// The finished instance; `None` when it cannot run, which ends keepalived.
 pub(super) fn complete(

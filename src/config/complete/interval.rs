@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::units::{AdvertInterval, Centiseconds, Seconds};
+use vrrpd_model::units::{AdvertInterval, Centiseconds, Seconds};
 
 /// The nearest number of whole seconds, 1 to 255.
 pub(super) fn whole_seconds(wanted: Duration) -> AdvertInterval {

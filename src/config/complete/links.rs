@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::config::context::Context;
-use crate::config::draft::Located;
-use crate::config::fault::Fault;
-use crate::config::model::{Linkbeat, UpDownDelay, VrrpInstance};
-use crate::config::text::Position;
-use crate::units::IfName;
+use vrrpd_model::config::{Linkbeat, UpDownDelay, VrrpInstance};
+use vrrpd_model::units::IfName;
+
+use crate::context::Context;
+use crate::draft::Located;
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// Cuts delays that are longer than an instance on that interface may be silent.
 pub(super) fn delays(

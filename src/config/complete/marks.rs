@@ -2,9 +2,10 @@
 
 use std::collections::HashSet;
 
-use crate::config::draft::GlobalDraft;
-use crate::config::model::virtual_server::{GroupEntry, Protocol, Service};
-use crate::config::model::{Given, VirtualServer, VirtualServerGroup};
+use vrrpd_model::config::virtual_server::{GroupEntry, Protocol, Service};
+use vrrpd_model::config::{Given, VirtualServer, VirtualServerGroup};
+
+use crate::draft::GlobalDraft;
 
 /// One for each group and protocol, in the order of the file; groups that have marks of their own get none.
 pub(super) fn give(global: &mut GlobalDraft, servers: &[VirtualServer], groups: &[VirtualServerGroup]) {

@@ -31,14 +31,14 @@ mod virtual_server;
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
+use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
+
 use self::from_the_end::FromTheEnd;
 use self::global_scripts::Held;
-use rustc_hash::FxHashSet;
-
 use super::context::Context;
 use super::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
 use super::fault::Fault;
-use super::model::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
 use super::text::Position;
 
 /// Completes everything; what cannot run is reported and left out.

@@ -1,7 +1,8 @@
 //! What an instance or a sync group tells to whom, with what `global_defs` says for those that say nothing.
 
-use crate::config::draft::{GlobalDraft, Hook, HookDrafts};
-use crate::config::model::NotifyScripts;
+use vrrpd_model::config::NotifyScripts;
+
+use crate::draft::{GlobalDraft, Hook, HookDrafts};
 
 /// The hooks as the Model has them.
 pub(super) fn complete(draft: HookDrafts, global: &GlobalDraft) -> NotifyScripts {

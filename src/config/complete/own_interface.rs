@@ -4,11 +4,12 @@ use std::collections::HashSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use vrrpd_model::config::{NameWish, OwnInterface, OwnKind, VirtualAddress, VrrpInstance};
+use vrrpd_model::units::{Family, IfName, MacAddr, Vrid};
+
 use super::instance::Block;
-use crate::config::context::Context;
-use crate::config::draft::OwnWords;
-use crate::config::model::{NameWish, OwnInterface, OwnKind, VirtualAddress, VrrpInstance};
-use crate::units::{Family, IfName, MacAddr, Vrid};
+use crate::context::Context;
+use crate::draft::OwnWords;
 
 /// What an instance gets.
 #[derive(Default)]

@@ -1,7 +1,8 @@
 //! What `use_vmac` and its kin come to in the Model.
 
-use crate::config::model::{IpvlanMode, Model, OwnKind};
-use crate::config::tests::{VALID, reading};
+use vrrpd_model::config::{IpvlanMode, Model, OwnKind};
+
+use crate::tests::{VALID, reading};
 
 fn model(inner: &str) -> Model {
     let (reading, problems) = reading(&[("k.conf", &VALID.replace("@@", inner))]);
@@ -71,7 +72,7 @@ fn an_ipv6_address_that_wants_a_vmac_gets_one_of_ipv6() {
             .map(|byte| u8::from_str_radix(byte, 16).unwrap())
             .collect::<Vec<_>>()
             .try_into()
-            .map(crate::units::MacAddr)
+            .map(vrrpd_model::units::MacAddr)
             .unwrap(),
     );
     assert_eq!(model.instances[0].address_interfaces[0].kind, kind);

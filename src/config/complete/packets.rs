@@ -1,9 +1,10 @@
 //! What goes round the addresses of an advert: sizes, old checksums, room to receive.
 
+use vrrpd_model::config::{Authentication, HmacMode, OldChecksum};
+use vrrpd_model::units::{Family, Priority, Version};
+
 use super::instance::{Basics, Block};
-use crate::config::draft::ReceivePolicy;
-use crate::config::model::{Authentication, HmacMode, OldChecksum};
-use crate::units::{Family, Priority, Version};
+use crate::draft::ReceivePolicy;
 
 impl Block<'_, '_> {
     /// Bytes of an advert without its addresses: IP header, VRRP header, authentication.

@@ -1,11 +1,12 @@
 //! Scripts against the host: there, executable, and safe to run as root.
 
-use crate::config::context::Context;
-use crate::config::draft::{GlobalDraft, Hook, HookDrafts, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{Command, Test, VrrpScript};
-use crate::config::text::Position;
-use crate::host::BadProgram;
+use vrrpd_host::BadProgram;
+use vrrpd_model::config::{Command, Test, VrrpScript};
+
+use crate::context::Context;
+use crate::draft::{GlobalDraft, Hook, HookDrafts, Located};
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// The account that keepalived takes by itself for scripts.
 pub(super) const DEFAULT_USER: &str = "keepalived_script";

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::config::draft::{StaticsDraft, TrackGroupDraft};
-use crate::config::model::{Statics, TrackInterface, VrrpInstance};
-use crate::units::{IfName, Weight};
+use vrrpd_model::config::{Statics, TrackInterface, VrrpInstance};
+use vrrpd_model::units::{IfName, Weight};
+
+use crate::draft::{StaticsDraft, TrackGroupDraft};
 
 /// Static entries as they run; the members of a track group need the interfaces of what names the group.
 pub(super) fn complete(

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use vrrpd_model::config::{StoreAccess, StoreUser};
+
 use super::takeover::report;
-use crate::config::context::Context;
-use crate::config::decode_password;
-use crate::config::draft::{LeaseDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{StoreAccess, StoreUser};
+use crate::context::Context;
+use crate::decode_password;
+use crate::draft::{LeaseDraft, Located};
+use crate::fault::Fault;
 
 /// Whatever is wrong ends a start.
 pub(super) fn complete(

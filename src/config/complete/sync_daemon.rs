@@ -1,10 +1,11 @@
 //! `lvs_sync_daemon`: which instance decides about it, and the old way to say so.
 
-use crate::config::context::Context;
-use crate::config::draft::{GlobalDraft, InstanceDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{SyncDaemon, VrrpInstance};
-use crate::units::IfName;
+use vrrpd_model::config::{SyncDaemon, VrrpInstance};
+use vrrpd_model::units::IfName;
+
+use crate::context::Context;
+use crate::draft::{GlobalDraft, InstanceDraft, Located};
+use crate::fault::Fault;
 
 /// `lvs_sync_daemon_interface` of instances, with their names.
 pub(super) fn of_instances(instances: &mut [InstanceDraft]) -> Vec<(String, Located<IfName>)> {
@@ -48,9 +49,10 @@ pub(super) fn complete<'i>(
 
 #[cfg(test)]
 mod tests {
-    use crate::config::model::SyncDaemon;
-    use crate::config::{Request, read};
-    use crate::units::IfName;
+    use vrrpd_model::config::SyncDaemon;
+    use vrrpd_model::units::IfName;
+
+    use crate::{Request, read};
 
     /// What comes of `lvs_sync_daemon` and of a line in the second of two instances, and how many remarks there are.
     fn daemon(global: &str, line: &str) -> (Option<SyncDaemon>, usize) {

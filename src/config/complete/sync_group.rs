@@ -4,14 +4,14 @@ use std::mem::take;
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::config::{InitialState, SyncGroup, TrackScript, Tracked, VrrpInstance};
+use vrrpd_model::units::Weight;
 
 use super::notification;
-use crate::config::context::Context;
-use crate::config::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{InitialState, SyncGroup, TrackScript, Tracked, VrrpInstance};
-use crate::config::text::Position;
-use crate::units::Weight;
+use crate::context::Context;
+use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft};
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// Finds the members among the instances and tells them so; a group without members is left out.
 pub(super) fn resolve(

@@ -5,16 +5,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vrrpd_host::Advice;
+use vrrpd_model::config::{Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover};
+use vrrpd_model::text::nearest;
+
 use super::{fence, store_access};
-use crate::config::context::Context;
-use crate::config::draft::{LeaseDraft, Listed, Located, ServiceDraft, TakeoverDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{
-    Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover,
-};
-use crate::config::nearest;
-use crate::config::text::Position;
-use crate::host::Advice;
+use crate::context::Context;
+use crate::draft::{LeaseDraft, Listed, Located, ServiceDraft, TakeoverDraft};
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// How long an agent may take, and pause between two looks, when neither file nor agent say so.
 const USUAL: Duration = Duration::from_secs(20);

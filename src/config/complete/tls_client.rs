@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use crate::config::context::Context;
-use crate::config::fault::Fault;
-use crate::config::model::virtual_server::Checker;
-use crate::config::model::{TlsClient, VirtualServer};
-use crate::config::text::Position;
+use vrrpd_model::config::virtual_server::Checker;
+use vrrpd_model::config::{TlsClient, VirtualServer};
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// Reports what no `SSL_GET` could begin with; without any nobody needs the files.
 pub(super) fn judge(
@@ -35,7 +36,7 @@ pub(super) fn judge(
 mod tests {
     use std::fs;
 
-    use crate::config::{Level, Request, read};
+    use crate::{Level, Request, read};
 
     #[test]
     fn files_of_tls_are_looked_at_when_something_needs_them() {

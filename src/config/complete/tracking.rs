@@ -1,9 +1,10 @@
 //! What an instance tracks, where its priority or its sync group leave no room for weights.
 
+use vrrpd_model::units::{Priority, Weight};
+
 use super::instance::Block;
-use crate::config::fault::Fault;
-use crate::config::text::Position;
-use crate::units::{Priority, Weight};
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// Why weights cannot count.
 const OWNER: &str = "has no weight at priority 255";

@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::{Transport, UnicastPeers};
+use vrrpd_model::units::Family;
+
 use super::instance::Block;
-use crate::config::fault::Fault;
-use crate::config::model::{Transport, UnicastPeers};
-use crate::config::text::Position;
-use crate::units::Family;
+use crate::fault::Fault;
+use crate::text::Position;
 
 impl Block<'_, '_> {
     /// Remarks on what keeps peers from hearing each other. That they name this host otherwise shows only in their files.

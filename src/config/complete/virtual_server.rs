@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-
-use super::scripts::{self, is_tried};
-use crate::config::context::Context;
-use crate::config::draft::{GlobalDraft, Located, ServerDraft};
-use crate::config::fault::Fault;
-use crate::config::model::virtual_server::{
+use vrrpd_model::config::virtual_server::{
     Checker, Forwarding, GroupEntry, Protocol, RealServer, Service, SorryServer,
 };
-use crate::config::model::{Command, VirtualServer, VirtualServerGroup};
-use crate::config::text::Position;
+use vrrpd_model::config::{Command, VirtualServer, VirtualServerGroup};
+
+use super::scripts::{self, is_tried};
+use crate::context::Context;
+use crate::draft::{GlobalDraft, Located, ServerDraft};
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// The finished servers; those that name no usable group are left out.
 pub(super) fn complete(

@@ -1,17 +1,17 @@
 //! What was said of gratuitous ARP and neighbour advertisements: by `global_defs`, and by an instance.
 
-use crate::config::model::ExtraAnnouncements;
+use vrrpd_model::config::ExtraAnnouncements;
 
 /// The `vrrp_garp_*` keywords; times in seconds.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::config) struct GarpDefaults {
-    pub(in crate::config) delay: u32,
-    pub(in crate::config) repeat: u32,
-    pub(in crate::config) refresh: u32,
-    pub(in crate::config) refresh_repeat: u32,
-    pub(in crate::config) lower_prio_delay: Option<u32>,
-    pub(in crate::config) lower_prio_repeat: Option<u32>,
-    pub(in crate::config) extra: Option<ExtraAnnouncements>,
+pub(crate) struct GarpDefaults {
+    pub(crate) delay: u32,
+    pub(crate) repeat: u32,
+    pub(crate) refresh: u32,
+    pub(crate) refresh_repeat: u32,
+    pub(crate) lower_prio_delay: Option<u32>,
+    pub(crate) lower_prio_repeat: Option<u32>,
+    pub(crate) extra: Option<ExtraAnnouncements>,
 }
 
 impl Default for GarpDefaults {
@@ -30,13 +30,13 @@ impl Default for GarpDefaults {
 
 /// The `garp_*` keywords of an instance; times in seconds.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::config) struct GarpDraft {
-    pub(in crate::config) delay: Option<u32>,
-    pub(in crate::config) repeat: Option<u32>,
-    pub(in crate::config) refresh: Option<u32>,
-    pub(in crate::config) refresh_repeat: Option<u32>,
-    pub(in crate::config) lower_prio_delay: Option<u32>,
-    pub(in crate::config) lower_prio_repeat: Option<u32>,
+pub(crate) struct GarpDraft {
+    pub(crate) delay: Option<u32>,
+    pub(crate) repeat: Option<u32>,
+    pub(crate) refresh: Option<u32>,
+    pub(crate) refresh_repeat: Option<u32>,
+    pub(crate) lower_prio_delay: Option<u32>,
+    pub(crate) lower_prio_repeat: Option<u32>,
     /// `garp_extra_if`; `Some(None)` for 0 seconds.
-    pub(in crate::config) extra: Option<Option<ExtraAnnouncements>>,
+    pub(crate) extra: Option<Option<ExtraAnnouncements>>,
 }

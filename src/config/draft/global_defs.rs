@@ -3,53 +3,54 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
+use vrrpd_model::config::{Command, Gaps, GlobalDefs, TimedCommand};
+use vrrpd_model::units::Version;
+
 use super::announcements::GarpDefaults;
 use super::located::Located;
 use super::notification::NotifyDefaults;
-use crate::config::fault::Fault;
-use crate::config::model::{Command, Gaps, GlobalDefs, TimedCommand};
-use crate::config::text::Position;
-use crate::units::Version;
+use crate::fault::Fault;
+use crate::text::Position;
 
 /// `global_defs`, with the defaults of instances.
 #[derive(Debug)]
-pub(in crate::config) struct GlobalDraft {
-    pub(in crate::config) model: GlobalDefs,
-    pub(in crate::config) version: Version,
-    pub(in crate::config) group4: Ipv4Addr,
-    pub(in crate::config) group6: Ipv6Addr,
-    pub(in crate::config) garp: GarpDefaults,
+pub(crate) struct GlobalDraft {
+    pub(crate) model: GlobalDefs,
+    pub(crate) version: Version,
+    pub(crate) group4: Ipv4Addr,
+    pub(crate) group6: Ipv6Addr,
+    pub(crate) garp: GarpDefaults,
     /// `vrrp_garp_interval` and `vrrp_gna_interval`.
-    pub(in crate::config) announce_gaps: Gaps,
-    pub(in crate::config) down_timer_adverts: u8,
-    pub(in crate::config) lower_prio_no_advert: bool,
-    pub(in crate::config) higher_prio_send_advert: bool,
-    pub(in crate::config) owner_ignore_adverts: bool,
-    pub(in crate::config) check_unicast_src: bool,
-    pub(in crate::config) skip_check_adv_addr: bool,
-    pub(in crate::config) v3_checksum_as_v2: bool,
-    pub(in crate::config) strict: bool,
+    pub(crate) announce_gaps: Gaps,
+    pub(crate) down_timer_adverts: u8,
+    pub(crate) lower_prio_no_advert: bool,
+    pub(crate) higher_prio_send_advert: bool,
+    pub(crate) owner_ignore_adverts: bool,
+    pub(crate) check_unicast_src: bool,
+    pub(crate) skip_check_adv_addr: bool,
+    pub(crate) v3_checksum_as_v2: bool,
+    pub(crate) strict: bool,
     /// `vmac_prefix`.
-    pub(in crate::config) vmac_prefix: Option<String>,
+    pub(crate) vmac_prefix: Option<String>,
     /// `vmac_addr_prefix`.
-    pub(in crate::config) vmac_addr_prefix: Option<String>,
-    pub(in crate::config) notify: NotifyDefaults,
+    pub(crate) vmac_addr_prefix: Option<String>,
+    pub(crate) notify: NotifyDefaults,
     /// `vrrp_rx_bufs_policy` and `vrrp_rx_bufs_multiplier`.
-    pub(in crate::config) receive_buffers: ReceiveBuffers,
+    pub(crate) receive_buffers: ReceiveBuffers,
     /// `reload_check_config`: any reported fault ends the daemon.
-    pub(in crate::config) every_fault_ends: bool,
+    pub(crate) every_fault_ends: bool,
     /// Where `script_user` stands.
-    pub(in crate::config) script_user: Option<Position>,
+    pub(crate) script_user: Option<Position>,
     /// Where `lvs_sync_daemon` stands.
-    pub(in crate::config) sync_daemon: Option<Position>,
+    pub(crate) sync_daemon: Option<Position>,
     /// `script_user` names nobody whom this host knows: scripts without a user of their own must not run as root instead.
-    pub(in crate::config) unknown_script_user: Option<Located<Fault>>,
+    pub(crate) unknown_script_user: Option<Located<Fault>>,
     /// `startup_script_timeout`.
-    pub(in crate::config) startup_timeout: Duration,
+    pub(crate) startup_timeout: Duration,
     /// `shutdown_script_timeout`.
-    pub(in crate::config) shutdown_timeout: Duration,
+    pub(crate) shutdown_timeout: Duration,
     /// Scripts of the daemon and readers of FIFOs.
-    pub(in crate::config) scripts: Vec<GlobalScript>,
+    pub(crate) scripts: Vec<GlobalScript>,
 }
 
 impl Default for GlobalDraft {
@@ -86,19 +87,19 @@ impl Default for GlobalDraft {
 
 /// A script of the whole daemon.
 #[derive(Clone, Debug)]
-pub(in crate::config) struct GlobalScript {
-    pub(in crate::config) keyword: &'static str,
-    pub(in crate::config) command: Located<Command>,
+pub(crate) struct GlobalScript {
+    pub(crate) keyword: &'static str,
+    pub(crate) command: Located<Command>,
     /// `enable_script_security` stood before it and no user did: keepalived decides when it reads the line.
-    pub(in crate::config) nobody: bool,
+    pub(crate) nobody: bool,
 }
 
 /// How large the receive buffer of an instance is that does not say it itself.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::config) struct ReceiveBuffers {
-    pub(in crate::config) policy: ReceivePolicy,
+pub(crate) struct ReceiveBuffers {
+    pub(crate) policy: ReceivePolicy,
     /// `vrrp_rx_bufs_multiplier`: packets of which there is room, by a policy that speaks of packets.
-    pub(in crate::config) packets: u32,
+    pub(crate) packets: u32,
 }
 
 impl Default for ReceiveBuffers {
@@ -109,7 +110,7 @@ impl Default for ReceiveBuffers {
 
 /// The word of `vrrp_rx_bufs_policy`; of several, the last of this list counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::config) enum ReceivePolicy {
+pub(crate) enum ReceivePolicy {
     /// The kernel's default.
     Kernel,
     /// `ADVERT`: our own adverts.

@@ -1,16 +1,16 @@
 //! A value and where it stands.
 
-use crate::config::text::Position;
+use crate::text::Position;
 
 /// A value and where it stands.
 #[derive(Clone, Debug, Default)]
-pub(in crate::config) struct Located<T> {
-    pub(in crate::config) value: T,
-    pub(in crate::config) place: Position,
+pub(crate) struct Located<T> {
+    pub(crate) value: T,
+    pub(crate) place: Position,
 }
 
 impl<T> Located<T> {
-    pub(in crate::config) fn new(value: T, place: Position) -> Self {
+    pub(crate) fn new(value: T, place: Position) -> Self {
         Self { value, place }
     }
 }

@@ -4,14 +4,14 @@ use std::hash::Hash;
 
 use rustc_hash::FxHashSet;
 
-use crate::config::text::Position;
+use crate::text::Position;
 
 /// So many values are compared one by one, which takes less time and room than to hash them.
 const FEW: usize = 16;
 
 /// Values of which each may be listed once.
 #[derive(Debug)]
-pub(in crate::config) enum Once<T> {
+pub(crate) enum Once<T> {
     Few(Vec<T>),
     Many(FxHashSet<T>),
 }
@@ -23,7 +23,7 @@ impl<T> Default for Once<T> {
 }
 
 impl<T: Eq + Hash> Once<T> {
-    pub(in crate::config) fn contains(&self, value: &T) -> bool {
+    pub(crate) fn contains(&self, value: &T) -> bool {
         match self {
             Self::Few(values) => values.contains(value),
             Self::Many(values) => values.contains(value),
@@ -31,7 +31,7 @@ impl<T: Eq + Hash> Once<T> {
     }
 
     /// Whether the value is new.
-    pub(in crate::config) fn insert(&mut self, value: T) -> bool {
+    pub(crate) fn insert(&mut self, value: T) -> bool {
         match self {
             Self::Few(values) if values.contains(&value) => false,
             Self::Few(values) if values.len() < FEW => {
@@ -49,15 +49,15 @@ impl<T: Eq + Hash> Once<T> {
 
 /// Keywords of a draft that count once and have been seen, with their places.
 #[derive(Debug, Default)]
-pub(in crate::config) struct Seen(Vec<(&'static str, Position)>);
+pub(crate) struct Seen(Vec<(&'static str, Position)>);
 
 impl Seen {
-    pub(in crate::config) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::default()
     }
 
     /// Where the keyword stood first: here, if it was not seen before.
-    pub(in crate::config) fn first(&mut self, keyword: &'static str, here: Position) -> Position {
+    pub(crate) fn first(&mut self, keyword: &'static str, here: Position) -> Position {
         match self.0.iter().find(|(known, _)| *known == keyword) {
             Some((_, place)) => *place,
             None => {

@@ -3,30 +3,31 @@
 use std::mem::take;
 use std::sync::Arc;
 
+use vrrpd_model::config::{NotifyScripts, SyncGroup};
+
 use super::located::{Located, values};
 use super::notification::HookDrafts;
 use super::track::TrackDrafts;
 use super::track_group::MembersDraft;
-use crate::config::model::{NotifyScripts, SyncGroup};
 
 /// A `vrrp_sync_group` block.
 #[derive(Debug, Default)]
-pub(in crate::config) struct SyncGroupDraft {
-    pub(in crate::config) name: Located<String>,
-    pub(in crate::config) members: MembersDraft,
-    pub(in crate::config) tracks: TrackDrafts,
-    pub(in crate::config) hooks: HookDrafts,
+pub(crate) struct SyncGroupDraft {
+    pub(crate) name: Located<String>,
+    pub(crate) members: MembersDraft,
+    pub(crate) tracks: TrackDrafts,
+    pub(crate) hooks: HookDrafts,
     /// `sync_group_tracking_weight`: what members track may have weights.
-    pub(in crate::config) tracking_weight: bool,
+    pub(crate) tracking_weight: bool,
 }
 
 impl SyncGroupDraft {
-    pub(in crate::config) fn new(name: Located<String>) -> Self {
+    pub(crate) fn new(name: Located<String>) -> Self {
         Self { name, ..Self::default() }
     }
 
     /// The Model's group; `notify` depends on `global_defs` too.
-    pub(in crate::config) fn as_said(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
+    pub(crate) fn as_said(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
         SyncGroup {
             name: take(&mut self.name.value),
             members: values(take(&mut self.members.names)),

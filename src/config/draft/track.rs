@@ -1,14 +1,15 @@
 //! What an instance or a sync group tracks.
 
+use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
+
 use super::located::Located;
-use crate::config::model::{TrackInterface, TrackScript, Tracked};
 
 /// The `track_*` blocks of an instance or a sync group.
 #[derive(Debug, Default)]
-pub(in crate::config) struct TrackDrafts {
-    pub(in crate::config) interfaces: Vec<Located<TrackInterface>>,
-    pub(in crate::config) scripts: Vec<Located<TrackScript>>,
-    pub(in crate::config) files: Vec<Located<Tracked>>,
-    pub(in crate::config) processes: Vec<Located<Tracked>>,
-    pub(in crate::config) bfds: Vec<Located<Tracked>>,
+pub(crate) struct TrackDrafts {
+    pub(crate) interfaces: Vec<Located<TrackInterface>>,
+    pub(crate) scripts: Vec<Located<TrackScript>>,
+    pub(crate) files: Vec<Located<Tracked>>,
+    pub(crate) processes: Vec<Located<Tracked>>,
+    pub(crate) bfds: Vec<Located<Tracked>>,
 }

@@ -2,13 +2,14 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use vrrpd_model::config::{Prefix, VirtualAddress};
+use vrrpd_model::units::{Family, IfName};
+
 use super::line::{Line, Rejected, Set, expected, number};
 use super::track::twice;
-use crate::config::draft::{Draft, InstanceDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{Prefix, VirtualAddress};
-use crate::config::text::{Position, Word};
-use crate::units::{Family, IfName};
+use crate::draft::{Draft, InstanceDraft, Located};
+use crate::fault::Fault;
+use crate::text::{Position, Word};
 
 /// Longest interface label in bytes (`IFNAMSIZ` without its NUL).
 const LONGEST_LABEL: usize = 15;

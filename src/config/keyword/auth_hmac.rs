@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use vrrpd_model::config::{HmacKey, HmacMode};
+use vrrpd_model::units::any_bytes::{bytes_of, path_of};
+
 use super::line::{Line, Rejected, Set, expected, number};
 use super::table::{Keyword, Table};
-use crate::config::draft::{HmacDraft, InstanceDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{HmacKey, HmacMode};
-use crate::config::text::Position;
-use crate::units::any_bytes::{bytes_of, path_of};
+use crate::draft::{HmacDraft, InstanceDraft};
+use crate::fault::Fault;
+use crate::text::Position;
 
 type Row = Keyword<InstanceDraft>;
 

@@ -4,16 +4,17 @@ use std::net::IpAddr;
 use std::num::NonZeroU8;
 use std::time::Duration;
 
+use vrrpd_model::config::BfdInstance;
+use vrrpd_model::units::{Family, IfName, Weight};
+
 use super::line::{Line, Rejected, Set, expected, number, plain_address};
 use super::number::decimal;
 use super::table::{Keyword, Table};
-use crate::config::context::{Context, KnownBfd, KnownScript};
-use crate::config::draft::{Draft, Located, Seen};
-use crate::config::fault::Fault;
-use crate::config::model::BfdInstance;
-use crate::config::text::Position;
-use crate::config::tree::Statement;
-use crate::units::{Family, IfName, Weight};
+use crate::context::{Context, KnownBfd, KnownScript};
+use crate::draft::{Draft, Located, Seen};
+use crate::fault::Fault;
+use crate::text::Position;
+use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
 
@@ -232,7 +233,7 @@ fn weight(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::tests::reading;
+    use crate::tests::reading;
 
     /// The interfaces of the sessions that remain of one block per entry, and the reported problems.
     fn interfaces(neighbors: &[&str]) -> (Vec<Option<String>>, String) {

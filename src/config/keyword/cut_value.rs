@@ -1,10 +1,10 @@
 //! Warns when `!` or `#` starts a comment inside a value of a service or takeover, as in `password Str0ng!pass`.
 
 use super::root::inside;
-use crate::config::context::Context;
-use crate::config::fault::Fault;
-use crate::config::text::{Lines, Word};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::text::{Lines, Word};
+use crate::tree::Statement;
 
 /// The characters that start a comment.
 const COMMENT: [char; 2] = ['!', '#'];
@@ -53,7 +53,7 @@ fn has_unquoted_comment(word: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::tests::{VALID, on_small_host};
+    use crate::tests::{VALID, on_small_host};
 
     const FILE: &str = "
 vrrp_service fs {

@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::{Encap, Tunnel};
+use vrrpd_model::units::Family;
+
 use super::iproute::{TOS, c_number, named_byte};
 use super::line::{Line, Rejected, address, expected, number};
 use super::words::Words;
-use crate::config::fault::Fault;
-use crate::config::model::{Encap, Tunnel};
-use crate::config::text::Word;
-use crate::units::Family;
+use crate::fault::Fault;
+use crate::text::Word;
 
 /// Largest MPLS label.
 const LABEL: i128 = 1_048_575;

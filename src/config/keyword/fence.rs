@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::FenceAction;
+
 use super::line::{Line, Set, expected};
 use super::table::{Keyword, Table};
 use super::vrrp_service::{param, read};
-use crate::config::context::Context;
-use crate::config::draft::{FenceDraft, Located, TakeoverDraft};
-use crate::config::model::FenceAction;
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::{FenceDraft, Located, TakeoverDraft};
+use crate::tree::Statement;
 
 type Row = Keyword<FenceDraft>;
 

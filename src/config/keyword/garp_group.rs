@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::GarpGroup;
+use vrrpd_model::units::IfName;
+
 use super::line::{Line, Rejected, Set, expected};
 use super::table::{Keyword, Table};
 use super::track::twice;
-use crate::config::context::Context;
-use crate::config::fault::Fault;
-use crate::config::model::GarpGroup;
-use crate::config::text::Word;
-use crate::config::tree::Statement;
-use crate::units::IfName;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::text::Word;
+use crate::tree::Statement;
 
 type Row = Keyword<GarpGroupDraft>;
 

@@ -1,8 +1,9 @@
 //! Numbers that iproute2 gives names: tables, scopes, protocols, TOS values, realms, interface groups.
 
+use vrrpd_model::config::{Realms, Route};
+
 use super::line::{Line, Rejected, expected};
-use crate::config::model::{Realms, Route};
-use crate::config::text::Word;
+use crate::text::Word;
 
 /// A list of names, as iproute2 calls its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,15 +4,16 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use std::time::Duration;
 
+use vrrpd_model::config::{Account, Command};
+use vrrpd_model::units::IfName;
+
 use super::number::{begun, decimal, whole};
 use super::script::{Lexed, command, for_a_shell};
-use crate::config::context::Context;
-use crate::config::draft::Located;
-use crate::config::fault::Fault;
-use crate::config::model::{Account, Command};
-use crate::config::text::{Position, Word};
-use crate::config::tree::Statement;
-use crate::units::IfName;
+use crate::context::Context;
+use crate::draft::Located;
+use crate::fault::Fault;
+use crate::text::{Position, Word};
+use crate::tree::Statement;
 
 /// A line that does not count, and why.
 #[derive(Debug)]

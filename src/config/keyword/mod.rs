@@ -22,7 +22,6 @@ mod route_metric;
 mod rule;
 mod script;
 mod shell_syntax;
-mod suggest;
 mod sync_group;
 mod table;
 mod taken_name;
@@ -40,7 +39,6 @@ mod vrrp_service;
 mod words;
 
 pub(super) use self::root::{apply, home, shapes};
-pub(crate) use self::suggest::nearest;
 pub use self::table::{Listed, Status};
 
 /// Every keyword of every block that has a table, for documents and tests.

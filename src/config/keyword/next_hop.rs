@@ -1,13 +1,14 @@
 //! `nexthop`: one way of a route that has several.
 
+use vrrpd_model::config::NextHop;
+use vrrpd_model::units::Family;
+
 use super::encap::encap;
 use super::iproute::realms;
 use super::line::{Line, Rejected, Set, expected, number};
 use super::route_family::RouteFamily;
 use super::words::Words;
-use crate::config::model::NextHop;
-use crate::config::text::Word;
-use crate::units::Family;
+use crate::text::Word;
 
 /// `nexthop ...` to the end of the line; what is wrong in there costs the next hops after it, not the route.
 pub(super) fn next_hops(

@@ -1,6 +1,6 @@
 //! Numbers as keepalived reads them: decimal, an optional `+`, leading white space when quoted, nothing behind.
 
-use crate::config::text::is_blank;
+use crate::text::is_blank;
 
 /// A whole number; `None` when the word is none or does not fit.
 pub(super) fn whole(word: &str) -> Option<i64> {

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::{Linkbeat, UpDownDelay};
+use vrrpd_model::units::IfName;
+
 use super::bfd_instance::{self, BFD_INSTANCE};
 use super::garp_group::{GARP_GROUP, GarpGroupDraft};
 use super::global_defs::GLOBAL_DEFS;
@@ -17,15 +20,11 @@ use super::vrrp_instance::{AUTHENTICATION, VRRP_INSTANCE};
 use super::vrrp_script::{ScriptDraft, VRRP_SCRIPT};
 use super::vrrp_service::{self, VRRP_SERVICE};
 use super::{address, cut_value, route, rule};
-use crate::config::context::{Context, KnownScript};
-use crate::config::draft::{
-    Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft,
-};
-use crate::config::fault::Fault;
-use crate::config::model::{Linkbeat, UpDownDelay};
-use crate::config::text::Position;
-use crate::config::tree::{Shapes, Statement, Tree};
-use crate::units::IfName;
+use crate::context::{Context, KnownScript};
+use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
+use crate::fault::Fault;
+use crate::text::Position;
+use crate::tree::{Shapes, Statement, Tree};
 
 type Row = Keyword<Draft>;
 
@@ -99,12 +98,12 @@ pub(super) static ROOT: Table<Draft> = Table::new(
 );
 
 /// The root level as the tree must know it.
-pub(in crate::config) fn shapes() -> &'static dyn Shapes {
+pub(crate) fn shapes() -> &'static dyn Shapes {
     &ROOT
 }
 
 /// The block in which a keyword belongs, for one that stands elsewhere.
-pub(in crate::config) fn home(word: &str) -> Option<&'static str> {
+pub(crate) fn home(word: &str) -> Option<&'static str> {
     let tables: [(bool, &str); 5] = [
         (VRRP_INSTANCE.knows(word), "vrrp_instance"),
         (GLOBAL_DEFS.knows(word), "global_defs"),
@@ -120,11 +119,7 @@ pub(in crate::config) fn home(word: &str) -> Option<&'static str> {
 ///
 /// `last_global` is the last line in which a `global_defs` or a `net_namespace` may begin; only what stands before it must wait, and from
 /// there on each block is read and forgotten.
-pub(in crate::config) fn apply(
-    tree: &mut Tree<'_>,
-    last_global: Option<u32>,
-    context: &mut Context<'_>,
-) -> Draft {
+pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut Context<'_>) -> Draft {
     let mut draft = Draft::default();
     let mut seen = Seen::new();
     let mut waiting = Vec::new();
@@ -140,7 +135,7 @@ pub(in crate::config) fn apply(
         ROOT.statement(statement, &mut draft, &mut seen, context);
     }
     context.dynamic_interfaces =
-        draft.global.model.dynamic_interfaces != crate::config::model::DynamicInterfaces::Off;
+        draft.global.model.dynamic_interfaces != vrrpd_model::config::DynamicInterfaces::Off;
     waiting.retain(|statement| !is_global(&statement));
     for statement in waiting.into_iter().chain(tree) {
         block(&statement, &mut draft, &mut seen, context);

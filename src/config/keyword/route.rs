@@ -2,6 +2,10 @@
 
 use std::net::IpAddr;
 
+use vrrpd_host::Kind;
+use vrrpd_model::config::{NextHop, Placing, Prefix, Route, RouteKind, RouteTable};
+use vrrpd_model::units::{Family, IfName};
+
 use super::encap::encap;
 use super::iproute::{PROTOCOLS, SCOPES, TABLES, TOS, c_number, named, named_byte, realms};
 use super::line::{Line, Rejected, Set, address, expected, number};
@@ -9,12 +13,9 @@ use super::next_hop::next_hops;
 use super::route_family::{RouteFamily, mixed};
 use super::route_metric::{metric, whole};
 use super::words::Words;
-use crate::config::draft::{Draft, InstanceDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{NextHop, Placing, Prefix, Route, RouteKind, RouteTable};
-use crate::config::text::{Position, Word};
-use crate::host::Kind;
-use crate::units::{Family, IfName};
+use crate::draft::{Draft, InstanceDraft, Located};
+use crate::fault::Fault;
+use crate::text::{Position, Word};
 
 /// Where `default` leads for each family.
 const DEFAULT4: Prefix = Prefix::whole(Family::V4.unspecified());

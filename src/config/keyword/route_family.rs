@@ -2,10 +2,11 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::units::Family;
+
 use super::line::{Rejected, Set, address, expected};
 use super::words::Words;
-use crate::config::text::Word;
-use crate::units::Family;
+use crate::text::Word;
 
 /// That of the first word that has one.
 #[derive(Default)]

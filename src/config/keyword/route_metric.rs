@@ -1,10 +1,11 @@
 //! What the kernel keeps as metrics of a route: `mtu`, `rtt`, `congctl` and their kin.
 
+use vrrpd_model::config::{CongestionControl, MetricValue, Route, RouteMetric};
+
 use super::line::{Line, Rejected, Set, expected, number};
 use super::number::decimal;
 use super::words::Words;
-use crate::config::model::{CongestionControl, MetricValue, Route, RouteMetric};
-use crate::config::text::Word;
+use crate::text::Word;
 
 const U32: i64 = 4_294_967_295;
 

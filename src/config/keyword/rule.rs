@@ -1,14 +1,15 @@
 //! One line of `virtual_rules` and `static_rules`, in the words of `ip rule`.
 
+use vrrpd_model::config::{Prefix, Realms, Route, Rule, RuleAction};
+use vrrpd_model::units::{Family, IfName};
+
 use super::iproute::{GROUPS, TABLES, TOS, c_number, named, named_byte, realms};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::route::{track_group, without_interface};
 use super::words::Words;
-use crate::config::draft::{Draft, InstanceDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{Prefix, Realms, Route, Rule, RuleAction};
-use crate::config::text::{Position, Word};
-use crate::units::{Family, IfName};
+use crate::draft::{Draft, InstanceDraft, Located};
+use crate::fault::Fault;
+use crate::text::{Position, Word};
 
 const U32: i64 = 4_294_967_295;
 

@@ -1,9 +1,10 @@
 //! Command lines: the raw rest of a line, cut into command, user and group, and the command into its words.
 
+use vrrpd_model::config::{Account, Command};
+use vrrpd_model::units::any_bytes::character_of;
+
 use super::shell_syntax::{ShellSyntax, shell_syntax};
-use crate::config::model::{Account, Command};
-use crate::config::text::is_blank;
-use crate::units::any_bytes::character_of;
+use crate::text::is_blank;
 
 /// A text cut into words, unless a quote stays open.
 #[derive(Clone, Debug, PartialEq, Eq)]

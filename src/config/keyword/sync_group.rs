@@ -3,8 +3,8 @@
 use super::table::{Keyword, Table};
 use super::track;
 use super::track_group::{members, members_wanted};
-use crate::config::draft::SyncGroupDraft;
-use crate::config::fault::Fault;
+use crate::draft::SyncGroupDraft;
+use crate::fault::Fault;
 
 type Row = Keyword<SyncGroupDraft>;
 

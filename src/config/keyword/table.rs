@@ -2,13 +2,14 @@
 
 use std::sync::OnceLock;
 
+use vrrpd_model::config::Command;
+use vrrpd_model::text::nearest;
+
 use super::line::{Line, Set};
-use super::suggest::nearest;
-use crate::config::context::Context;
-use crate::config::draft::{Located, Seen};
-use crate::config::fault::Fault;
-use crate::config::model::Command;
-use crate::config::tree::{Shape, Shapes, Statement};
+use crate::context::Context;
+use crate::draft::{Located, Seen};
+use crate::fault::Fault;
+use crate::tree::{Shape, Shapes, Statement};
 
 /// Whether a keyword does what it says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
@@ -214,7 +215,7 @@ impl<D> Table<D> {
         Self { block, keywords, shared: &[], status: Status::Effective, alike: None, by_length }
     }
 
-    /// Who reads the block knows [`Alike`](crate::config::tree::Alike).
+    /// Who reads the block knows [`Alike`](crate::tree::Alike).
     pub(super) const fn alike(mut self, are: fn(&[Statement]) -> bool) -> Self {
         self.alike = Some(are);
         self

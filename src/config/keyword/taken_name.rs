@@ -1,10 +1,11 @@
 //! A name for an interface of our own that an interface of this host bears already.
 
+use vrrpd_host::Kind;
+use vrrpd_model::units::IfName;
+
 use super::line::{Line, Rejected};
-use crate::config::fault::Fault;
-use crate::config::text::Word;
-use crate::host::Kind;
-use crate::units::IfName;
+use crate::fault::Fault;
+use crate::text::Word;
 
 /// Refuses a name that belongs to an interface which is not of the kind that `use_vmac` or `use_ipvlan` makes: one of
 /// that kind is left over from an earlier run and taken over.

@@ -1,15 +1,16 @@
 //! `vrrp_takeover`: what runs before the addresses of an instance or a sync group come, and after.
 
+use vrrpd_model::config::{HostPort, LeaseStore, StoreLoss};
+
 use super::fence::{self, FENCE};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::table::{Keyword, Table};
 use super::vrrp_service::read;
-use crate::config::context::Context;
-use crate::config::draft::{Draft, LeaseDraft, Listed, Located, TakeoverDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{HostPort, LeaseStore, StoreLoss};
-use crate::config::text::Word;
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::{Draft, LeaseDraft, Listed, Located, TakeoverDraft};
+use crate::fault::Fault;
+use crate::text::Word;
+use crate::tree::Statement;
 
 type Row = Keyword<TakeoverDraft>;
 

@@ -1,16 +1,16 @@
 //! The lines of the `track_*` blocks.
 
 use rustc_hash::FxHashMap;
+use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
+use vrrpd_model::text::nearest;
+use vrrpd_model::units::{IfName, Weight};
 
 use super::line::{Line, Rejected, Set, expected};
 use super::number::whole;
-use super::suggest::nearest;
-use crate::config::context::KnownScript;
-use crate::config::draft::Located;
-use crate::config::fault::Fault;
-use crate::config::model::{TrackInterface, TrackScript, Tracked};
-use crate::config::text::{Position, Word};
-use crate::units::{IfName, Weight};
+use crate::context::KnownScript;
+use crate::draft::Located;
+use crate::fault::Fault;
+use crate::text::{Position, Word};
 
 /// Largest weight that does not overflow a priority.
 const MOST: i16 = 253;

@@ -3,15 +3,16 @@
 use std::os::unix::ffi::OsStringExt;
 use std::path::Path;
 
+use vrrpd_model::config::{InitialContent, TrackFile};
+use vrrpd_model::units::Weight;
+use vrrpd_model::units::any_bytes::{path_of, text_of};
+
 use super::line::{Line, Set, expected};
 use super::number::whole;
 use super::table::{Keyword, Table};
-use crate::config::context::{Context, KnownScript};
-use crate::config::fault::Fault;
-use crate::config::model::{InitialContent, TrackFile};
-use crate::config::text::{Position, Word};
-use crate::units::Weight;
-use crate::units::any_bytes::{path_of, text_of};
+use crate::context::{Context, KnownScript};
+use crate::fault::Fault;
+use crate::text::{Position, Word};
 
 type Row = Keyword<FileDraft>;
 

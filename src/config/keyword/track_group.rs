@@ -1,13 +1,14 @@
 //! `track_group`: instances that static addresses, routes and rules follow.
 
+use vrrpd_model::text::nearest;
+
 use super::line::{Line, Rejected, Set};
-use super::suggest::nearest;
 use super::table::{Keyword, Table};
-use crate::config::context::Context;
-use crate::config::draft::{Located, MembersDraft};
-use crate::config::fault::Fault;
-use crate::config::text::Word;
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::{Located, MembersDraft};
+use crate::fault::Fault;
+use crate::text::Word;
+use crate::tree::Statement;
 
 type Row = Keyword<MembersDraft>;
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::{ParameterMatch, TrackProcess};
+
 use super::line::{Line, Rejected, Set, expected, number};
 use super::table::{Keyword, Table};
 use super::track_file::{WeightDraft, weight};
-use crate::config::context::KnownScript;
-use crate::config::model::{ParameterMatch, TrackProcess};
-use crate::config::text::Word;
+use crate::context::KnownScript;
+use crate::text::Word;
 
 type Row = Keyword<ProcessDraft>;
 

@@ -1,10 +1,11 @@
 //! One line of `unicast_peer`.
 
+use vrrpd_model::config::UnicastPeer;
+use vrrpd_model::units::Family;
+
 use super::line::{Line, Rejected, Set, expected, number, plain_address};
-use crate::config::draft::InstanceDraft;
-use crate::config::fault::Fault;
-use crate::config::model::UnicastPeer;
-use crate::units::Family;
+use crate::draft::InstanceDraft;
+use crate::fault::Fault;
 
 /// `ADDR [min_ttl N] [max_ttl N]`.
 pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {

@@ -3,14 +3,15 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use vrrpd_model::config::{ExtraAnnouncements, IpvlanMode, Prefix};
+use vrrpd_model::units::IfName;
+
 use super::iproute::{GROUPS, named};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::words::Words;
-use crate::config::draft::{InstanceDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{ExtraAnnouncements, IpvlanMode, Prefix};
-use crate::config::text::Word;
-use crate::units::IfName;
+use crate::draft::{InstanceDraft, Located};
+use crate::fault::Fault;
+use crate::text::Word;
 
 /// `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
 pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {

@@ -2,15 +2,16 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+use vrrpd_model::config::{InitialState, Password};
+use vrrpd_model::units::any_bytes::bytes_of;
+use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
+
 use super::auth_hmac::AUTH_HMAC;
 use super::line::{Line, Set, expected, number, plain_address};
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
-use crate::config::draft::{AuthType, HmacDraft, InstanceDraft, Located};
-use crate::config::fault::Fault;
-use crate::config::model::{InitialState, Password};
-use crate::units::any_bytes::bytes_of;
-use crate::units::{Family, IfName, Priority, Version, Vrid};
+use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
+use crate::fault::Fault;
 
 type Row = Keyword<InstanceDraft>;
 

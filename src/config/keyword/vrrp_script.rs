@@ -3,15 +3,16 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use vrrpd_model::config::{Account, Command, Test, VrrpScript};
+use vrrpd_model::units::Weight;
+
 use super::line::{Line, Rejected, Set, expected};
 use super::number::whole;
 use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
-use crate::config::fault::Fault;
-use crate::config::model::{Account, Command, Test, VrrpScript};
-use crate::config::source::LONGEST_OF_KEEPALIVED;
-use crate::config::text::{Position, Word};
-use crate::units::Weight;
+use crate::fault::Fault;
+use crate::source::LONGEST_OF_KEEPALIVED;
+use crate::text::{Position, Word};
 
 type Row = Keyword<ScriptDraft>;
 

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::{Agent, OnFail};
+
 use super::line::{Line, Rejected, Set, expected};
 use super::root::{inside, only_name};
 use super::table::{Keyword, Table};
-use crate::config::context::Context;
-use crate::config::draft::{Draft, Located, Seen, ServiceDraft};
-use crate::config::fault::Fault;
-use crate::config::model::{Agent, OnFail};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::{Draft, Located, Seen, ServiceDraft};
+use crate::fault::Fault;
+use crate::tree::Statement;
 
 type Row = Keyword<ServiceDraft>;
 

@@ -1,8 +1,8 @@
 //! A line of options, each with its own words: routes, rules, interfaces of our own.
 
 use super::line::{Line, Rejected};
-use crate::config::fault::Fault;
-use crate::config::text::Word;
+use crate::fault::Fault;
+use crate::text::Word;
 
 /// The words of a line that have not been read yet.
 pub(super) struct Words<'l> {

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::config::text::is_blank;
+use crate::text::is_blank;
 
 /// `line` without its comment and without white space at its end.
 ///

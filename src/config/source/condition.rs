@@ -1,7 +1,7 @@
 //! `@ID` and `@^ID` before a line. Besides the id that a daemon was started with, `vrrpd` always is one of ours: so a file can
 //! hold what keepalived passes over.
 
-use crate::config::text::is_blank;
+use crate::text::is_blank;
 
 /// The id that every vrrpd has.
 const OURS: &str = "vrrpd";

@@ -6,9 +6,10 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::os::unix::ffi::OsStringExt;
 use std::rc::Rc;
 
+use vrrpd_model::units::any_bytes;
+
 use super::LONGEST;
-use crate::config::text::{Segment, is_blank, offset};
-use crate::units::any_bytes;
+use crate::text::{Segment, is_blank, offset};
 
 /// References replaced on one line, nested ones included; more can only be a definition that uses itself.
 const MOST_STEPS: usize = 1_000;

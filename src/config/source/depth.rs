@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use super::condition::ids;
 use super::nesting::Nesting;
 use super::{Files, Strictness, Unreadable};
-use crate::config::problem::Problems;
-use crate::config::request::{Level, Request};
-use crate::config::text::{Token, tokens};
-use crate::config::unchanged::Before;
+use crate::problem::Problems;
+use crate::request::{Level, Request};
+use crate::text::{Token, tokens};
+use crate::unchanged::Before;
 
 /// Configuration ids of a file that are tried; one that names more has the same blocks for all of them.
 const MOST_IDS: usize = 32;
@@ -19,7 +19,7 @@ const NAME: &str = "file";
 
 /// Why a file has no depths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unbalanced {
+pub enum Unbalanced {
     /// With the line that opens the block.
     #[error("a block that begins in line {0} is never closed")]
     Open(u32),

@@ -4,8 +4,7 @@
 //! password must be the same on the wire.
 
 use memchr::memchr;
-
-use crate::units::any_bytes;
+use vrrpd_model::units::any_bytes;
 
 /// What old versions of Windows put behind a text.
 const END_OF_TEXT: u8 = 0x1a;
@@ -41,7 +40,7 @@ pub(super) fn decode(mut bytes: Vec<u8>) -> Decoded {
 
 /// Returns the password in a file with these bytes, without a byte-order mark and without the line ending.
 /// Returns `None` if the password is empty or not Unicode.
-pub(crate) fn decode_password(bytes: Vec<u8>) -> Option<String> {
+pub fn decode_password(bytes: Vec<u8>) -> Option<String> {
     let text = decode(bytes).text;
     let password = any_bytes::bytes_of(text.trim_end_matches(['\r', '\n'])).into_owned();
     String::from_utf8(password).ok().filter(|password| !password.is_empty())

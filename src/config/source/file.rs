@@ -9,7 +9,7 @@ use std::time::Duration;
 use glob::{MatchOptions, glob_with};
 
 /// Where files come from.
-pub(in crate::config) trait Files {
+pub(crate) trait Files {
     /// The bytes of a file; `left` is how many may still be read of all files together.
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable>;
     /// Like [`Self::read`], but also reads a file that has an execute bit.
@@ -30,7 +30,7 @@ pub(super) const MATCHING: MatchOptions =
     MatchOptions { require_literal_leading_dot: true, require_literal_separator: true, case_sensitive: true };
 
 /// The files of this host.
-pub(in crate::config) struct Disk;
+pub(crate) struct Disk;
 
 impl Files for Disk {
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
@@ -65,7 +65,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// Why a file was not read.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::config) enum Unreadable {
+pub(crate) enum Unreadable {
     #[error("no such file")]
     Missing,
     /// The name leads nowhere.
@@ -94,7 +94,7 @@ impl Unreadable {
     /// Whether there is text that was meant to be read: without it the others are not the configuration.
     ///
     /// What is not there or is no plain file is passed over by keepalived, and people rely on that.
-    pub(in crate::config) const fn loses_text(&self) -> bool {
+    pub(crate) const fn loses_text(&self) -> bool {
         match self {
             Self::Missing | Self::Nowhere(_) | Self::Directory | Self::NotRegular | Self::Executable => false,
             Self::Failed(_) | Self::TooLarge(_) | Self::TooMuch(_) | Self::TooMany(_) | Self::Changing => {

@@ -5,12 +5,13 @@
 
 use std::path::Path;
 
+use vrrpd_model::units::any_bytes::bytes_of;
+
 use super::depth::{Place, Unbalanced, places};
 use super::{
     Disk, Files, LONGEST_OF_KEEPALIVED, MOST_BYTES, comment, condition, definition, encoding, lookalike,
 };
-use crate::config::text::is_blank;
-use crate::units::any_bytes::bytes_of;
+use crate::text::is_blank;
 
 /// Blanks for each block around a line.
 const INDENT: usize = 4;
@@ -49,7 +50,7 @@ impl Row<'_> {
 ///
 /// # Errors
 /// Why it would not.
-pub(crate) fn read_file(path: &Path) -> Result<Vec<u8>, String> {
+pub fn read_file(path: &Path) -> Result<Vec<u8>, String> {
     Disk.read(path, MOST_BYTES).map_err(|why| why.to_string())
 }
 
@@ -57,7 +58,7 @@ pub(crate) fn read_file(path: &Path) -> Result<Vec<u8>, String> {
 ///
 /// # Errors
 /// Its braces do not fit together.
-pub(crate) fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
+pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
     let (text, _) = lookalike::replace(encoding::decode(bytes).text);
     let places = places(&text, &bytes_of(&text))?;
     let mut rows: Vec<Row<'_>> = Vec::with_capacity(places.len());

@@ -1,23 +1,23 @@
 //! The `include` family and how strict each member is.
 
-use crate::config::text::is_blank;
+use crate::text::is_blank;
 
 /// Which problems of an include are errors (keyword `include_check`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::config) struct Strictness {
+pub(crate) struct Strictness {
     /// Unreadable, a directory, a device, executable.
-    pub(in crate::config) read: bool,
+    pub(crate) read: bool,
     /// No such file, without a wildcard.
-    pub(in crate::config) matched: bool,
+    pub(crate) matched: bool,
     /// A wildcard that matches nothing.
-    pub(in crate::config) wildcard: bool,
+    pub(crate) wildcard: bool,
     /// A `{a,b}` alternative that is not there.
-    pub(in crate::config) brace: bool,
+    pub(crate) brace: bool,
 }
 
 impl Strictness {
     /// `includea`, `-e`, a bare `include_check`.
-    pub(in crate::config) const ALL: Self = Self { read: true, matched: true, wildcard: true, brace: true };
+    pub(crate) const ALL: Self = Self { read: true, matched: true, wildcard: true, brace: true };
 
     fn flag(&mut self, name: &str) -> Option<&mut bool> {
         match name {
@@ -30,10 +30,7 @@ impl Strictness {
     }
 
     /// What the words after `include_check` make of the strictness so far, or the word that is wrong.
-    pub(in crate::config) fn checked<'w>(
-        self,
-        words: impl IntoIterator<Item = &'w str>,
-    ) -> Result<Self, &'w str> {
+    pub(crate) fn checked<'w>(self, words: impl IntoIterator<Item = &'w str>) -> Result<Self, &'w str> {
         let mut now = self;
         let (mut any, mut replaced) = (false, false);
         for word in words {

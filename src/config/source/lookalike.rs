@@ -2,7 +2,7 @@
 //!
 //! keepalived takes them for letters, and nobody sees why `priority 150` is no keyword.
 
-use crate::units::any_bytes::byte_of;
+use vrrpd_model::units::any_bytes::byte_of;
 
 /// One of them, and what becomes of it; the first of its kind stands for all in its file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -164,8 +164,9 @@ fn is_quote(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::units::any_bytes::text_of;
+
     use super::*;
-    use crate::units::any_bytes::text_of;
 
     fn replaced(text: &str) -> (String, Vec<String>) {
         let (text, found) = replace(text.to_owned());

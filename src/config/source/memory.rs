@@ -7,16 +7,16 @@ use glob::Pattern;
 use super::file::{Files, MATCHING, Unreadable};
 
 /// The main file, and others for it to include.
-pub(in crate::config) struct Memory<'m>(Vec<(PathBuf, &'m [u8])>);
+pub(crate) struct Memory<'m>(Vec<(PathBuf, &'m [u8])>);
 
 impl<'m> Memory<'m> {
     /// Name of the main file.
-    pub(in crate::config) const MAIN: &'static str = "k.conf";
+    pub(crate) const MAIN: &'static str = "k.conf";
     /// Begins a line that ends a file; what follows on the line is the name of the next one.
     const NEXT: &'static [u8] = b"=== ";
 
     /// Cuts files apart, so that one input of a fuzzer can be several of them.
-    pub(in crate::config) fn of(bytes: &'m [u8]) -> Self {
+    pub(crate) fn of(bytes: &'m [u8]) -> Self {
         let (mut files, mut name, mut rest) = (Vec::new(), PathBuf::from(Self::MAIN), bytes);
         while let Some(at) = next_file(rest) {
             let (file, after) = rest.split_at(at);

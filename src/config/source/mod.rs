@@ -28,12 +28,13 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use vrrpd_model::units::any_bytes::bytes_of;
+
 use self::condition::Judged;
 use self::definition::{Definitions, Surroundings};
-
-pub(crate) use self::encoding::decode_password;
+pub use self::encoding::decode_password;
 pub(super) use self::file::{Disk, Files, Unreadable};
-pub(crate) use self::format::{format, read_file};
+pub use self::format::{format, read_file};
 pub(super) use self::include::Strictness;
 use self::nesting::{Nesting, Ruling};
 use self::repeated::Repeated;
@@ -44,7 +45,6 @@ use super::problem::Problems;
 use super::request::Request;
 use super::text::{Lines, Origin, Segment, Text, is_blank, offset};
 use super::unchanged::Before;
-use crate::units::any_bytes::bytes_of;
 
 // A file that meets one of these limits was not read whole, so it cannot be used: what stands behind the limit would
 // lose its addresses.
@@ -52,7 +52,7 @@ use crate::units::any_bytes::bytes_of;
 /// Longest line in bytes, without its newline, its comment and blanks at its end, also after substitution.
 const LONGEST: usize = 16_384;
 /// Longest physical line of keepalived, which loses the beginning of a longer one and serves all the same.
-pub(in crate::config) const LONGEST_OF_KEEPALIVED: usize = 1022;
+pub(crate) const LONGEST_OF_KEEPALIVED: usize = 1022;
 /// Includes inside includes.
 const DEEPEST: usize = 64;
 /// Includes, loops and multi-line values that wait for each other.

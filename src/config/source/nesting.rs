@@ -2,7 +2,7 @@
 //! read.
 
 use super::include::Strictness;
-use crate::config::text::{Token, tokens};
+use crate::text::{Token, tokens};
 
 /// What changes how the next lines are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

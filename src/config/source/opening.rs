@@ -4,11 +4,12 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
 
+use vrrpd_model::units::any_bytes;
+
 use super::include::Strictness;
 use super::{DEEPEST, Frame, MOST_BYTES, OpenFile, Reader, Unreadable, encoding, lookalike, pattern};
-use crate::config::fault::Fault;
-use crate::config::text::{Origin, Position, Text, offset};
-use crate::units::any_bytes;
+use crate::fault::Fault;
+use crate::text::{Origin, Position, Text, offset};
 
 impl Reader<'_> {
     /// Reads the files that an include line names before the line that follows it.

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use glob::Pattern;
+use vrrpd_model::units::any_bytes;
 
 use super::file::{Files, Unreadable};
-use crate::units::any_bytes;
 
 /// A pattern with more alternatives than this is refused.
 pub(super) const MOST: usize = 4096;

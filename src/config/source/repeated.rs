@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::{Frame, MOST_LINES, Reader, plain};
-use crate::config::text::{Origin, Text};
+use crate::text::{Origin, Text};
 
 /// Texts that are compared with what follows.
 const KEPT: usize = 4;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::definition::Definitions;
-use crate::config::text::is_blank;
+use crate::text::is_blank;
 
 /// More rounds than this in one loop are refused.
 const MOST_ROUNDS: u64 = 1_000_000;

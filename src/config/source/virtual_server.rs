@@ -3,7 +3,7 @@
 use memchr::{memchr_iter, memchr3};
 
 use super::{Frame, MOST_LINES, OpenFile, Reader};
-use crate::config::text::is_blank;
+use crate::text::is_blank;
 
 /// A virtual server that begins at a line of the root level.
 #[derive(Clone, Copy, Debug)]

@@ -9,34 +9,34 @@ use super::position::Position;
 
 /// Where a run of bytes of a logical line came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::config) struct Segment {
+pub(crate) struct Segment {
     /// First byte in the logical line.
-    pub(in crate::config) at: u32,
+    pub(crate) at: u32,
     /// Byte in the physical line.
-    pub(in crate::config) from: u32,
+    pub(crate) from: u32,
     /// Whether the bytes were copied; substituted ones all stand at the `$` that they replace.
-    pub(in crate::config) copied: bool,
+    pub(crate) copied: bool,
 }
 
 /// A place as people name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::config) struct Spot {
-    pub(in crate::config) file: Arc<Path>,
+pub(crate) struct Spot {
+    pub(crate) file: Arc<Path>,
     /// From 1.
-    pub(in crate::config) line: u32,
+    pub(crate) line: u32,
     /// From 1, in characters.
-    pub(in crate::config) column: u32,
+    pub(crate) column: u32,
 }
 
 /// Where a physical line begins: the line of a file that a logical line was made of.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::config) struct Origin {
+pub(crate) struct Origin {
     /// Index of the file in [`Lines`].
-    pub(in crate::config) file: u16,
+    pub(crate) file: u16,
     /// Counted from 1; 0 when the whole file is meant.
-    pub(in crate::config) number: u32,
+    pub(crate) number: u32,
     /// Its first byte in the file.
-    pub(in crate::config) start: u32,
+    pub(crate) start: u32,
 }
 
 impl Origin {
@@ -48,20 +48,20 @@ impl Origin {
 
 /// The byte of a physical line behind a byte of a logical line.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::config) struct Physical<'l> {
+pub(crate) struct Physical<'l> {
     /// The file as it was named or found.
-    pub(in crate::config) file: &'l Arc<Path>,
+    pub(crate) file: &'l Arc<Path>,
     /// Counted from 1; 0 when the whole file is meant.
-    pub(in crate::config) number: u32,
+    pub(crate) number: u32,
     /// The physical line, without its newline.
-    pub(in crate::config) text: &'l str,
+    pub(crate) text: &'l str,
     /// The byte in it; at its end when nothing stands there.
-    pub(in crate::config) byte: usize,
+    pub(crate) byte: usize,
 }
 
 impl Physical<'_> {
     /// What stands in front of the byte.
-    pub(in crate::config) fn before(&self) -> &str {
+    pub(crate) fn before(&self) -> &str {
         self.text.get(..self.byte).unwrap_or(self.text)
     }
 }
@@ -97,27 +97,27 @@ struct File {
 
 /// A block inside a block, whose text may be that of others.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::config) struct RepeatedBlock {
+pub(crate) struct RepeatedBlock {
     /// The line at whose end it begins.
-    pub(in crate::config) first: u32,
+    pub(crate) first: u32,
     /// That of the closing brace.
-    pub(in crate::config) last: u32,
+    pub(crate) last: u32,
     /// The same number for the same text.
-    pub(in crate::config) text: u32,
+    pub(crate) text: u32,
 }
 
 /// A block of the root level, of a whole file or a part of one, that nothing outside of its text had a say in.
 #[derive(Clone, Debug)]
-pub(in crate::config) struct PlainBlock {
+pub(crate) struct PlainBlock {
     /// The lines made of it.
-    pub(in crate::config) lines: Range<u32>,
+    pub(crate) lines: Range<u32>,
     /// Whole lines of its file.
-    pub(in crate::config) text: Text,
+    pub(crate) text: Text,
 }
 
 /// Every line that was read, in reading order.
 #[derive(Debug, Default)]
-pub(in crate::config) struct Lines {
+pub(crate) struct Lines {
     files: Vec<File>,
     lines: Vec<Line>,
     /// By the index of the line, in rising order.
@@ -134,24 +134,24 @@ pub(in crate::config) struct Lines {
 
 impl Lines {
     /// Takes a file whose lines will follow; answers its index, or `None` when there are too many.
-    pub(in crate::config) fn file(&mut self, path: Arc<Path>, text: Text) -> Option<u16> {
+    pub(crate) fn file(&mut self, path: Arc<Path>, text: Text) -> Option<u16> {
         let index = u16::try_from(self.files.len()).ok()?;
         self.files.push(File { path, text });
         Some(index)
     }
 
     /// The files that were read.
-    pub(in crate::config) fn files(&self) -> impl Iterator<Item = &Path> {
+    pub(crate) fn files(&self) -> impl Iterator<Item = &Path> {
         self.files.iter().map(|file| &*file.path)
     }
 
     /// The lines of all files as they are written, with their comments.
-    pub(in crate::config) fn physical_lines(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn physical_lines(&self) -> impl Iterator<Item = &str> {
         self.files.iter().flat_map(|file| file.text.lines())
     }
 
     /// A place that means a file as a whole.
-    pub(in crate::config) fn whole_file(&mut self, path: &Path) -> Position {
+    pub(crate) fn whole_file(&mut self, path: &Path) -> Position {
         let place = self.next();
         // More files than can be counted have a place among the others.
         let file = self.file(path.into(), String::new().into()).unwrap_or_default();
@@ -160,12 +160,12 @@ impl Lines {
     }
 
     /// Where the next line will stand.
-    pub(in crate::config) fn next(&self) -> Position {
+    pub(crate) fn next(&self) -> Position {
         Position { line: offset(self.lines.len()), offset: 0 }
     }
 
     /// Takes a line for the tree that was not substituted: one run of bytes, or all of them from one place.
-    pub(in crate::config) fn push(&mut self, text: Text, origin: Origin, run: Segment) {
+    pub(crate) fn push(&mut self, text: Text, origin: Origin, run: Segment) {
         let file = self.files.get(usize::from(origin.file));
         let start = file.and_then(|file| text.start_in(&file.text));
         match (u16::try_from(text.len()), start) {
@@ -178,13 +178,13 @@ impl Lines {
     }
 
     /// Takes a line for the tree that is this piece of its file; of no `global_defs`, and not long.
-    pub(in crate::config) fn push_piece(&mut self, origin: Origin, piece: Range<usize>) {
+    pub(crate) fn push_piece(&mut self, origin: Origin, piece: Range<usize>) {
         let length = u16::try_from(piece.len()).unwrap_or(u16::MAX);
         self.lines.push(Line { length, ..origin.line(offset(piece.start)) });
     }
 
     /// Takes lines once more, which were pieces of a file from `before` on and are the same from `now` on.
-    pub(in crate::config) fn repeat(&mut self, lines: Range<u32>, before: Origin, now: Origin) {
+    pub(crate) fn repeat(&mut self, lines: Range<u32>, before: Origin, now: Origin) {
         let known = lines.start as usize..lines.end as usize;
         self.lines.extend_from_within(known);
         for line in self.lines.iter_mut().rev().take(lines.len()) {
@@ -196,49 +196,44 @@ impl Lines {
 
     /// The block inside a block that begins at the end of this line has the text of this number; all its lines came by
     /// [`Self::push_piece`] and [`Self::repeat`].
-    pub(in crate::config) fn note_block(&mut self, first: u32, text: u32) {
+    pub(crate) fn note_block(&mut self, first: u32, text: u32) {
         let last = self.next().line - 1;
         self.blocks.push(RepeatedBlock { first, last, text });
     }
 
     /// See [`Self::note_block`].
-    pub(in crate::config) fn blocks(&self) -> &[RepeatedBlock] {
+    pub(crate) fn blocks(&self) -> &[RepeatedBlock] {
         &self.blocks
     }
 
     /// Takes note of a virtual server whose lines came last.
-    pub(in crate::config) fn note_virtual_server(&mut self, first: u32, text: Text) {
+    pub(crate) fn note_virtual_server(&mut self, first: u32, text: Text) {
         self.virtual_servers.push(PlainBlock { lines: first..self.next().line, text });
     }
 
     /// See [`PlainBlock`].
-    pub(in crate::config) fn virtual_servers(&self) -> &[PlainBlock] {
+    pub(crate) fn virtual_servers(&self) -> &[PlainBlock] {
         &self.virtual_servers
     }
 
     /// The rest of the block that the last line has opened is left out, since it was read before.
-    pub(in crate::config) fn leave_out(&mut self, place: u32) {
+    pub(crate) fn leave_out(&mut self, place: u32) {
         self.unchanged.push((self.next().line - 1, place));
     }
 
     /// See [`Self::leave_out`].
-    pub(in crate::config) fn unchanged(&self) -> &[(u32, u32)] {
+    pub(crate) fn unchanged(&self) -> &[(u32, u32)] {
         &self.unchanged
     }
 
     /// Takes a line for the tree that was substituted; `segments` are in the order of `at`, from 0 on.
-    pub(in crate::config) fn push_substituted(
-        &mut self,
-        text: Text,
-        origin: Origin,
-        segments: Box<[Segment]>,
-    ) {
+    pub(crate) fn push_substituted(&mut self, text: Text, origin: Origin, segments: Box<[Segment]>) {
         self.note_global_defs(&text);
         self.push_special(Special::Made { text, segments }, origin.line(origin.start));
     }
 
     /// Takes a line that is not for the tree, but that problems are about: they stand at byte `from` of it.
-    pub(in crate::config) fn push_nothing(&mut self, origin: Origin, from: u32) {
+    pub(crate) fn push_nothing(&mut self, origin: Origin, from: u32) {
         self.push_special(Special::Nothing, origin.line(origin.start.saturating_add(from)));
     }
 
@@ -257,12 +252,12 @@ impl Lines {
     }
 
     /// The last line in which a `global_defs` or a `net_namespace` may begin.
-    pub(in crate::config) fn last_global_defs(&self) -> Option<u32> {
+    pub(crate) fn last_global_defs(&self) -> Option<u32> {
         self.last_global_defs
     }
 
     /// The line at this index, unless it is not for the tree; `None` beyond the last one.
-    pub(in crate::config) fn live(&self, index: u32) -> Option<Option<Text>> {
+    pub(crate) fn live(&self, index: u32) -> Option<Option<Text>> {
         let line = self.lines.get(index as usize)?;
         Some(match self.special(index) {
             Some(Special::Made { text, .. }) => Some(text.clone()),
@@ -275,12 +270,12 @@ impl Lines {
     }
 
     /// The physical line that the line at this index was made of, counted from 1.
-    pub(in crate::config) fn number(&self, index: u32) -> u32 {
+    pub(crate) fn number(&self, index: u32) -> u32 {
         self.lines.get(index as usize).map_or(0, |line| line.number)
     }
 
     /// All lines as one text, as they are after includes, definitions and comments.
-    pub(in crate::config) fn copy(&self) -> String {
+    pub(crate) fn copy(&self) -> String {
         let (mut text, mut file) = (String::new(), None);
         for (index, line) in (0..).zip(&self.lines) {
             let Some(Some(live)) =
@@ -304,7 +299,7 @@ impl Lines {
     }
 
     /// File, physical line and byte of a place.
-    pub(in crate::config) fn physical(&self, place: Position) -> Option<Physical<'_>> {
+    pub(crate) fn physical(&self, place: Position) -> Option<Physical<'_>> {
         let line = self.lines.get(place.line as usize)?;
         let file = self.files.get(usize::from(line.file))?;
         let (before, behind) = file.text.split_at_checked(line.start as usize)?;
@@ -320,7 +315,7 @@ impl Lines {
     }
 
     /// Bytes before a place in its physical line, when only white space stands there.
-    pub(in crate::config) fn indent(&self, place: Position) -> Option<usize> {
+    pub(crate) fn indent(&self, place: Position) -> Option<usize> {
         if self.special(place.line).is_some() {
             let physical = self.physical(place)?;
             return physical.before().chars().all(is_blank).then_some(physical.byte);
@@ -333,7 +328,7 @@ impl Lines {
     }
 
     /// File, line and column of a place.
-    pub(in crate::config) fn spot(&self, place: Position) -> Option<Spot> {
+    pub(crate) fn spot(&self, place: Position) -> Option<Spot> {
         let physical = self.physical(place)?;
         let column = offset(physical.before().chars().count()) + 1;
         Some(Spot { file: Arc::clone(physical.file), line: physical.number, column })

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 /// A piece of a text that is shared and never copied.
 #[derive(Clone, Debug)]
-pub(in crate::config) struct Text {
+pub(crate) struct Text {
     /// Not `Rc<str>`, which would be a copy of what was read.
     whole: Rc<String>,
     start: u32,
@@ -15,13 +15,13 @@ pub(in crate::config) struct Text {
 impl Text {
     /// The part of `self` in `range`, which must lie on character boundaries inside it.
     #[inline]
-    pub(in crate::config) fn slice(&self, range: Range<usize>) -> Self {
+    pub(crate) fn slice(&self, range: Range<usize>) -> Self {
         let start = self.start + offset(range.start);
         Self { whole: Rc::clone(&self.whole), start, end: self.start + offset(range.end) }
     }
 
     /// Its first byte in `file`, a whole file, if it is a piece of it.
-    pub(in crate::config) fn start_in(&self, file: &Self) -> Option<u32> {
+    pub(crate) fn start_in(&self, file: &Self) -> Option<u32> {
         Rc::ptr_eq(&file.whole, &self.whole).then_some(self.start)
     }
 }
@@ -41,11 +41,11 @@ impl Deref for Text {
 }
 
 /// Files are bounded far below 4 GiB, so an offset always fits.
-pub(in crate::config) fn offset(bytes: usize) -> u32 {
+pub(crate) fn offset(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
 }
 
 /// White space as keepalived has it; a lone CR does not end a line, a no-break space belongs to a word.
-pub(in crate::config) const fn is_blank(c: char) -> bool {
+pub(crate) const fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\r' | '\x0b' | '\x0c' | '\n')
 }

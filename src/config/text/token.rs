@@ -4,7 +4,7 @@ use super::piece::is_blank;
 
 /// One token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::config) enum Token<'a> {
+pub(crate) enum Token<'a> {
     /// `{`
     Open,
     /// `}`
@@ -16,7 +16,7 @@ pub(in crate::config) enum Token<'a> {
 }
 
 /// The tokens of `line`, each with its byte offset (of the opening quote for a quoted word).
-pub(in crate::config) fn tokens(line: &str) -> impl Iterator<Item = (usize, Token<'_>)> {
+pub(crate) fn tokens(line: &str) -> impl Iterator<Item = (usize, Token<'_>)> {
     let mut at = 0;
     std::iter::from_fn(move || {
         let rest = line.get(at..)?;

@@ -7,9 +7,9 @@ use super::position::Position;
 
 /// A word and where it begins.
 #[derive(Clone, Debug)]
-pub(in crate::config) struct Word {
-    pub(in crate::config) text: Text,
-    pub(in crate::config) place: Position,
+pub(crate) struct Word {
+    pub(crate) text: Text,
+    pub(crate) place: Position,
 }
 
 impl Deref for Word {

@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashMap;
 
 use super::{Alike, Block, Shape, Shapes, Statement};
-use crate::config::fault::Fault;
-use crate::config::problem::Problems;
-use crate::config::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
+use crate::fault::Fault;
+use crate::problem::Problems;
+use crate::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
 
 /// Blocks inside blocks; no keyword needs more than four.
 const DEEPEST: usize = 64;
@@ -15,7 +15,7 @@ const DEEPEST: usize = 64;
 /// The tree of some lines, one statement of the root level after the other.
 ///
 /// It is never there as a whole: a large file has ten times its size in words and places.
-pub(in crate::config) struct Tree<'l> {
+pub(crate) struct Tree<'l> {
     lines: &'l Lines,
     /// Index of the next line to read, and of the one before which to stop.
     next: u32,
@@ -98,7 +98,7 @@ struct Opened {
 
 impl<'l> Tree<'l> {
     /// Begins with `lines`, whose root level knows the keywords of `root`.
-    pub(in crate::config) fn new(lines: &'l Lines, root: &'static dyn Shapes) -> Self {
+    pub(crate) fn new(lines: &'l Lines, root: &'static dyn Shapes) -> Self {
         let (blocks, unchanged) = (lines.blocks(), lines.unchanged());
         Self { blocks, unchanged, ..Self::some(lines, (0, u32::MAX), root) }
     }
@@ -163,7 +163,7 @@ impl<'l> Tree<'l> {
     }
 
     /// Whether a block was left out that should have been read.
-    pub(in crate::config) fn is_lost(&self) -> bool {
+    pub(crate) fn is_lost(&self) -> bool {
         self.is_lost
     }
 
@@ -184,7 +184,7 @@ impl<'l> Tree<'l> {
     }
 
     /// What was wrong with braces and quotes.
-    pub(in crate::config) fn into_problems(self) -> Problems {
+    pub(crate) fn into_problems(self) -> Problems {
         self.problems
     }
 

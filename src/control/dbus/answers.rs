@@ -2,12 +2,13 @@
 
 use std::fs;
 
+use vrrpd_proto::vrrp::State;
+
 use super::BusOrder;
 use super::introspection;
 use super::message::Message;
 use super::objects::{Object, Objects};
 use super::wire::{Reader, Writer};
-use crate::vrrp::State;
 
 pub(super) const DAEMON: &str = "org.keepalived.Vrrp1.Vrrp";
 pub(super) const INSTANCE: &str = "org.keepalived.Vrrp1.Instance";
@@ -183,10 +184,11 @@ fn machine_id(call: &Message) -> Message {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::{Model, VrrpInstance};
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+
     use super::*;
-    use crate::config::model::{Model, VrrpInstance};
-    use crate::control::Description;
-    use crate::units::{AdvertInterval, Seconds, Vrid};
+    use crate::Description;
 
     const VRRP: &str = "/org/keepalived/Vrrp1/Vrrp";
     const WEB: &str = "/org/keepalived/Vrrp1/Instance/none/7/IPv4";

@@ -14,10 +14,9 @@ mod wire;
 
 pub use connect::{connect, relay};
 pub(super) use objects::root;
+use serde::{Deserialize, Serialize};
 pub(super) use service::InstanceEvent;
 pub use service::{BusAsks, serve_bus};
-
-use serde::{Deserialize, Serialize};
 
 /// What somebody may order by a call. It takes no words of his but the name of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

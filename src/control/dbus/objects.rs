@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::config::model::Place;
-use crate::control::Identity;
-use crate::control::description::DescribedInstance;
-use crate::units::Family;
+use vrrpd_model::config::Place;
+use vrrpd_model::units::Family;
+
+use crate::Identity;
+use crate::description::DescribedInstance;
 
 /// What stands at a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub(super) struct Objects {
 }
 
 /// Where the objects of a daemon are; the names tell it from others on this bus.
-pub(in crate::control) fn root(place: &Place) -> String {
+pub(crate) fn root(place: &Place) -> String {
     let names = place.net_namespace.iter().chain(&place.instance);
     names.fold("/org/keepalived/Vrrp1".to_owned(), |path, name| format!("{path}/{}", element(name)))
 }
@@ -91,10 +92,11 @@ impl Objects {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::{Model, VrrpInstance};
+    use vrrpd_model::units::{AdvertInterval, IfName, Seconds, Vrid};
+
     use super::*;
-    use crate::config::model::{Model, VrrpInstance};
-    use crate::control::Description;
-    use crate::units::{AdvertInterval, IfName, Seconds, Vrid};
+    use crate::Description;
 
     /// keepalived 2.4.3 shows the same tree.
     #[test]

@@ -12,16 +12,16 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
+use vrrpd_model::units::Backoff;
+use vrrpd_proto::vrrp::State;
 
 use super::BusOrder;
 use super::answers::{Answer, DAEMON, INSTANCE, answer, state};
 use super::connect::{USED, next};
 use super::message::{Kind, Message};
 use super::objects::Objects;
-use crate::control::description::{DescribedInstance, OnBus};
-use crate::control::{Identity, Service};
-use crate::units::Backoff;
-use crate::vrrp::State;
+use crate::description::{DescribedInstance, OnBus};
+use crate::{Identity, Service};
 
 /// A connection that was lost after this long is no reason to wait long for the next one.
 const LASTING: Duration = Duration::from_secs(60);
@@ -34,7 +34,7 @@ const DELETED: u32 = 97;
 
 /// An event that is announced by a `VrrpStatusChange` signal.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::control) enum InstanceEvent {
+pub(crate) enum InstanceEvent {
     /// The instance entered this state.
     Entered(Identity, State),
     /// A reload removed the instance; its last signal has this status.
@@ -42,7 +42,7 @@ pub(in crate::control) enum InstanceEvent {
 }
 
 impl InstanceEvent {
-    pub(in crate::control) fn removed(instance: &DescribedInstance) -> Self {
+    pub(crate) fn removed(instance: &DescribedInstance) -> Self {
         let status = if instance.reports_deleted { DELETED } else { state(State::Fault).0 };
         Self::Removed(instance.identity, status)
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::OF_ALL;
 use super::exposition::{Exposition, Kind};
-use crate::control::pool_view::{RealServer, VirtualServer};
+use crate::pool_view::{RealServer, VirtualServer};
 
 /// All of them; answers how many real servers have no series, since there are too many.
 pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], fault: Option<&str>) -> usize {
@@ -55,8 +55,8 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], fault: Opti
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::pool_view::{Quorum, SorryServer};
-    use crate::control::view::Timestamp;
+    use crate::pool_view::{Quorum, SorryServer};
+    use crate::view::Timestamp;
 
     #[test]
     fn a_pool_without_quorum_and_a_real_server_that_is_down_are_told() {

@@ -3,7 +3,7 @@
 use std::fmt::{Display, Write};
 
 /// By which Prometheus knows it.
-pub(in crate::control) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// What a family measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

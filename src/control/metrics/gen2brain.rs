@@ -1,8 +1,9 @@
 //! The names of github.com/gen2brain/keepalived_exporter, for dashboards that know them.
 
+use vrrpd_proto::vrrp::Counters;
+
 use super::Known;
 use super::exposition::{Exposition, Kind};
-use crate::vrrp::Counters;
 
 /// Everything but `keepalived_up`.
 pub(super) fn write(out: &mut Exposition, instances: &[Known<'_>]) {

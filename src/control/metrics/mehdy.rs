@@ -1,9 +1,10 @@
 //! The names of github.com/mehdy/keepalived-exporter, for dashboards that know them.
 
+use vrrpd_proto::vrrp::{Counters, State};
+
 use super::exposition::{Exposition, Kind};
 use super::{Held, Known};
-use crate::control::board::Board;
-use crate::vrrp::{Counters, State};
+use crate::board::Board;
 
 /// Everything but `keepalived_up`.
 pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {

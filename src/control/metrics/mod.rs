@@ -12,14 +12,13 @@ mod vrrpd;
 
 use std::collections::HashSet;
 
-use exposition::{Exposition, Kind};
-
 pub(super) use exposition::KIND;
+use exposition::{Exposition, Kind};
+use vrrpd_model::config::MetricNames;
+use vrrpd_proto::engine::InstanceStatus;
 
 use super::board::Board;
 use super::description::DescribedInstance;
-use crate::config::model::MetricNames;
-use crate::engine::InstanceStatus;
 
 /// Addresses of one instance that have series of their own, and of all together: beyond that they are counted.
 const OF_ONE: usize = 32;

@@ -3,11 +3,12 @@
 use std::collections::HashSet;
 use std::fmt::Display;
 
+use vrrpd_proto::takeover::services::ServiceState;
+
 use super::Known;
 use super::exposition::{Exposition, Kind};
-use crate::control::board::Board;
-use crate::control::service_view::{STATES, Service, Takeover, word};
-use crate::takeover::ServiceState;
+use crate::board::Board;
+use crate::service_view::{STATES, Service, Takeover, word};
 
 /// Writes nothing for a node without services.
 pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>]) {

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use vrrpd_config::{Request, read};
+use vrrpd_model::units::{AdvertInterval, Centiseconds, Instant, Priority};
+use vrrpd_proto::vrrp::{Counters, Reason, State};
+
 use super::*;
-use crate::config::{Request, read};
-use crate::control::{AdvertDelays, Changed, CheckStatus, Daemon, Description, Overall};
-use crate::units::{AdvertInterval, Centiseconds, Instant, Priority};
-use crate::vrrp::{Counters, Reason, State};
+use crate::{AdvertDelays, Changed, CheckStatus, Daemon, Description, Overall};
 
 const FILE: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
                     virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101 dev eth1\n}\n\

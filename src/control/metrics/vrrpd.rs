@@ -4,14 +4,15 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::time::Duration;
 
+use vrrpd_model::units::Family;
+use vrrpd_proto::engine::InstanceStatus;
+use vrrpd_proto::vrrp::{Counters, Duty, State};
+
 use super::exposition::{Exposition, Kind};
 use super::{Held, Known};
-use crate::control::board::{Board, word};
-use crate::control::told::AdvertDelays;
-use crate::control::view::Timestamp;
-use crate::engine::InstanceStatus;
-use crate::units::Family;
-use crate::vrrp::{Counters, Duty, State};
+use crate::board::{Board, word};
+use crate::told::AdvertDelays;
+use crate::view::Timestamp;
 
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 

@@ -4,10 +4,10 @@ use chrono::{DateTime, Utc};
 
 use super::clock;
 use super::html::Html;
-use crate::control::pool_text;
-use crate::control::pool_view::{RealServer, VirtualServer};
-use crate::control::text;
-use crate::control::view::Node;
+use crate::pool_text;
+use crate::pool_view::{RealServer, VirtualServer};
+use crate::text;
+use crate::view::Node;
 
 /// Real servers that are shown.
 const REAL_SERVERS: usize = 1000;

@@ -13,9 +13,8 @@ use std::fmt::Write;
 use std::sync::LazyLock;
 
 use chrono::{DateTime, Local, Utc};
-use sha2::{Digest, Sha256};
-
 use html::Html;
+use sha2::{Digest, Sha256};
 
 use super::board::Board;
 

@@ -4,10 +4,10 @@ use chrono::{DateTime, Utc};
 
 use super::clock;
 use super::html::Html;
-use crate::control::board::Board;
-use crate::control::text;
-use crate::control::told::CheckStatus;
-use crate::control::view::{Change, Instance, Node};
+use crate::board::Board;
+use crate::text;
+use crate::told::CheckStatus;
+use crate::view::{Change, Instance, Node};
 
 /// Instances that are shown; a browser has no use for thousands of rows.
 const INSTANCES: usize = 1000;

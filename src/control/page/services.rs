@@ -1,10 +1,11 @@
 //! The services of takeovers on the web page: state, failure count and last exit reason.
 
+use vrrpd_proto::takeover::services::ServiceState;
+
 use super::html::Html;
-use crate::control::service_text;
-use crate::control::service_view::{Service, Takeover};
-use crate::control::view::Instance;
-use crate::takeover::ServiceState;
+use crate::service_text;
+use crate::service_view::{Service, Takeover};
+use crate::view::Instance;
 
 /// A table of all services, or nothing if there are none.
 pub(super) fn services(out: &mut Html, instances: &[Instance]) {

@@ -13,8 +13,8 @@ use super::answer::{answer, unknown};
 use super::message::{HEADER, Header, Kind, Label, Message, Request};
 use super::notifications::{Told, lacks_address, notifications};
 use super::value::Oid;
-use crate::control::board::Board;
-use crate::control::server::Service;
+use crate::board::Board;
+use crate::server::Service;
 
 /// How old a look at the instances may be before there is another one. States are always those of the moment.
 const FRESH: Duration = Duration::from_secs(1);

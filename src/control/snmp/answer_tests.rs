@@ -1,8 +1,8 @@
 //! The requests are those of net-snmp 5.9.3, as they came over its socket.
 
 use super::*;
-use crate::control::snmp::message::{HEADER, Header};
-use crate::control::snmp::objects::{Fact, Table};
+use crate::snmp::message::{HEADER, Header};
+use crate::snmp::objects::{Fact, Table};
 
 const K: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
 

@@ -1,12 +1,11 @@
 //! Which counter of an instance stands behind which number of the RFCs' MIBs.
 
 use serde::{Deserialize, Serialize};
-
-use crate::vrrp::Counters;
+use vrrpd_proto::vrrp::Counters;
 
 /// What was counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::control) enum Count {
+pub(crate) enum Count {
     BecameMaster,
     Received,
     IntervalErrors,

@@ -4,13 +4,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use chrono::Utc;
+use vrrpd_proto::vrrp::{Reason, State};
 
 use super::counts::Count;
 use super::objects::Fact;
 use super::pool_facts::of_server;
 use super::value::Value;
-use crate::control::board::Board;
-use crate::vrrp::{Reason, State};
+use crate::board::Board;
 
 /// `VrrpState`.
 pub(super) const fn state(state: State) -> i32 {

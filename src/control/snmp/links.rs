@@ -10,7 +10,7 @@ const FRESH: Duration = Duration::from_secs(1);
 
 /// All interfaces by their names.
 #[derive(Debug, Default)]
-pub(in crate::control) struct Links {
+pub(crate) struct Links {
     known: HashMap<String, (usize, [u8; 6])>,
     read: Option<Instant>,
 }

@@ -3,18 +3,19 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use vrrpd_model::config::InitialState;
+use vrrpd_model::units::Family;
+use vrrpd_proto::balancer::Turn;
+use vrrpd_proto::vrrp::{Mistake, Rejection, State};
+
 use super::facts::{address, master_reason, state};
 use super::message::Message;
 use super::server_traps::{self, of_turn};
 use super::tables::{KEEPALIVED, VRRP_V2, VRRP_V3};
 use super::value::{Oid, Value};
-use crate::config::model::InitialState;
-use crate::control::Changed;
-use crate::control::board::{Board, word};
-use crate::control::description::DescribedInstance;
-use crate::units::Family;
-use crate::virtual_server::Turn;
-use crate::vrrp::{Mistake, Rejection, State};
+use crate::Changed;
+use crate::board::{Board, word};
+use crate::description::DescribedInstance;
 
 /// `snmpTrapOID.0`, which says what a notification is about.
 const WHAT: [u32; 11] = [1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0];
@@ -28,7 +29,7 @@ const DELETED: i32 = 6;
 
 /// What may have to be told.
 #[derive(Clone, Debug)]
-pub(in crate::control) enum Told {
+pub(crate) enum Told {
     /// An instance changed its state, and with it its sync group if the others had done so before.
     Changed(Changed, Option<String>),
     /// A reload removed this instance.
@@ -158,7 +159,7 @@ pub(super) fn lacks_address(board: &Board, changed: &Changed) -> bool {
 }
 
 /// The sync group that has changed with the last of its members, which is this one.
-pub(in crate::control) fn group_changed(board: &Board, changed: &Changed) -> Option<String> {
+pub(crate) fn group_changed(board: &Board, changed: &Changed) -> Option<String> {
     let instances = &board.description().instances;
     let group = board.subject_of(changed)?.1.group.as_ref()?;
     // They change in their order, so it is seen soonest from behind that some have not.

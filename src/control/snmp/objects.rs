@@ -11,7 +11,7 @@ use super::value::{Oid, Value};
 
 /// What changes without another configuration. Numbers are places in the order of the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::control) enum Fact {
+pub(crate) enum Fact {
     /// State of an instance.
     State(u32),
     /// Its effective priority.
@@ -57,7 +57,7 @@ pub(super) type Facts<'f> = &'f dyn Fn(&Fact) -> Option<Value>;
 
 /// Everything that a manager may ask for, in the order of the names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::control) struct Objects(Vec<Table>);
+pub(crate) struct Objects(Vec<Table>);
 
 /// A table, or scalars: those are one row with the index 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -241,7 +241,7 @@ impl Objects {
     }
 
     /// The MIBs that any of it belongs to.
-    pub(in crate::control) fn subtrees(&self) -> Vec<Oid> {
+    pub(crate) fn subtrees(&self) -> Vec<Oid> {
         let has = |mib: &&[u32]| self.0.iter().any(|table| table.entry.starts_with(mib));
         MIBS.iter().copied().filter(has).map(<[u32]>::to_vec).collect()
     }

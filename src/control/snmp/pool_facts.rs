@@ -1,14 +1,14 @@
 //! What is known of virtual servers at the moment, as values.
 
 use serde::{Deserialize, Serialize};
+use vrrpd_proto::balancer::{RealStatus, ServerStatus, Serving, Traffic};
 
 use super::value::Value;
-use crate::control::pools::Pools;
-use crate::virtual_server::{RealStatus, ServerStatus, Serving, Traffic};
+use crate::pools::Pools;
 
 /// What changes by itself of a virtual server, or of one of its real servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::control) enum OfServer {
+pub(crate) enum OfServer {
     /// Whether any real server is up.
     IsAlive,
     /// How many are.
@@ -35,7 +35,7 @@ pub(in crate::control) enum OfServer {
 
 /// In which type a number is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::control) enum Form {
+pub(crate) enum Form {
     /// As far as 32 bits go.
     Gauge,
     /// With 32 bits that wrap.

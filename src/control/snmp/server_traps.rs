@@ -1,9 +1,10 @@
 //! KEEPALIVED-MIB's traps for virtual servers and real servers.
 
+use vrrpd_proto::balancer::{Serving, Turn};
+
 use super::notifications::{Notification, of, router_id};
 use super::value::{Oid, Value};
-use crate::control::board::Board;
-use crate::virtual_server::{Serving, Turn};
+use crate::board::Board;
 
 /// `virtualServerProtocol` of a virtual server without a protocol.
 const NO_PROTOCOL: i32 = 4;

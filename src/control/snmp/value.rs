@@ -5,11 +5,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use serde::{Deserialize, Serialize};
 
 /// Name of an object: the numbers from the root of the tree down. They are ordered as SNMP wants them.
-pub(in crate::control) type Oid = Vec<u32>;
+pub(crate) type Oid = Vec<u32>;
 
 /// A value with its type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::control) enum Value {
+pub(crate) enum Value {
     /// Also for words with numbers.
     Integer(i32),
     /// Text, or the bytes of an address.

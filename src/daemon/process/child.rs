@@ -11,13 +11,13 @@ use serde::de::DeserializeOwned;
 use tokio::process;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
+use vrrpd_model::units::Instant;
+use vrrpd_sys::kernel;
+use vrrpd_sys::os;
 
-use super::channel::{self, Receiver, Sender};
 use super::heartbeat::Heartbeat;
-use super::os;
 use super::role::Role;
-use crate::kernel;
-use crate::units::Instant;
+use crate::daemon::ipc::channel::{self, Receiver, Sender};
 
 /// A running child that takes orders of one type and sends reports of another.
 pub(in crate::daemon) struct Child<Order, Report> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::units::Instant;
+use vrrpd_model::units::Instant;
 
 /// The longest time that a worker sleeps: no longer, whatever it waits for.
 pub(in crate::daemon) const INTERVAL: Duration = Duration::from_secs(2);

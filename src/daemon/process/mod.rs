@@ -4,12 +4,11 @@
 //! In: what a child is to be, messages for it. Out: its messages and its end.
 //! Never here: what the messages say, VRRP.
 
-pub(super) mod channel;
+pub(super) mod background;
 pub(super) mod child;
 pub(super) mod doing;
 pub(super) mod exec;
 pub(super) mod heartbeat;
-pub(super) mod os;
 pub(super) mod other_daemon;
 pub(super) mod packed;
 pub(super) mod pid_file;

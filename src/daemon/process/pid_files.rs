@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use tracing::{info, warn};
+use vrrpd_sys::kernel;
 
 use super::other_daemon::{OtherDaemon, Role};
 use super::pid_file::{LAST_BREATH, PidFile, PidFileError};
@@ -13,7 +14,6 @@ use super::shm_owner::ShmOwner;
 use super::signals;
 use crate::cli::Options;
 use crate::daemon::systemd;
-use crate::kernel;
 
 /// How long a keepalived may take to end that a service manager stops in favour of us: it starts us at the same time.
 const HANDOVER: Duration = Duration::from_secs(10);

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
+use vrrpd_model::config::GlobalDefs;
 
 use super::other_daemon::{OtherDaemon, Role};
 use super::pid_file::is_locked;
 use crate::cli::Options;
-use crate::config::model::GlobalDefs;
 
 /// Folder of the files of `use_pid_dir`, `instance` and `net_namespace`.
 const FOLDER: &str = "/run/keepalived";
@@ -133,8 +133,9 @@ impl PidPaths {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::Place;
+
     use super::*;
-    use crate::config::model::Place;
 
     fn paths(global: &GlobalDefs) -> (String, String) {
         let paths = PidPaths::usual(global);

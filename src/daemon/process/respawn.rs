@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use tracing::error;
-
-use crate::units::{Backoff, Instant};
+use vrrpd_model::units::{Backoff, Instant};
 
 /// Deaths within [`WINDOW`] that are answered at once.
 const AT_ONCE: usize = 5;

@@ -10,14 +10,15 @@ use std::process::Stdio;
 use nix::sys::socket::{MsgFlags, recv};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
+use vrrpd_sys::log::LogSettings;
 
-use super::{channel, signals};
+use super::signals;
 use crate::cli::{ProgramName, exit};
+use crate::daemon::ipc::channel;
 use crate::daemon::supervisor::configuration::Wanted;
 use crate::daemon::supervisor::fallback::{self, Successor};
 use crate::daemon::supervisor::reader;
-use crate::daemon::{bfd_worker, checkers_worker, control_worker, store_worker, vrrp_worker};
-use crate::report::LogSettings;
+use crate::daemon::workers::{bfd, checker, control, etcd, vrrp};
 
 /// Stands before it: nobody says that on a standard input by chance.
 const MARK: &[u8; 16] = b"\0vrrpd\0your role";
@@ -51,11 +52,11 @@ pub fn has_role() -> bool {
 /// Does what the supervisor started this process for; `name` is that of its command line.
 pub fn run_role(name: ProgramName) -> u8 {
     match Role::hear() {
-        Ok(Role::Worker(log)) => vrrp_worker::run(name, &log),
-        Ok(Role::Checkers(log)) => checkers_worker::run(name, &log),
-        Ok(Role::Bfd(log)) => bfd_worker::run(name, &log),
-        Ok(Role::Control(log)) => control_worker::run(name, &log),
-        Ok(Role::Store) => store_worker::run(),
+        Ok(Role::Worker(log)) => vrrp::run(name, &log),
+        Ok(Role::Checkers(log)) => checker::run(name, &log),
+        Ok(Role::Bfd(log)) => bfd::run(name, &log),
+        Ok(Role::Control(log)) => control::run(name, &log),
+        Ok(Role::Store) => etcd::run(),
         Ok(Role::Reader(wanted)) => reader::run(wanted),
         Ok(Role::Fallback(successor)) => fallback::run(&successor),
         // The supervisor is gone.

@@ -3,12 +3,12 @@
 use std::io;
 
 use tracing::error;
+use vrrpd_host::resources::{blocking, shortage};
+use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
+use vrrpd_sys::os;
+use vrrpd_sys::script::{do_without_huge_pages, open_as_many_as_allowed};
 
-use super::os;
 use crate::cli::{ProgramName, exit};
-use crate::report::{LogHandle, LogSettings, start_log};
-use crate::resources::{blocking, shortage};
-use crate::script::{do_without_huge_pages, open_as_many_as_allowed};
 
 /// Does `work` on one thread and answers the exit status; `what` the log calls it.
 pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(

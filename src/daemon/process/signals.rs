@@ -7,9 +7,9 @@ use nix::poll::ppoll;
 use nix::sys::signal::{SigSet, SigmaskHow, Signal as Number, raise};
 use nix::unistd::Pid;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use vrrpd_sys::os;
 
-use super::os;
-use crate::report::Dump;
+use crate::dump::Dump;
 
 /// A signal that asks for something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

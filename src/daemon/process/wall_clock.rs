@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::kernel;
-use crate::units::Instant;
+use vrrpd_model::units::Instant;
+use vrrpd_sys::kernel;
 
 /// A difference that is worth telling: stamps are compared by the second.
 const WORTH_TELLING: Duration = Duration::from_millis(10);

@@ -6,10 +6,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 
 use tokio::net::{TcpStream, UdpSocket, UnixStream};
-
-use crate::config::model::Snmp;
-use crate::resources::blocking;
-use crate::units::Family;
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::Snmp;
+use vrrpd_model::units::Family;
 
 /// The well-known AgentX port (RFC 2741, section 8.1.1).
 const AGENTX_PORT: u16 = 705;

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer};
-
-use crate::config::model::{
+use vrrpd_model::config::{
     Authentication, Balancing, FirewallTable, GlobalDefs, Model, Statics, VirtualServer, VirtualServerGroup,
     VrrpInstance,
 };

@@ -4,6 +4,12 @@
 use std::io;
 use std::path::PathBuf;
 
+use vrrpd_control::STEERING;
+use vrrpd_proto::engine::Balanced;
+use vrrpd_sys::kernel::{self, DeadlineTimer, LocalIgmp};
+use vrrpd_sys::log::{LogHandle, LogSettings};
+use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Mailer};
+
 use super::bfd::Bfd;
 use super::checkers::Checkers;
 use super::control::Control;
@@ -20,18 +26,14 @@ use super::supervise::Supervisor;
 use super::upgrade::Upgrade;
 use super::vrrp::VrrpProcess;
 use crate::cli::Options;
-use crate::control::STEERING;
-use crate::daemon::process::os::Caller;
+use crate::daemon::ipc::state_file::{Records, StateFile};
+use crate::daemon::ipc::vrrp::{StoredConfig, WorkerConfig};
+use crate::daemon::process::background::Caller;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::process::signals::Signals;
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::protocol::{StoredConfig, WorkerConfig};
-use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
-use crate::engine::Balanced;
-use crate::kernel::{self, DeadlineTimer, LocalIgmp};
-use crate::notify::{Alerts, Envelope, FifoFiles, Mailer};
-use crate::report::{DumpWriter, LogHandle, LogSettings};
+use crate::dump::DumpWriter;
 
 /// What a start has found out and opened.
 pub(in crate::daemon) struct Beginning {

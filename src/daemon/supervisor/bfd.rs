@@ -15,19 +15,20 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use tracing::error;
+use vrrpd_host::resources::{blocking, shortage};
+use vrrpd_model::config::Model;
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogSettings;
 
 use super::handover::OpenBfd;
 use super::heritage::has_hung_up;
-use crate::config::model::Model;
-use crate::daemon::bfd_worker::protocol::{Config, ENCLOSED, Order, Problems, WAITS};
+use crate::daemon::ipc::bfd::{Config, ENCLOSED, Order, Problems, WAITS};
+use crate::daemon::ipc::state_file::{Records, StateFile};
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::exec::{self, LeftOpen};
 use crate::daemon::process::respawn::Restarts;
 use crate::daemon::process::role::Role;
-use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
-use crate::kernel;
-use crate::report::{Dump, LogSettings};
-use crate::resources::{blocking, shortage};
+use crate::dump::Dump;
 
 /// How long both may take to end.
 const PATIENCE: Duration = Duration::from_secs(2);

@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
+use vrrpd_control::BusOrder;
 
 use super::orders::announce;
 use super::supervise::Supervisor;
-use crate::control::BusOrder;
-use crate::report::Dump;
+use crate::dump::Dump;
 
 /// Between two looks at what was ordered.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -14,16 +14,16 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{ChildStderr, Command};
 use tokio::time::timeout;
+use vrrpd_model::config::{GlobalDefs, Model};
+use vrrpd_sys::notify::Envelope;
+use vrrpd_sys::script::ScriptPermissions;
 
 use super::configuration::{Findings, Wanted};
 use super::handover::{Handover, VERSION};
 use super::reader;
 use crate::cli::{self, Action, ProgramName, exit};
-use crate::config::model::{GlobalDefs, Model};
+use crate::daemon::ipc::vrrp::Pools;
 use crate::daemon::process::exec;
-use crate::daemon::vrrp_worker::protocol::Pools;
-use crate::notify::Envelope;
-use crate::script::ScriptPermissions;
 
 /// The first word of its command line. The second one is for programs that do not know the first: they say their version and
 /// end, and do not begin to serve.

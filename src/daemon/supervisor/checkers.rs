@@ -14,12 +14,21 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tracing::{error, info};
+use vrrpd_control::{ServerDuty, ServerWish};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
+use vrrpd_proto::balancer::{Part, Place, ServerOrder, ServerTask, Turn};
+use vrrpd_proto::engine::{Balanced, Unserved};
+use vrrpd_proto::vrrp::State;
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::notify::Alert;
 
 use self::trace_file::TraceFile;
 use super::server_orders::{NotTaken, ServerOrders};
-use crate::config::model::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
-use crate::control::{ServerDuty, ServerWish};
-use crate::daemon::checkers_worker::protocol::{Order, Report, Start, Traces};
+use crate::daemon::ipc::checker::{Order, Report, Start, Traces};
+use crate::daemon::ipc::state_file::{Records, StateFile};
+use crate::daemon::ipc::vrrp::{WorkerConfig, listeners};
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
@@ -28,15 +37,7 @@ use crate::daemon::process::respawn::Restarts;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::protocol::{WorkerConfig, listeners};
-use crate::daemon::vrrp_worker::state_file::{Records, StateFile};
-use crate::engine::{Balanced, Unserved};
-use crate::kernel;
-use crate::notify::Alert;
-use crate::report::{Dump, LogSettings};
-use crate::resources::shortage;
-use crate::virtual_server::{Part, Place, ServerOrder, ServerTask, Turn};
-use crate::vrrp::State;
+use crate::dump::Dump;
 
 /// What becomes of an order that nobody can carry out.
 const LATER: &str = "noted; it counts as soon as virtual servers are served again";
@@ -551,8 +552,9 @@ fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig>
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::{Request, read};
+
     use super::*;
-    use crate::config::{Request, read};
 
     #[test]
     fn lines_about_real_servers_are_not_for_who_follows_instances() {

@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_config::{Level, Request};
+use vrrpd_model::config::{Balancing, GlobalDefs, Model};
 
 use crate::cli::Options;
-use crate::config::model::{Balancing, GlobalDefs, Model};
-use crate::config::{Level, Request};
 
 /// Those [`Options`], for the process that reads. It could not find them all again: the daemon may have left the folder that `-f`
 /// is relative to, and the name of the host may have changed.
@@ -124,9 +124,10 @@ fn remove_vrrp(model: Model) -> Model {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::read;
+
     use super::*;
     use crate::cli::{ProgramName, parse};
-    use crate::config::read;
 
     const SHARED: &str = "global_defs {\nlvs_flush\nlvs_sync_daemon eth0 inst V\nenable_dbus\nenable_snmp_vrrp\n\
         enable_snmp_checker\nvrrp_notify_fifo /vrrp\nlvs_notify_fifo /lvs\n}\ntrack_file weight {\nfile /run/weight\n}\n\

@@ -14,19 +14,19 @@ use std::time::{Duration, Instant};
 use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
+use vrrpd_config::{Fingerprint, Origin, Problem, Reading, read_for_daemon};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, VirtualServer, VrrpInstance};
+use vrrpd_model::units::IfName;
+use vrrpd_model::units::any_bytes::bytes_of;
+use vrrpd_sys::notify::Envelope;
+use vrrpd_sys::os;
+use vrrpd_sys::script::ScriptPermissions;
 
 use super::command_line::CommandLine;
 use crate::cli::{MessageFormat, Options, exit, told};
-use crate::config::model::{GlobalDefs, InstanceKey, Model, VirtualServer, VrrpInstance};
-use crate::config::{Fingerprint, Origin, Problem, Reading, read_for_daemon};
-use crate::daemon::process::os;
-use crate::daemon::vrrp_worker::instances::Instances;
-use crate::daemon::vrrp_worker::protocol::{Pool, Pools, StoredConfig};
-use crate::notify::Envelope;
-use crate::resources::shortage;
-use crate::script::ScriptPermissions;
-use crate::units::IfName;
-use crate::units::any_bytes::bytes_of;
+use crate::daemon::ipc::vrrp::{Pool, Pools, StoredConfig};
+use crate::daemon::workers::vrrp::instances::Instances;
 
 /// How long a file must have been left alone.
 const QUIET: Duration = Duration::from_millis(100);

@@ -11,11 +11,11 @@ use tokio::net::UnixStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{info, warn};
+use vrrpd_control::{connect_to_bus, relay_bus};
+use vrrpd_model::config::MessageBus;
 
 use super::agentx_socket;
-use crate::config::model::MessageBus;
-use crate::control::{connect_to_bus, relay_bus};
-use crate::daemon::control_worker::protocol::Peer;
+use crate::daemon::ipc::control::Peer;
 
 /// Minimum interval between two attempts to reach the same peer.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -15,23 +15,23 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use tracing::error;
+use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::{Model, Snmp};
+use vrrpd_proto::balancer::{Part, Place, Turn};
+use vrrpd_proto::vrrp::Rejection;
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::os;
 
 use super::bus_orders::BusOrders;
 use super::connections::Connections;
 use super::doors::Doors;
-use crate::config::model::{Model, Snmp};
-use crate::control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
-use crate::daemon::control_worker::EmbeddedServer;
-use crate::daemon::control_worker::protocol::{News, Peer, Question, Start};
+use crate::daemon::ipc::control::{News, Peer, Question, Start};
 use crate::daemon::process::child::{Child, ChildEvent};
-use crate::daemon::process::os;
 use crate::daemon::process::respawn::Restarts;
 use crate::daemon::process::role::Role;
-use crate::kernel;
-use crate::report::LogSettings;
-use crate::resources::shortage;
-use crate::virtual_server::{Part, Place, Turn};
-use crate::vrrp::Rejection;
+use crate::daemon::workers::control::EmbeddedServer;
 
 /// Time for the control process to send its shutdown signals and traps.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);

@@ -10,8 +10,7 @@ use std::path::{Path, PathBuf};
 
 use socket2::{Domain, Protocol, Socket, Type};
 use tracing::warn;
-
-use crate::daemon::process::os::Doorbell;
+use vrrpd_sys::os::Doorbell;
 
 /// Connections that wait for the process that answers to be started.
 const WAITING: i32 = 128;

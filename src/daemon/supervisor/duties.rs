@@ -13,14 +13,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tracing::warn;
+use vrrpd_control::Outcome;
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::InstanceKey;
+use vrrpd_proto::engine::{Ordered, Steer, Unmanaged};
+use vrrpd_proto::vrrp::Duty;
 
 use super::steering::OrderNumber;
 use crate::cli::Options;
-use crate::config::model::InstanceKey;
-use crate::control::Outcome;
-use crate::engine::{Ordered, Steer, Unmanaged};
-use crate::resources::blocking;
-use crate::vrrp::Duty;
 
 /// Where the file is of a daemon whose pid file is where it usually is.
 const FOLDER: &str = "/var/lib/vrrpd";
@@ -263,10 +263,11 @@ fn beside(file: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::VrrpInstance;
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+    use vrrpd_proto::engine::Remark;
+
     use super::*;
-    use crate::config::model::VrrpInstance;
-    use crate::engine::Remark;
-    use crate::units::{AdvertInterval, Seconds, Vrid};
 
     fn ordered(vrid: u8, duty: Duty, until_boot: bool) -> (InstanceKey, Ordered) {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());

@@ -16,17 +16,18 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, dup2_stdout};
 use serde::{Deserialize, Serialize};
+use vrrpd_sys::os::{self, Forked};
 
 use super::handover::Handover;
 use super::heritage::has_hung_up;
 use super::json;
 use crate::cli::exit;
-use crate::daemon::process::os::{self, Forked};
+use crate::daemon::ipc::channel;
+use crate::daemon::ipc::vrrp::DISMISS_ROLLBACK;
+use crate::daemon::process::exec;
 use crate::daemon::process::role::{self, Role};
 use crate::daemon::process::signals::end_ourselves;
-use crate::daemon::process::{channel, exec};
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::protocol::DISMISS_ROLLBACK;
 
 /// Time for this process to be there.
 const START: Duration = Duration::from_secs(5);

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tracing::{error, info, warn};
+use vrrpd_model::config::TimedCommand;
+use vrrpd_sys::script::{Leader, ScriptPermissions};
 
-use crate::config::model::TimedCommand;
 use crate::daemon::systemd;
-use crate::script::{Leader, ScriptPermissions};
 
 /// Time from SIGTERM to SIGKILL for a script that takes too long.
 const GRACE: Duration = Duration::from_secs(2);

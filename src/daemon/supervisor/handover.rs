@@ -8,17 +8,17 @@ use std::os::fd::RawFd;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use vrrpd_model::config::{Fifo, InstanceKey, Model, Place, Test};
+use vrrpd_model::units::IfName;
+use vrrpd_proto::vrrp::Memory;
+use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
 
 use super::bare::{self, bare};
 use super::known_interfaces::interface_names;
 use crate::cli::ProgramName;
-use crate::config::model::{Fifo, InstanceKey, Model, Place, Test};
-use crate::daemon::checkers_worker::protocol::Traces;
+use crate::daemon::ipc::checker::Traces;
+use crate::daemon::ipc::state_file::MAGIC;
 use crate::daemon::process::pid_paths::PidPaths;
-use crate::daemon::vrrp_worker::state_file::MAGIC;
-use crate::kernel::{ChangedSetting, LocalIgmp};
-use crate::units::IfName;
-use crate::vrrp::Memory;
 
 /// Number of the form.
 const FORM: u32 = 1;
@@ -158,10 +158,10 @@ pub(super) struct Balancing {
     pub(super) quorum_pending: bool,
     pub(super) traces: Traces,
     /// Firewall marks of virtual servers.
-    pub(super) marks: Vec<((String, crate::config::model::virtual_server::Protocol), u32)>,
+    pub(super) marks: Vec<((String, vrrpd_model::config::virtual_server::Protocol), u32)>,
     /// `MISC_CHECK` commands that have taken effect by succeeding.
     #[serde(default)]
-    pub(super) proven: Vec<crate::config::model::Command>,
+    pub(super) proven: Vec<vrrpd_model::config::Command>,
 }
 
 impl Handover {

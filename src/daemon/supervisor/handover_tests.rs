@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use vrrpd_config::{Request, read};
+
 use super::*;
-use crate::config::{Request, read};
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade")
@@ -14,7 +15,7 @@ fn model_of(file: &Path) -> Option<Model> {
 }
 
 fn handover_of(model: &Model) -> Handover {
-    let known = |instance: &std::sync::Arc<crate::config::model::VrrpInstance>| Known {
+    let known = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| Known {
         instance: instance.key(),
         number: 7,
         memory: Memory::default(),

@@ -15,6 +15,10 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use tokio::net::UnixStream;
 use tracing::{error, info, warn};
+use vrrpd_control::{Changed, Outcome, tell_outcome};
+use vrrpd_host::resources::blocking;
+use vrrpd_sys::notify::FifoFiles;
+use vrrpd_sys::os;
 
 use super::bfd::Before;
 use super::candidate::Found;
@@ -23,11 +27,8 @@ use super::fallback;
 use super::handover::{Handover, OpenBfd, VERSION};
 use super::json;
 use crate::cli::Options;
-use crate::control::{Changed, Outcome, tell_outcome};
 use crate::daemon::process::pid_files::PidFiles;
-use crate::daemon::process::{exec, os, signals};
-use crate::notify::FifoFiles;
-use crate::resources::blocking;
+use crate::daemon::process::{exec, signals};
 
 /// Time for the kernel to end a worker that was killed.
 const LAST_BREATH: Duration = Duration::from_secs(1);

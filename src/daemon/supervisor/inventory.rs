@@ -6,14 +6,14 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
+use vrrpd_model::config::Model;
+use vrrpd_sys::kernel::ChangedSetting;
 
 use super::bare::{self, bare};
 use super::json;
-use crate::config::model::Model;
+use crate::daemon::ipc::state_file::here;
+use crate::daemon::ipc::vrrp::PackedConfig;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::vrrp_worker::protocol::PackedConfig;
-use crate::daemon::vrrp_worker::state_file::here;
-use crate::kernel::ChangedSetting;
 
 /// What a daemon may have put in place.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -85,11 +85,12 @@ mod tests {
     use std::io::Write;
     use std::sync::Arc;
 
+    use vrrpd_model::config::VrrpInstance;
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+    use vrrpd_sys::script::ScriptPermissions;
+
     use super::*;
-    use crate::config::model::VrrpInstance;
-    use crate::daemon::vrrp_worker::protocol::{Pools, StoredConfig, WorkerConfig};
-    use crate::script::ScriptPermissions;
-    use crate::units::{AdvertInterval, Seconds, Vrid};
+    use crate::daemon::ipc::vrrp::{Pools, StoredConfig, WorkerConfig};
 
     #[test]
     fn what_a_reload_brings_is_found_and_half_a_line_hides_nothing() {

@@ -4,10 +4,11 @@
 
 use std::collections::{HashSet, VecDeque};
 
+use vrrpd_model::config::{Model, RouteTable};
+use vrrpd_model::units::IfName;
+
 use super::handover::Handover;
-use crate::config::model::{Model, RouteTable};
-use crate::daemon::vrrp_worker::protocol::MAX_SEEN_INTERFACES;
-use crate::units::IfName;
+use crate::daemon::ipc::vrrp::MAX_SEEN_INTERFACES;
 
 /// Interfaces that the running configuration names, and those that have existed since the daemon started.
 #[derive(Debug)]
@@ -69,9 +70,10 @@ pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_config::{Request, read};
+    use vrrpd_model::config::Linkbeat;
+
     use super::*;
-    use crate::config::model::Linkbeat;
-    use crate::config::{Request, read};
 
     #[test]
     fn every_interface_of_a_configuration_is_listed() {

@@ -4,11 +4,10 @@ use std::fmt::Display;
 
 use nix::net::if_::if_nametoindex;
 use tracing::{error, warn};
-
-use crate::config::model::{FirewallTable, Model, Route, Rule, VirtualAddress};
-use crate::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnRemovals, RoutingTables};
-use crate::units::{IfIndex, IfName};
-use crate::vrrp::{InterfaceAddress, InterfaceRoute, Routing};
+use vrrpd_model::config::{FirewallTable, Model, Route, Rule, VirtualAddress};
+use vrrpd_model::units::{IfIndex, IfName};
+use vrrpd_proto::vrrp::{InterfaceAddress, InterfaceRoute, Routing};
+use vrrpd_sys::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnRemovals, RoutingTables};
 
 /// What of a configuration stands in the kernel.
 #[derive(Default)]

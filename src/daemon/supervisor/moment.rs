@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::units::Instant;
+use vrrpd_model::units::Instant;
 
 /// No need to look for more.
 const ENOUGH: Duration = Duration::from_millis(700);

@@ -4,6 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use tracing::{info, warn};
+use vrrpd_control::{Order, Outcome, Refused, ServerWish, outcome_of};
+use vrrpd_proto::engine::{Remark, ServiceAction, Steer, Steered, Task};
+use vrrpd_sys::kernel;
 
 use super::checkers::Wish;
 use super::configuration::Findings;
@@ -13,10 +16,7 @@ use super::reload::Reload;
 use super::server_orders::NotTaken;
 use super::steering::{OrderNumber, Ordered, Who};
 use super::supervise::Supervisor;
-use crate::control::{Order, Outcome, Refused, ServerWish, outcome_of};
-use crate::daemon::vrrp_worker::protocol::Order as ToWorker;
-use crate::engine::{Remark, ServiceAction, Steer, Steered, Task};
-use crate::kernel;
+use crate::daemon::ipc::vrrp::Order as ToWorker;
 
 /// Orders that wait for somebody else.
 #[derive(Debug, Default)]

@@ -9,18 +9,18 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tracing::{error, info, warn};
+use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::vrrp::{Memory, Past, State};
+use vrrpd_sys::kernel::{self, ChangedSetting};
 
 use super::inventory::Inventory;
 use super::leftovers::{Leftovers, remove_interfaces};
-use crate::config::model::{Model, VrrpInstance};
+use crate::daemon::ipc::state_file::{Record, Records, last_sign};
 use crate::daemon::process::heartbeat::Heartbeat;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::state_file::{Record, Records, last_sign};
-use crate::kernel::{self, ChangedSetting};
-use crate::units::Instant;
-use crate::vrrp::{Memory, Past, State};
 
 /// Time for a worker without a supervisor to remove its VIPs, unless it has services to stop. Its notify scripts may take longer.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);

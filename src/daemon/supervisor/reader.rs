@@ -13,14 +13,14 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use tokio::process::Child;
 use tokio::time::{Instant, timeout, timeout_at};
+use vrrpd_host::resources::shortage;
+use vrrpd_sys::script::do_without_huge_pages;
 
 use super::configuration::{Findings, Prior, Wanted};
 use crate::cli::exit;
-use crate::daemon::process::channel::{self, Receiver, Sender};
+use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::{self, Role};
 use crate::daemon::systemd;
-use crate::resources::shortage;
-use crate::script::do_without_huge_pages;
 
 /// How long a reading may take: files of 50,000 instances take some seconds, name services that do not answer most of
 /// a minute.

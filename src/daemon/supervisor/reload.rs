@@ -4,15 +4,16 @@
 use std::future::pending;
 use std::time::Duration;
 
+use vrrpd_host::resources::shortage;
+use vrrpd_model::units::{IfName, Instant};
+use vrrpd_sys::kernel;
+use vrrpd_sys::notify::FifoFiles;
+
 use super::configuration::{Findings, Wanted};
 use super::reader::{ReadError, Reader};
 use super::reload_marker::ReloadMarker;
 use crate::cli::Options;
-use crate::daemon::vrrp_worker::protocol::StoredConfig;
-use crate::kernel;
-use crate::notify::FifoFiles;
-use crate::resources::shortage;
-use crate::units::{IfName, Instant};
+use crate::daemon::ipc::vrrp::StoredConfig;
 
 /// Delay before a reload that failed because of a resource shortage is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);

@@ -5,8 +5,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
 use tracing::warn;
+use vrrpd_model::config::GlobalDefs;
 
-use crate::config::model::GlobalDefs;
 use crate::daemon::process::pid_paths::PidPaths;
 
 /// Removes the file when dropped.
@@ -40,8 +40,9 @@ impl Drop for ReloadMarker {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::ReloadOptions;
+
     use super::*;
-    use crate::config::model::ReloadOptions;
 
     #[test]
     fn the_file_is_there_as_long_as_the_reload() {

@@ -1,16 +1,17 @@
 //! What the supervisor does at each step of a reload, from the request to the configuration that runs or is refused.
 
 use tracing::{error, info};
+use vrrpd_sys::notify::Envelope;
+use vrrpd_sys::os;
 
 use super::configuration::Findings;
 use super::inventory::Inventory;
 use super::reload::Reload;
 use super::supervise::Supervisor;
-use crate::daemon::process::{heartbeat, os};
+use crate::daemon::ipc::vrrp::{Order, StoredConfig, WorkerConfig};
+use crate::daemon::process::heartbeat;
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::privileges;
-use crate::daemon::vrrp_worker::protocol::{Order, StoredConfig, WorkerConfig};
-use crate::notify::Envelope;
+use crate::daemon::workers::vrrp::privileges;
 
 impl Supervisor<'_> {
     pub(super) fn reload_if_asked_again(&mut self) {

@@ -9,8 +9,7 @@ use std::time::Duration;
 use chrono::{DateTime, Days, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeZone, Utc};
 use tokio::time::Instant;
 use tracing::{info, warn};
-
-use crate::config::model::ReloadOptions;
+use vrrpd_model::config::ReloadOptions;
 
 /// How often the file is looked at: it may come with a folder that does not exist yet, or by a mount that tells nothing
 /// of changes. It also bounds how late a reload may be when somebody sets the clock.

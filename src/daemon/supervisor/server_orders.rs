@@ -5,12 +5,12 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
+use vrrpd_control::is_called;
+use vrrpd_model::config::Model;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::{ServerOrder, titles};
 
-use crate::config::model::Model;
-use crate::control::is_called;
 use crate::daemon::process::run_files::RunFile;
-use crate::units::Instant;
-use crate::virtual_server::{ServerOrder, titles};
 
 /// The file as it is written, with names: its reader may be another build.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ impl ServerOrders {
         real: &str,
     ) -> Result<(String, String), NotTaken> {
         let unknown = |what: &str, name: &str, names: &[String]| {
-            let meant = crate::config::nearest(name, names.iter().map(String::as_str));
+            let meant = vrrpd_model::text::nearest(name, names.iter().map(String::as_str));
             NotTaken::Unknown(format!("no {what} \"{name}\""), meant.map(ToOwned::to_owned))
         };
         let all: Vec<(String, Vec<String>)> = titles(model).collect();

@@ -4,9 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use vrrpd_config::{Request, read};
+use vrrpd_proto::balancer::ServerTask;
+
 use super::*;
-use crate::config::{Request, read};
-use crate::virtual_server::ServerTask;
 
 fn model(text: &str) -> Model {
     let folder = tempfile::tempdir().unwrap();

@@ -20,11 +20,10 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
-
-use crate::config::model::{ControlGroup, GlobalDefs};
-use crate::control::{Order, Outcome, Refused, hear_order, tell_outcome};
-use crate::daemon::process::os;
-use crate::resources::{blocking, shortage};
+use vrrpd_control::{Order, Outcome, Refused, hear_order, tell_outcome};
+use vrrpd_host::resources::{blocking, shortage};
+use vrrpd_model::config::{ControlGroup, GlobalDefs};
+use vrrpd_sys::os;
 
 /// Connections at a time; more wait until the kernel refuses them.
 const CONNECTIONS: usize = 16;

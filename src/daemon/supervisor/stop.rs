@@ -4,15 +4,15 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use tracing::{error, info};
+use vrrpd_proto::vrrp::State;
+use vrrpd_sys::kernel;
+use vrrpd_sys::notify::Hooks;
 
 use super::reload::Reload;
 use super::supervise::Supervisor;
+use crate::daemon::ipc::vrrp::{Order, Report};
 use crate::daemon::process::child::ChildEvent;
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::protocol::{Order, Report};
-use crate::kernel;
-use crate::notify::Hooks;
-use crate::vrrp::State;
 
 /// What a worker gets over `child_wait_time` before it is killed.
 const GRACE: Duration = Duration::from_secs(1);

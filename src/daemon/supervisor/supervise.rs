@@ -8,6 +8,16 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use tracing::{debug, error, info};
+use vrrpd_control::Outcome;
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::Model;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Balanced, InstanceId};
+use vrrpd_proto::vrrp::{Notice, Past, State};
+use vrrpd_sys::kernel::{self, DeadlineTimer, LocalIgmp};
+use vrrpd_sys::log::{LogAside, LogHandle};
+use vrrpd_sys::notify::{Alerts, FifoFiles, Mailer};
+use vrrpd_sys::os;
 
 use super::bfd::{Bfd, BfdEvent};
 use super::candidate::Tried;
@@ -25,24 +35,16 @@ use super::steering::{Ordered, Steering};
 use super::upgrade::Upgrade;
 use super::vrrp::VrrpProcess;
 use crate::cli::{Options, exit};
-use crate::config::model::Model;
-use crate::control::Outcome;
+use crate::daemon::ipc::vrrp::{Order, Report, StoredConfig, WorkerConfig};
+use crate::daemon::process::background::Caller;
 use crate::daemon::process::child::ChildEvent;
 use crate::daemon::process::heartbeat;
-use crate::daemon::process::os::{self, Caller};
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::respawn::Next;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::process::signals::{self, Signalled, Signals};
-use crate::daemon::vrrp_worker::protocol::{Order, Report, StoredConfig, WorkerConfig};
 use crate::daemon::{dumps, systemd};
-use crate::engine::{Balanced, InstanceId};
-use crate::kernel::{self, DeadlineTimer, LocalIgmp};
-use crate::notify::{Alerts, FifoFiles, Mailer};
-use crate::report::{Dump, DumpFile, DumpWriter, LogAside, LogHandle};
-use crate::resources::shortage;
-use crate::units::Instant;
-use crate::vrrp::{Notice, Past, State};
+use crate::dump::{Dump, DumpFile, DumpWriter};
 
 /// Changes of states that follow each other are told systemd together.
 const STATUS_REST: Duration = Duration::from_secs(1);

@@ -8,6 +8,11 @@ use std::os::fd::OwnedFd;
 
 use tokio::task::JoinHandle;
 use tracing::{error, info};
+use vrrpd_control::{Outcome, Refused};
+use vrrpd_proto::vrrp::{Past, State};
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogHandle;
+use vrrpd_sys::notify::{Envelope, Mailer};
 
 use super::bare::bare;
 use super::candidate::{Found, Tried, try_out};
@@ -18,15 +23,10 @@ use super::moment;
 use super::reload::Reload;
 use super::steering::{OrderNumber, Who};
 use super::supervise::Supervisor;
-use crate::control::{Outcome, Refused};
+use crate::daemon::ipc::state_file::Records;
+use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::{exec, signals};
 use crate::daemon::systemd;
-use crate::daemon::vrrp_worker::protocol::WorkerConfig;
-use crate::daemon::vrrp_worker::state_file::Records;
-use crate::kernel;
-use crate::notify::{Envelope, Mailer};
-use crate::report::LogHandle;
-use crate::vrrp::{Past, State};
 
 /// How far one has come.
 #[derive(Default)]
@@ -259,7 +259,7 @@ impl Supervisor<'_> {
         let records = match heritage.states() {
             Ok(states) => {
                 let now = Records::handed_over(&states, numbers());
-                let master = |instance: &std::sync::Arc<crate::config::model::VrrpInstance>| {
+                let master = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| {
                     let record = now.of(&instance.key()).filter(|record| record.state == State::Master)?;
                     Some((record.last_advert, instance.advert_interval.duration()))
                 };

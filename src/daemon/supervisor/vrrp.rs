@@ -8,21 +8,21 @@ use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::{error, info, warn};
+use vrrpd_model::config::{InstanceKey, Model, Test, VrrpInstance};
+use vrrpd_proto::engine::Balanced;
+use vrrpd_proto::vrrp::{Memory, Past, State};
+use vrrpd_sys::kernel::{self, ChangedSetting, DeadlineTimer};
+use vrrpd_sys::log::LogSettings;
 
 use super::duties::Duties;
 use super::handover::{Handover, Known};
 use super::leftovers::{Leftovers, remove_interfaces};
 use super::predecessor::{may_withhold, past};
-use crate::config::model::{InstanceKey, Model, Test, VrrpInstance};
+use crate::daemon::ipc::state_file::{Records, StateFile, number};
+use crate::daemon::ipc::vrrp::{Order, Report, Start, StoredConfig};
 use crate::daemon::process::child::Child;
 use crate::daemon::process::respawn::{Next, Restarts};
 use crate::daemon::process::role::Role;
-use crate::daemon::vrrp_worker::protocol::{Order, Report, Start, StoredConfig};
-use crate::daemon::vrrp_worker::state_file::{Records, StateFile, number};
-use crate::engine::Balanced;
-use crate::kernel::{self, ChangedSetting, DeadlineTimer};
-use crate::report::LogSettings;
-use crate::vrrp::{Memory, Past, State};
 
 /// The worker of the moment and what is kept over its death.
 pub(in crate::daemon) struct VrrpProcess {

@@ -15,11 +15,11 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use text::Dump;
 use vrrpd::config::{Level, Request, read};
 
 use crate::corpus::File;
 use crate::lab::{FOLDER, ID, Lab, enter_network};
-use text::Dump;
 
 /// Daemons that run at a time: they mostly wait for their own end, which takes a second.
 const DAEMONS: usize = 12;

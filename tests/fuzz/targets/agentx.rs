@@ -3,4 +3,4 @@
 
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|bytes: &[u8]| vrrpd::control::agentx_invariants::hold(bytes));
+fuzz_target!(|bytes: &[u8]| vrrpd_control::agentx_invariants::hold(bytes));

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use cases::{Case, Then};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
@@ -21,7 +22,6 @@ use crate::node::{Node, Place, Program};
 use crate::protocol::Protocol;
 use crate::tap::Tap;
 use crate::wire::Wire;
-use cases::{Case, Then};
 
 /// Pairs of daemons at a time: they mostly wait.
 const PAIRS: usize = 16;

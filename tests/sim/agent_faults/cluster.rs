@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::Model;
-use vrrpd::engine::{Steer, Task as Command};
-use vrrpd::simulate::{Habit, Lan, Life, Random, wire};
-use vrrpd::takeover::Task;
 use vrrpd::units::Instant;
-use vrrpd::vrrp::Duty;
+use vrrpd_proto::engine::{Steer, Task as Command};
+use vrrpd_proto::takeover::services::Task;
+use vrrpd_proto::vrrp::Duty;
+use vrrpd_simulate::lan::{Habit, Lan, Life, Random, wire};
 
 use super::events::{Change, Event, Target};
 use super::referee::{Referee, Rule};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use vrrpd::engine::Task as Command;
-use vrrpd::simulate::{Habit, Random};
-use vrrpd::takeover::Task;
+use vrrpd_proto::engine::Task as Command;
+use vrrpd_proto::takeover::services::Task;
+use vrrpd_simulate::lan::{Habit, Random};
 
 use super::Schedule;
 use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};

@@ -15,7 +15,7 @@ use std::fmt::Write;
 use std::panic::catch_unwind;
 use std::time::Duration;
 
-use vrrpd::simulate::Random;
+use vrrpd_simulate::lan::Random;
 
 use self::cluster::{Cluster, Layout};
 use self::events::Event;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd::control::{Outcome, outcome_of};
-use vrrpd::engine::{Action, Ending, Steered, Task as Command};
-use vrrpd::simulate::{Cause, Habit, Host, Life, Step, Witness};
-use vrrpd::takeover::{Order, Task};
 use vrrpd::units::Instant;
-use vrrpd::vrrp::{self, NoticeKind, State, Trouble};
+use vrrpd_control::{Outcome, outcome_of};
+use vrrpd_proto::engine::{Action, Ending, Steered, Task as Command};
+use vrrpd_proto::takeover::services::{Order, Task};
+use vrrpd_proto::vrrp::{self, NoticeKind, State, Trouble};
+use vrrpd_simulate::lan::{Cause, Habit, Host, Life, Step, Witness};
 
 use super::cluster::{AGENT_TIMEOUT, Layout};
 use super::events::Change;

@@ -10,12 +10,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use vrrpd::config::model::{HmacMode, Model, Preemption, Prefix, SyncGroup, VirtualAddress, VrrpInstance};
-use vrrpd::simulate::{Life, Random};
 use vrrpd::units::{IfIndex, IfName, Priority, Vrid};
-use vrrpd::vrrp::Routing;
+use vrrpd_proto::vrrp::Routing;
+use vrrpd_simulate::lan::{Life, Random};
+use watched::Lan;
 
 use crate::conf::{Conf, pick, prio, secs, us};
-use watched::Lan;
 
 /// Links, each with one virtual router, whose instance has the place of its link.
 const LINKS: usize = 4;

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use vrrpd::config::model::{Authentication, Model, Preemption, VrrpInstance};
-use vrrpd::engine::{Action, Engine, InstanceId};
-use vrrpd::simulate::{self, Host};
 use vrrpd::units::Instant;
-use vrrpd::vrrp::{self, NoticeKind, State, Subject};
+use vrrpd_proto::engine::{Action, Engine, InstanceId};
+use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
+use vrrpd_simulate::lan::{self, Host};
 
 use super::{GROUPS, LINKS, is_on, link_of, place_of, virtual_address};
 
@@ -36,29 +36,29 @@ pub(super) enum Cause {
 
 impl Cause {
     /// `None` while a host gathers what there is.
-    pub(super) fn of(cause: &simulate::Cause<'_>) -> Option<Self> {
+    pub(super) fn of(cause: &lan::Cause<'_>) -> Option<Self> {
         Some(match cause {
-            simulate::Cause::Gathering => return None,
-            simulate::Cause::Start => Self::Start,
-            simulate::Cause::Resume => Self::Resume,
-            simulate::Cause::Due => Self::Due,
-            simulate::Cause::Packet { listen, packet, waited } => Self::Heard {
+            lan::Cause::Gathering => return None,
+            lan::Cause::Start => Self::Start,
+            lan::Cause::Resume => Self::Resume,
+            lan::Cause::Due => Self::Due,
+            lan::Cause::Packet { listen, packet, waited } => Self::Heard {
                 link: link_of(listen.interface.unwrap()),
                 priority: packet.advert.priority.byte(),
                 sent: packet.sent,
                 waited: *waited,
             },
-            simulate::Cause::Link(_) | simulate::Cause::LinkGone | simulate::Cause::Slept => Self::Link,
-            simulate::Cause::Address(_) => Self::Address,
-            simulate::Cause::AddressGone(_) | simulate::Cause::RoutingGone => Self::Robbed,
-            simulate::Cause::Check { .. }
-            | simulate::Cause::Session { .. }
-            | simulate::Cause::File
-            | simulate::Cause::Service
-            | simulate::Cause::Announcement
-            | simulate::Cause::Store => Self::Script,
-            simulate::Cause::Reload | simulate::Cause::Ordered => Self::Reload,
-            simulate::Cause::Stop => Self::Stop,
+            lan::Cause::Link(_) | lan::Cause::LinkGone | lan::Cause::Slept => Self::Link,
+            lan::Cause::Address(_) => Self::Address,
+            lan::Cause::AddressGone(_) | lan::Cause::RoutingGone => Self::Robbed,
+            lan::Cause::Check { .. }
+            | lan::Cause::Session { .. }
+            | lan::Cause::File
+            | lan::Cause::Service
+            | lan::Cause::Announcement
+            | lan::Cause::Store => Self::Script,
+            lan::Cause::Reload | lan::Cause::Ordered => Self::Reload,
+            lan::Cause::Stop => Self::Stop,
         })
     }
 }
@@ -130,12 +130,12 @@ impl Record {
     }
 
     /// A worker reads all links when it begins, then hears of changes.
-    pub(super) fn follow_links(&mut self, cause: &simulate::Cause<'_>, host: &Host) {
+    pub(super) fn follow_links(&mut self, cause: &lan::Cause<'_>, host: &Host) {
         match cause {
-            simulate::Cause::Start | simulate::Cause::Resume => {
+            lan::Cause::Start | lan::Cause::Resume => {
                 host.links().for_each(|link| self.links[link_of(link.index)] = link.up);
             }
-            simulate::Cause::Link(link) => self.links[link_of(link.index)] = link.up,
+            lan::Cause::Link(link) => self.links[link_of(link.index)] = link.up,
             _ => {}
         }
     }

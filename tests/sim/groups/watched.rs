@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::{Preemption, Prefix};
-use vrrpd::engine::{Action, Engine};
-use vrrpd::simulate::{self, Host, Interface, Life, Machine, Witness};
 use vrrpd::units::{IfName, Instant, Priority};
-use vrrpd::vrrp::{self, State};
+use vrrpd_proto::engine::{Action, Engine};
+use vrrpd_proto::vrrp::{self, State};
+use vrrpd_simulate::lan::{self, Host, Interface, Life, Machine, Witness};
 
 use super::referee::{Cause, Record, Step};
 use super::{GROUPS, LINKS, is_on, own_address, place_of};
@@ -21,7 +21,7 @@ const JOURNEY: Duration = Duration::from_millis(2);
 const TRACE: usize = 60;
 
 pub(super) struct Lan {
-    pub(super) sim: simulate::Lan<Book>,
+    pub(super) sim: lan::Lan<Book>,
     /// Of each node, which tracked scripts succeed.
     script_good: Vec<[bool; GROUPS]>,
 }
@@ -40,7 +40,7 @@ impl Lan {
         let nodes = machines.len();
         let records = (0..nodes).map(|_| Record::default()).collect();
         let book = Book { events: 0, records, seed, trace: VecDeque::new() };
-        let mut sim = simulate::Lan::new(machines, seed, book).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, book).unwrap();
         sim.lateness = pick(&mut sim.random, &[Duration::ZERO, us(300), us(3_000)]);
         sim.network.jitter = JOURNEY;
         let mut lan = Self { sim, script_good: vec![[true; GROUPS]; nodes] };
@@ -190,7 +190,7 @@ impl Book {
         self.trace.push_back(line);
     }
 
-    fn note(&mut self, seen: &simulate::Step<'_>, cause: Cause) {
+    fn note(&mut self, seen: &lan::Step<'_>, cause: Cause) {
         if seen.actions.is_empty() && matches!(cause, Cause::Heard { .. } | Cause::Address) {
             return;
         }
@@ -207,7 +207,7 @@ impl Book {
 }
 
 impl Witness for Book {
-    fn saw(&mut self, seen: &simulate::Step<'_>) {
+    fn saw(&mut self, seen: &lan::Step<'_>) {
         let host = &seen.hosts[seen.host];
         let Some(cause) = Cause::of(&seen.cause) else {
             assert!(seen.actions.is_empty(), "acted before the start");

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd::config::model::{Model, OnFail};
-use vrrpd::control::{Outcome, outcome_of};
-use vrrpd::engine::{Steer, Task};
-use vrrpd::simulate::{Habit, Lan, Step, Witness, wire};
-use vrrpd::takeover::Task::{Start, Stop};
+use vrrpd_control::{Outcome, outcome_of};
+use vrrpd_proto::engine::{Steer, Task};
+use vrrpd_proto::takeover::services::Task::{Start, Stop};
+use vrrpd_simulate::lan::{Habit, Lan, Step, Witness, wire};
 
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};
@@ -362,7 +362,11 @@ fn switchover_back_succeeds_only_when_the_services_run_here() {
         } else {
             assert!(reply.succeeded, "{reply:?}");
             let engine = cluster.lan.hosts()[0].engine().unwrap();
-            assert!(engine.services().all(|(_, condition)| condition == vrrpd::takeover::Condition::Running));
+            assert!(
+                engine
+                    .services()
+                    .all(|(_, condition)| condition == vrrpd_proto::takeover::services::Condition::Running)
+            );
         }
     }
 }

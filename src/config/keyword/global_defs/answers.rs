@@ -2,9 +2,10 @@
 
 use std::net::SocketAddr;
 
-use crate::config::draft::GlobalDraft;
-use crate::config::keyword::line::{Line, Set, expected};
-use crate::config::model::{MetricNames, Metrics};
+use vrrpd_model::config::{MetricNames, Metrics};
+
+use crate::draft::GlobalDraft;
+use crate::keyword::line::{Line, Set, expected};
 
 /// `metrics <address>:<port> ...`
 pub(super) fn metrics(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {

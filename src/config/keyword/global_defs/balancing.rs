@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::{FirewallMarks, SyncDaemon, TableAtStop};
+use vrrpd_model::units::IfName;
+
 use super::value::names;
-use crate::config::draft::GlobalDraft;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set, address, expected, number};
-use crate::config::model::{FirewallMarks, SyncDaemon, TableAtStop};
-use crate::config::text::Word;
-use crate::units::IfName;
+use crate::draft::GlobalDraft;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set, address, expected, number};
+use crate::text::Word;
 
 /// Longest time that IPVS remembers, in seconds.
 const LONGEST: i64 = 2_678_400;

@@ -1,10 +1,11 @@
 //! The firewall of `no_accept` and strict mode: the table of nftables, and what iptables would have been told.
 
+use vrrpd_model::config::FirewallTable;
+
 use super::super::line::{Line, Set};
 use super::value::names;
-use crate::config::draft::GlobalDraft;
-use crate::config::fault::Fault;
-use crate::config::model::FirewallTable;
+use crate::draft::GlobalDraft;
+use crate::fault::Fault;
 
 /// `nftables [<table>]`.
 pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {

@@ -12,6 +12,9 @@ mod value;
 
 use std::time::Duration;
 
+use vrrpd_model::config::{ControlGroup, JsonVersion};
+use vrrpd_model::units::Version;
+
 use self::answers::{metrics, metrics_names};
 use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_table};
 use self::scheduling::{Bfd, Checkers};
@@ -23,10 +26,8 @@ use self::value::{
     smtp_server, umask, whole,
 };
 use super::table::{Keyword, Table};
-use crate::config::draft::GlobalDraft;
-use crate::config::fault::Fault;
-use crate::config::model::{ControlGroup, JsonVersion};
-use crate::units::Version;
+use crate::draft::GlobalDraft;
+use crate::fault::Fault;
 
 type Row = Keyword<GlobalDraft>;
 

@@ -1,9 +1,10 @@
 //! How the processes beside the VRRP worker are run: `checker_*` and `bfd_*` have the same rows.
 
+use vrrpd_model::config::Scheduling;
+
 use super::value::{U32, cpus, process_name, rt_priority};
-use crate::config::draft::GlobalDraft;
-use crate::config::keyword::line::{Line, Set};
-use crate::config::model::Scheduling;
+use crate::draft::GlobalDraft;
+use crate::keyword::line::{Line, Set};
 
 /// The process that a row is about.
 pub(super) trait Whose {

@@ -1,7 +1,8 @@
 //! Scripts of `global_defs`: before and after everything else, and those that read FIFOs.
 
-use crate::config::draft::{GlobalDraft, GlobalScript, Located};
-use crate::config::model::Command;
+use vrrpd_model::config::Command;
+
+use crate::draft::{GlobalDraft, GlobalScript, Located};
 
 /// Remembers a script, to be judged when everything has been read.
 pub(super) fn remember(

@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
-use crate::config::draft::{FifoPath, GarpDefaults, GlobalDraft, Located, ReceivePolicy};
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
-use crate::config::keyword::vmac;
-use crate::config::model::{Account, DynamicInterfaces, MailServer};
-use crate::config::source::Strictness;
-use crate::units::IfName;
+use vrrpd_model::config::{Account, DynamicInterfaces, MailServer};
+use vrrpd_model::units::IfName;
+
+use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, Located, ReceivePolicy};
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
+use crate::keyword::vmac;
+use crate::source::Strictness;
 
 /// Largest number of 32 bits.
 pub(super) const U32: i64 = 4_294_967_295;

@@ -1,14 +1,15 @@
 //! `BFD_CHECK`: a `bfd_instance` that is up.
 
+use vrrpd_model::config::virtual_server::{BfdCheck, Checker, RealServer};
+use vrrpd_model::text::nearest;
+
 use super::checker::inside;
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set};
-use crate::config::keyword::suggest::nearest;
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{BfdCheck, Checker, RealServer};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set};
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
 

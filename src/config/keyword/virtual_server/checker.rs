@@ -2,14 +2,15 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::virtual_server::{Connection, Schedule};
+use vrrpd_model::units::{Family, IfName};
+
 use super::shared::{Rows, U32, delay, period, timeout};
-use crate::config::context::Context;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set, expected, plain_address};
-use crate::config::keyword::table::Keyword;
-use crate::config::model::virtual_server::{Connection, Schedule};
-use crate::config::tree::Statement;
-use crate::units::{Family, IfName};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set, expected, plain_address};
+use crate::keyword::table::Keyword;
+use crate::tree::Statement;
 
 /// A checker on its way.
 pub(super) struct Draft<C> {

@@ -1,8 +1,8 @@
 //! Where the commands of a virtual server stand: what is wrong with one shows only when everything has been read.
 
-use crate::config::draft::{Commands, Located};
-use crate::config::keyword::script::{Lexed, command};
-use crate::config::tree::Statement;
+use crate::draft::{Commands, Located};
+use crate::keyword::script::{Lexed, command};
+use crate::tree::Statement;
 
 /// The keywords that take a command.
 const KEYWORDS: [&str; 5] = ["quorum_up", "quorum_down", "notify_up", "notify_down", "misc_path"];

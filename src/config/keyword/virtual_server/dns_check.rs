@@ -1,13 +1,14 @@
 //! `DNS_CHECK`: a query that is answered without error.
 
+use vrrpd_model::config::virtual_server::{Checker, Connection, DnsCheck, DnsType, RealServer, Schedule};
+
 use super::checker::{Draft, Parts, inside, reachable};
 use super::shared::Rows;
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::keyword::line::{Line, Set, expected};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Checker, Connection, DnsCheck, DnsType, RealServer, Schedule};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<Draft<DnsCheck>>;
 

@@ -1,14 +1,15 @@
 //! `FILE_CHECK`: a number in a file that becomes a weight.
 
+use vrrpd_model::config::virtual_server::{Checker, FileCheck, RealServer};
+use vrrpd_model::text::nearest;
+
 use super::checker::inside;
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set, number};
-use crate::config::keyword::suggest::nearest;
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Checker, FileCheck, RealServer};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set, number};
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<FileDraft>;
 

@@ -1,8 +1,9 @@
 //! `NAT|DR|TUN` with the options of a tunnel.
 
-use crate::config::keyword::line::{Line, Rejected, expected, number};
-use crate::config::model::virtual_server::{Checksum, Forwarding, Tunnel};
-use crate::config::text::Word;
+use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Tunnel};
+
+use crate::keyword::line::{Line, Rejected, expected, number};
+use crate::text::Word;
 
 /// How documents show the words.
 pub(super) const USAGE: &str = "NAT|DR|TUN [type ipip|gue|gre] [port <port>] [nocsum|csum|remcsum]";

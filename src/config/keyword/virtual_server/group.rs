@@ -2,19 +2,20 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use vrrpd_model::config::VirtualServerGroup;
+use vrrpd_model::config::virtual_server::GroupEntry;
+use vrrpd_model::units::Family;
+
 use super::shared::{U32, port};
-use crate::config::context::Context;
-use crate::config::draft::{Draft, Located};
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, address, expected, number, plain_address};
-use crate::config::model::VirtualServerGroup;
-use crate::config::model::virtual_server::GroupEntry;
-use crate::config::text::Word;
-use crate::config::tree::Statement;
-use crate::units::Family;
+use crate::context::Context;
+use crate::draft::{Draft, Located};
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, address, expected, number, plain_address};
+use crate::text::Word;
+use crate::tree::Statement;
 
 /// Reads a block; lines that cannot be are reported and left out.
-pub(in crate::config::keyword) fn group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let keyword = "virtual_server_group";
     let (Some(name), None) = (statement.words.get(1), statement.words.get(2)) else {
         let what = "one name and nothing else";

@@ -1,17 +1,16 @@
 //! `HTTP_GET` and `SSL_GET`: pages that are answered as they should be.
 
+use vrrpd_model::config::virtual_server::{Checker, Connection, HttpGet, HttpProtocol, RealServer, Schedule};
+
 use super::checker::{Draft, Parts, inside, reachable};
 use super::shared::{Rows, U32, last};
 use super::url::{HTTP_URL, SSL_URL, UrlDraft};
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Set, expected};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{
-    Checker, Connection, HttpGet, HttpProtocol, RealServer, Schedule,
-};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type HttpDraft = Draft<HttpGet>;
 type Row = Keyword<HttpDraft>;

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::virtual_server::{Checker, MiscCheck, RealServer, Schedule};
+use vrrpd_model::config::{Account, Command};
+
 use super::checker::{Scheduled, inside};
 use super::shared::Rows;
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Set, expected};
-use crate::config::keyword::script::{Lexed, command};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Checker, MiscCheck, RealServer, Schedule};
-use crate::config::model::{Account, Command};
-use crate::config::source::LONGEST_OF_KEEPALIVED;
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::script::{Lexed, command};
+use crate::keyword::table::{Keyword, Table};
+use crate::source::LONGEST_OF_KEEPALIVED;
+use crate::tree::Statement;
 
 type Row = Keyword<MiscDraft>;
 

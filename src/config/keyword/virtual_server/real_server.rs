@@ -2,6 +2,9 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::virtual_server::{Checkers, Defaults, RealServer};
+use vrrpd_model::units::Family;
+
 use super::bfd_check::{self, BFD_CHECK};
 use super::commands::commands;
 use super::dns_check::DNS_CHECK;
@@ -14,14 +17,12 @@ use super::smtp_check::{self, SMTP_CHECK};
 use super::tcp_check::{PING_CHECK, TCP_CHECK};
 use super::udp_check::{self, UDP_CHECK};
 use super::{checker, dns_check, tcp_check};
-use crate::config::context::Context;
-use crate::config::draft::{Located, Seen, ServerDraft};
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, plain_address};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Checkers, Defaults, RealServer};
-use crate::config::tree::Statement;
-use crate::units::Family;
+use crate::context::Context;
+use crate::draft::{Located, Seen, ServerDraft};
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, plain_address};
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<RealServer>;
 

@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::virtual_server::{Defaults, Forwarding, Protocol, Service, SorryServer};
+use vrrpd_model::units::Family;
+
 use super::commands::commands;
 use super::forwarding::{USAGE, forwarding};
 use super::real_server::{self, REAL_SERVER};
 use super::shared::{HasDefaults, Rows, U32, port};
-use crate::config::context::Context;
-use crate::config::draft::{Draft, Located, Seen, ServerDraft};
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Defaults, Forwarding, Protocol, Service, SorryServer};
-use crate::config::text::Word;
-use crate::config::tree::Statement;
-use crate::units::Family;
+use crate::context::Context;
+use crate::draft::{Draft, Located, Seen, ServerDraft};
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
+use crate::keyword::table::{Keyword, Table};
+use crate::text::Word;
+use crate::tree::Statement;
 
 type Row = Keyword<ServerDraft>;
 
@@ -27,7 +28,7 @@ const PERSISTENCE: Duration = Duration::from_secs(360);
 const LONGEST_ENGINE: usize = 16;
 
 /// The only list of this block's keywords.
-pub(in crate::config::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
+pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
     "virtual_server",
     &[
         Row::words("ip_family", "inet|inet6", ip_family),
@@ -120,7 +121,7 @@ impl HasDefaults for ServerDraft {
 }
 
 /// Reads a block; what cannot be is reported and left out.
-pub(in crate::config::keyword) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     draft.global.model.process.runs_checker = true;
     let service = match service(&Line::new(statement, "virtual_server", context)) {
         Ok(service) => service,

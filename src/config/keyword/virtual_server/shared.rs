@@ -3,10 +3,11 @@
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use crate::config::keyword::line::{Line, Rejected, Set, number};
-use crate::config::keyword::table::Keyword;
-use crate::config::model::virtual_server::Defaults;
-use crate::config::text::Word;
+use vrrpd_model::config::virtual_server::Defaults;
+
+use crate::keyword::line::{Line, Rejected, Set, number};
+use crate::keyword::table::Keyword;
+use crate::text::Word;
 
 /// Largest number of 32 bits.
 pub(super) const U32: i64 = 4_294_967_295;

@@ -1,13 +1,14 @@
 //! `SMTP_CHECK`: a greeting and `HELO`, perhaps on several hosts.
 
+use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, SmtpCheck};
+
 use super::checker::{Draft, Parts, inside, reachable};
 use super::shared::{Rows, last};
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::fault::Fault;
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Checker, Connection, RealServer, Schedule, SmtpCheck};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::fault::Fault;
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<Draft<SmtpCheck>>;
 

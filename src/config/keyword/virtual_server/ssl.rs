@@ -1,18 +1,19 @@
 //! `SSL`: what `SSL_GET` shows to servers and trusts.
 
+use vrrpd_model::config::TlsClient;
+
 use super::checker::inside;
 use super::shared::last;
-use crate::config::context::Context;
-use crate::config::draft::{Draft, Seen};
-use crate::config::fault::Fault;
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::TlsClient;
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::{Draft, Seen};
+use crate::fault::Fault;
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<SslDraft>;
 
 /// The only list of this block's keywords.
-pub(in crate::config::keyword) static SSL: Table<SslDraft> = Table::new(
+pub(in crate::keyword) static SSL: Table<SslDraft> = Table::new(
     "SSL",
     &[
         Row::words("password", "<password>", |d, l| last(&mut d.0.password, l)).bare_is_error(),
@@ -24,10 +25,10 @@ pub(in crate::config::keyword) static SSL: Table<SslDraft> = Table::new(
 
 /// A block on its way.
 #[derive(Default)]
-pub(in crate::config::keyword) struct SslDraft(TlsClient);
+pub(in crate::keyword) struct SslDraft(TlsClient);
 
 /// Reads a block, of which the last one counts.
-pub(in crate::config::keyword) fn ssl(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+pub(in crate::keyword) fn ssl(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     if draft.ssl.replace(statement.place()).is_some() {
         let what = "is given again; the last one counts".to_owned();
         context.problems.add(statement.place(), Fault::Adjusted { keyword: "SSL", what });

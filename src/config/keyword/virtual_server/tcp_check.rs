@@ -1,12 +1,13 @@
 //! `TCP_CHECK` and `PING_CHECK`: a connection, an echo; nothing but when and where.
 
+use vrrpd_model::config::virtual_server::{Checker, Connection, PingCheck, RealServer, Schedule, TcpCheck};
+
 use super::checker::{Draft, Parts, inside, reachable};
 use super::shared::Rows;
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::keyword::table::Table;
-use crate::config::model::virtual_server::{Checker, Connection, PingCheck, RealServer, Schedule, TcpCheck};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::keyword::table::Table;
+use crate::tree::Statement;
 
 /// The only list of this block's keywords.
 pub(super) static TCP_CHECK: Table<Draft<TcpCheck>> = Table::new("virtual_server/real_server/TCP_CHECK", &[])

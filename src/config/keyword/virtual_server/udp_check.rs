@@ -1,14 +1,15 @@
 //! `UDP_CHECK`: a datagram that is not refused, or is answered as it should be.
 
+use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, UdpCheck};
+
 use super::checker::{Draft, Parts, inside, reachable};
 use super::shared::Rows;
-use crate::config::context::Context;
-use crate::config::draft::Seen;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Set, expected};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::{Checker, Connection, RealServer, Schedule, UdpCheck};
-use crate::config::tree::Statement;
+use crate::context::Context;
+use crate::draft::Seen;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Set, expected};
+use crate::keyword::table::{Keyword, Table};
+use crate::tree::Statement;
 
 type Row = Keyword<Draft<UdpCheck>>;
 

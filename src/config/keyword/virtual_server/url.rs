@@ -1,12 +1,13 @@
 //! `url`: one request and what its answer must be.
 
+use vrrpd_model::config::virtual_server::Url;
+
 use super::shared::last;
-use crate::config::fault::Fault;
-use crate::config::keyword::line::{Line, Rejected, Set, expected, number};
-use crate::config::keyword::script::{Lexed, words};
-use crate::config::keyword::table::{Keyword, Table};
-use crate::config::model::virtual_server::Url;
-use crate::config::text::Word;
+use crate::fault::Fault;
+use crate::keyword::line::{Line, Rejected, Set, expected, number};
+use crate::keyword::script::{Lexed, words};
+use crate::keyword::table::{Keyword, Table};
+use crate::text::Word;
 
 type Row = Keyword<UrlDraft>;
 

@@ -1,10 +1,11 @@
 //! `vrrpAddressTable`: static addresses, then those of instances.
 
+use vrrpd_model::config::{Model, VirtualAddress};
+use vrrpd_model::units::{Family, IfName};
+
 use super::super::objects::{Fact, Table};
 use super::super::value::Value;
 use super::{counted, holds, prefix, scope, vrrp};
-use crate::config::model::{Model, VirtualAddress};
-use crate::units::{Family, IfName};
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(6);

@@ -1,9 +1,10 @@
 //! `global`: the daemon as a whole.
 
+use vrrpd_model::config::{DynamicInterfaces, Model, TableAtStop};
+
 use super::super::objects::Table;
 use super::super::value::Value;
 use super::{KEEPALIVED, counted, family};
-use crate::config::model::{DynamicInterfaces, Model, TableAtStop};
 
 pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     let at = |rest: &[u32]| Table::new(&[&KEEPALIVED[..], rest].concat());

@@ -1,13 +1,14 @@
 //! `vrrpInstanceTable`.
 
+use vrrpd_model::config::{
+    Authentication, InitialState, Model, Preemption, SyncDaemon, Transport, VrrpInstance,
+};
+use vrrpd_model::units::{AdvertInterval, Version};
+
 use super::super::objects::{Fact, Table, Writing};
 use super::super::value::Value;
 use super::tracked::Own;
 use super::{counted, family, groups, has_hooks, hook, vrrp};
-use crate::config::model::{
-    Authentication, InitialState, Model, Preemption, SyncDaemon, Transport, VrrpInstance,
-};
-use crate::units::{AdvertInterval, Version};
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(3);

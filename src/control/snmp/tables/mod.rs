@@ -17,9 +17,10 @@ mod virtual_server;
 use std::collections::HashMap;
 use std::net::IpAddr;
 
+use vrrpd_model::config::{Command, Model, NotifyScripts, Prefix, SyncGroup, VrrpInstance};
+
 use super::objects::{Fact, Objects, Table, Writing};
 use super::value::Value;
-use crate::config::model::{Command, Model, NotifyScripts, Prefix, SyncGroup, VrrpInstance};
 
 /// KEEPALIVED-MIB, which Debian hosts.
 pub(super) const KEEPALIVED: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
@@ -32,7 +33,7 @@ pub(super) const VRRP_V3: [u32; 7] = [1, 3, 6, 1, 2, 1, 207];
 pub(super) const MIBS: [&[u32]; 3] = [&KEEPALIVED, &VRRP_V2, &VRRP_V3];
 
 /// Everything that this configuration lets SNMP show; `None` when it is off.
-pub(in crate::control) fn objects(model: &Model, node: &str) -> Option<Objects> {
+pub(crate) fn objects(model: &Model, node: &str) -> Option<Objects> {
     let snmp = &model.global.snmp;
     if !snmp.is_on() {
         return None;

@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::{Authentication, Model, Preemption};
+use vrrpd_model::units::{AdvertInterval, Family};
+
 use super::super::counts::Count;
 use super::super::objects::{Fact, Table};
 use super::{VRRP_V2, counted, is_of_interface};
-use crate::config::model::{Authentication, Model, Preemption};
-use crate::units::{AdvertInterval, Family};
 
 /// In the order of `vrrpRouterStatsTable`.
 const COUNTS: [Count; 12] = [

@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config::{Model, Preemption, VrrpInstance};
+use vrrpd_model::units::{Family, Version};
+
 use super::super::counts::Count;
 use super::super::objects::{Fact, Table, Writing};
 use super::{VRRP_V3, counted, is_of_interface};
-use crate::config::model::{Model, Preemption, VrrpInstance};
-use crate::units::{Family, Version};
 
 pub(super) fn tables(model: &Model) -> Vec<Table> {
     let at = |rest: &[u32]| Table::new(&[&VRRP_V3[..], rest].concat());

@@ -1,10 +1,11 @@
 //! `vrrpRouteTable` and `vrrpRouteNextHopTable`: static routes, then those of instances.
 
+use vrrpd_model::config::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
+use vrrpd_model::units::IfName;
+
 use super::super::objects::{Fact, Table, Writing};
 use super::super::value::Value;
 use super::{counted, family, holds, prefix, scope, vrrp};
-use crate::config::model::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
-use crate::units::IfName;
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut routes, mut hops) = (vrrp(7), vrrp(11));

@@ -1,11 +1,12 @@
 //! `vrrpRuleTable`: static rules, then those of instances.
 
+use vrrpd_model::config::{Model, Prefix, Rule, RuleAction};
+use vrrpd_model::units::Family;
+
 use super::super::objects::{Table, Writing};
 use super::super::pool_facts::{Form, number};
 use super::super::value::Value;
 use super::{counted, holds, prefix, vrrp};
-use crate::config::model::{Model, Prefix, Rule, RuleAction};
-use crate::units::Family;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(8);

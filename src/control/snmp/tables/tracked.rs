@@ -1,12 +1,13 @@
 //! What is tracked: scripts, files and processes, and who tracks them, each in a table of its own.
 
-use super::super::objects::{Fact, Table};
-use super::super::value::Value;
-use super::{command, counted, groups, vrrp};
-use crate::config::model::{
+use vrrpd_model::config::{
     Model, ParameterMatch, SyncGroup, Test, TrackFile, TrackInterface, TrackProcess, TrackScript, Tracked,
     VrrpInstance, VrrpScript,
 };
+
+use super::super::objects::{Fact, Table};
+use super::super::value::Value;
+use super::{command, counted, groups, vrrp};
 
 /// What an instance tracks beside its sync group.
 pub(super) struct Own<'m> {

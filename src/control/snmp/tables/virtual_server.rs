@@ -3,16 +3,17 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use vrrpd_model::config::Model;
+use vrrpd_model::config::virtual_server::{
+    CONNECT_TIMEOUT, Checksum, DELAY_LOOP, Forwarding, GroupEntry, Protocol, RealServer, Service, Tunnel,
+    VirtualServer, VirtualServerGroup,
+};
+use vrrpd_model::units::Family;
+
 use super::super::objects::{Fact, Table, Writing};
 use super::super::pool_facts::{Form, OfServer};
 use super::super::value::Value;
 use super::{KEEPALIVED, counted, family, hook};
-use crate::config::model::Model;
-use crate::config::model::virtual_server::{
-    CONNECT_TIMEOUT, Checksum, DELAY_LOOP, Forwarding, GroupEntry, Protocol, RealServer, Service, Tunnel,
-    VirtualServer, VirtualServerGroup,
-};
-use crate::units::Family;
 
 /// The first column of each group of counters in `realServerTable`, in the order that [`statistics`] expects.
 const REAL_SERVER_STATISTICS: [u8; 7] = [14, 18, 20, 22, 27, 30, 58];

@@ -1,10 +1,11 @@
 //! How the process that balances survives an upgrade: it is killed, the kernel goes on by its table, and the next program
 //! starts another one.
 
+use vrrpd_model::config::{FirewallMarks, GlobalDefs, Model};
+
 use super::{Checkers, part_of};
-use crate::config::model::{FirewallMarks, GlobalDefs, Model};
+use crate::daemon::ipc::vrrp::{WorkerConfig, take_pools};
 use crate::daemon::supervisor::handover::{Balancing, Handover};
-use crate::daemon::vrrp_worker::protocol::{WorkerConfig, take_pools};
 
 impl Checkers {
     /// Ends the process; [`Self::start`] begins another one, which finds everything as it was.

@@ -6,10 +6,10 @@ use std::io;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-use crate::daemon::checkers_worker::protocol::Traces;
+use crate::daemon::ipc::checker::Traces;
+use crate::daemon::ipc::state_file::here;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::supervisor::json;
-use crate::daemon::vrrp_worker::state_file::here;
 
 /// The file as it is written, with names: its reader may be another build.
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -2,8 +2,9 @@
 
 use std::os::fd::BorrowedFd;
 
+use vrrpd_control::Changed;
+
 use super::Control;
-use crate::control::Changed;
 
 impl Control {
     /// Ends the process and waits for that; who asks next finds another one.

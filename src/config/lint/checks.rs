@@ -1,0 +1,55 @@
+//! Checks that notice too late.
+
+use std::time::Duration;
+
+use vrrpd_model::config::{Model, VrrpInstance, VrrpScript};
+use vrrpd_model::units::master_down;
+
+use super::Finding;
+
+/// So many times the length of a takeover are too long for a check.
+const TOO_SLOW: u32 = 10;
+/// What nobody minds beside any takeover.
+const QUICK: Duration = Duration::from_secs(30);
+
+pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    for script in &model.scripts {
+        let mut add = |code, keyword, text| {
+            found.push(Finding { code, block: "vrrp_script", name: script.name.clone(), keyword, text });
+        };
+        let noticed = script.interval * script.fall.get();
+        if let Some(timeout) = script.timeout.filter(|timeout| *timeout > noticed) {
+            let text = format!(
+                "a run that hangs is a failure after {} only; one that fails is noticed after {}",
+                seconds(timeout),
+                seconds(noticed)
+            );
+            add("check-timeout", "timeout", text);
+        }
+        let uses_it =
+            |instance: &&VrrpInstance| instance.track_scripts.iter().any(|one| one.name == script.name);
+        let instances = model.instances.iter().map(|instance| &**instance).filter(uses_it);
+        let Some(takeover) = instances.map(takeover).min() else { continue };
+        if noticed > QUICK && noticed > takeover * TOO_SLOW {
+            let text = format!(
+                "a failure counts after {}, beside a takeover of {}",
+                seconds(noticed),
+                seconds(takeover)
+            );
+            add("check-outlives-failover", slowest_part(script), text);
+        }
+    }
+}
+
+/// The keyword that makes it slow.
+fn slowest_part(script: &VrrpScript) -> &'static str {
+    if script.interval >= QUICK { "interval" } else { "fall" }
+}
+
+fn takeover(instance: &VrrpInstance) -> Duration {
+    master_down(instance.priority, instance.advert_interval, instance.down_timer_adverts)
+}
+
+pub(super) fn seconds(time: Duration) -> String {
+    format!("{} s", (time.as_secs_f64() * 100.0).round() / 100.0)
+}

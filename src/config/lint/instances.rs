@@ -1,0 +1,97 @@
+//! Instances whose address does not move when it should, or moves when it should not.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::{Model, Preemption, VrrpInstance};
+use vrrpd_model::units::Priority;
+
+use super::Finding;
+use super::checks::seconds;
+
+/// Below this a machine must be prepared for its adverts.
+const SHORT: Duration = Duration::from_millis(50);
+
+pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    let mut owners: FxHashMap<IpAddr, &str> = FxHashMap::default();
+    owners.reserve(model.instances.iter().map(|instance| instance.all_addresses().count()).sum());
+    for instance in &model.instances {
+        let mut add = |code, keyword, text| {
+            found.push(Finding { code, block: "vrrp_instance", name: instance.name.clone(), keyword, text });
+        };
+        weights(instance, &mut add);
+        if instance.strict && instance.blocks_packets() {
+            let text = "in strict mode a master drops every packet to its addresses, those of clients and of `ping` too";
+            add("strict-drops-packets", "strict_mode", text.to_owned());
+        }
+        let interval = instance.advert_interval.duration();
+        if interval < SHORT && model.global.process.rt_priority.is_none() {
+            let text = format!(
+                "a busy machine does not keep an interval of {} without `vrrp_rt_priority`",
+                seconds(interval)
+            );
+            add("short-interval", "advert_int", text);
+        }
+        for address in instance.all_addresses().map(|address| address.prefix.address()) {
+            if let Some(other) =
+                owners.insert(address, &instance.name).filter(|other| *other != instance.name)
+            {
+                add(
+                    "address-twice",
+                    "virtual_ipaddress",
+                    format!("{address} is an address of `{other}` too"),
+                );
+            }
+        }
+    }
+}
+
+fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static str, String)) {
+    let Some(Reach { least, most, keyword }) = reach(instance) else { return };
+    if instance.preemption == Preemption::Never {
+        let text = "with `nopreempt` no node claims because of a weight: the address stays where the service is dead";
+        return add("nopreempt-with-weight", keyword, text.to_owned());
+    }
+    // A backup with the same checks, of which none fails.
+    let bonus = i64::from(most) - i64::from(instance.priority.get());
+    let usual = Priority::clamped(i64::from(Priority::DEFAULT.get()) + bonus).get();
+    if least > usual && !instance.priority.is_owner() {
+        let text = format!(
+            "whatever fails, the priority stays at {least} or above: a backup of {} does not take over",
+            Priority::DEFAULT.get()
+        );
+        add("weight-too-small", keyword, text);
+    }
+}
+
+/// How far weights move the priority of an instance.
+pub(super) struct Reach {
+    /// When everything fails.
+    pub(super) least: u8,
+    /// When nothing does.
+    pub(super) most: u8,
+    /// Where the first of them stands.
+    pub(super) keyword: &'static str,
+}
+
+/// That of an instance, if it has weights.
+pub(super) fn reach(instance: &VrrpInstance) -> Option<Reach> {
+    let scripts = instance.track_scripts.iter().map(|one| (one.weight, one.reverse, "track_script"));
+    let interfaces = instance.track_interfaces.iter().map(|one| (one.weight, one.reverse, "track_interface"));
+    let processes = instance.track_processes.iter().map(|one| (one.weight, one.reverse, "track_process"));
+    let sessions = instance.track_bfds.iter().map(|one| (one.weight, one.reverse, "track_bfd"));
+    let all = scripts.chain(interfaces).chain(processes).chain(sessions);
+    let weights: Vec<(i64, &str)> = all
+        .filter(|(weight, ..)| !weight.is_fault())
+        .map(|(weight, reverse, keyword)| {
+            let weight = i64::from(weight.get());
+            (if reverse { -weight } else { weight }, keyword)
+        })
+        .collect();
+    let (_, keyword) = *weights.first()?;
+    let with = |sum: i64| Priority::clamped(i64::from(instance.priority.get()) + sum).get();
+    let least = with(weights.iter().map(|(weight, _)| (*weight).min(0)).sum());
+    let most = with(weights.iter().map(|(weight, _)| (*weight).max(0)).sum());
+    Some(Reach { least, most, keyword })
+}

@@ -1,0 +1,77 @@
+//! Virtual servers that clients do not reach, or whose dead real servers get traffic for longer than they need.
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::config::virtual_server::{Checker, RealServer, Service, VirtualServer};
+
+use super::Finding;
+use super::checks::seconds;
+
+pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    if model.virtual_servers.is_empty() {
+        return;
+    }
+    let held: HashSet<IpAddr> = model
+        .instances
+        .iter()
+        .flat_map(|instance| instance.all_addresses().map(|address| address.prefix.address()))
+        .collect();
+    for server in &model.virtual_servers {
+        let mut add = |code, keyword, text| {
+            found.push(Finding { code, block: "virtual_server", name: name(&server.service), keyword, text });
+        };
+        if let Service::Address { address, .. } = server.service
+            && !held.is_empty()
+            && !held.contains(&address)
+        {
+            let text = format!("no instance of this file holds {address}");
+            add("virtual-server-without-address", "virtual_server", text);
+        }
+        let slow = server.real_servers.iter().find_map(|real| {
+            let (timeout, pause) = slowest(server, real)?;
+            (timeout > pause).then_some((real, timeout, pause))
+        });
+        if let Some((real, timeout, pause)) = slow {
+            let text = format!(
+                "a check of {} may take {}, longer than the {} between two of them",
+                real.address,
+                seconds(timeout),
+                seconds(pause)
+            );
+            add("slow-real-server-check", "delay_loop", text);
+        }
+    }
+}
+
+/// As the file has it.
+pub fn name(service: &Service) -> String {
+    match service {
+        Service::Address { address, port } => format!("{address} {port}"),
+        Service::Fwmark(mark) => format!("fwmark {mark}"),
+        Service::Group(name) => format!("group {name}"),
+    }
+}
+
+/// The longest timeout that somebody has written for a real server, with the time between two checks.
+fn slowest(server: &VirtualServer, real: &RealServer) -> Option<(Duration, Duration)> {
+    let timeouts = real.checkers.iter().filter_map(|checker| {
+        let defaults = [&real.defaults, &server.defaults];
+        let general = || defaults.iter().find_map(|one| one.connect_timeout);
+        let (schedule, timeout) = match checker {
+            Checker::Tcp(check) => (&check.schedule, check.connection.timeout.or_else(general)),
+            Checker::Http(check) => (&check.schedule, check.connection.timeout.or_else(general)),
+            Checker::Smtp(check) => (&check.schedule, check.connection.timeout.or_else(general)),
+            Checker::Dns(check) => (&check.schedule, check.connection.timeout.or_else(general)),
+            Checker::Udp(check) => (&check.schedule, check.connection.timeout.or_else(general)),
+            Checker::Ping(check) => (&check.schedule, check.connection.timeout.or_else(general)),
+            Checker::Misc(check) => (&check.schedule, check.timeout),
+            Checker::File(_) | Checker::Bfd(_) => return None,
+        };
+        let pause = schedule.delay_loop.or_else(|| defaults.iter().find_map(|one| one.delay_loop))?;
+        Some((timeout?, pause))
+    });
+    timeouts.max()
+}

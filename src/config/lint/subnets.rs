@@ -1,0 +1,67 @@
+//! Addresses in subnets in which the node has no address of its own, as far as the file says which it has.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use vrrpd_model::config::{Model, Prefix};
+use vrrpd_model::units::{Family, IfName};
+
+use super::Finding;
+
+pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    let known = known(model);
+    for instance in &model.instances {
+        let Some(home) = &instance.interface else { continue };
+        let mut global = instance.all_addresses().filter(|address| !is_link_local(address.prefix.address()));
+        let lost = global.find_map(|address| {
+            let device = address.dev.as_ref().unwrap_or(home);
+            let known = known.get(&(device, address.prefix.family()))?;
+            let is_there = known.iter().any(|own| reaches(*own, address.prefix));
+            known.first().filter(|_| !is_there).map(|own| (address.prefix, device, *own))
+        });
+        if let Some((prefix, device, own)) = lost {
+            let text =
+                format!("{prefix} is not in the network of {device}, where this node has {}", own.address());
+            let (block, keyword) = ("vrrp_instance", "virtual_ipaddress");
+            found.push(Finding {
+                code: "subnet-out-of-reach",
+                block,
+                name: instance.name.clone(),
+                keyword,
+                text,
+            });
+        }
+    }
+}
+
+/// Addresses that the node has on each interface whoever is master; those whose subnet nobody says come as hosts.
+fn known(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>> {
+    let sources = model
+        .instances
+        .iter()
+        .filter_map(|instance| instance.interface.as_ref().zip(instance.source.map(Prefix::host)));
+    let statics =
+        model.statics.addresses.iter().filter_map(|address| Some((address.dev.as_ref()?, address.prefix)));
+    let mut known: HashMap<_, Vec<_>> = HashMap::new();
+    // Nobody needs a link-local address to be in the network of others.
+    for (device, own) in statics.chain(sources).filter(|(_, own)| !is_link_local(own.address())) {
+        known.entry((device, own.family())).or_default().push(own);
+    }
+    known
+}
+
+fn is_link_local(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    }
+}
+
+/// Whether both are in one subnet, by that of either; an address without one may be anywhere.
+fn reaches(own: Prefix, other: Prefix) -> bool {
+    let is_host = |prefix: Prefix| prefix == Prefix::host(prefix.address());
+    let covers = |one: Prefix, address: IpAddr| {
+        Prefix::new(address, one.length()).is_some_and(|same| same.subnet() == one.subnet())
+    };
+    (is_host(own) && is_host(other)) || covers(own, other.address()) || covers(other, own.address())
+}

@@ -1,0 +1,345 @@
+//! Each lint with a file that it is for, and one that it leaves alone.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use super::*;
+use crate::{Fault, Request, read};
+
+/// Codes of what is found in a file.
+fn codes(text: &str) -> Vec<&'static str> {
+    lint(&model(text)).into_iter().map(|found| found.code).collect()
+}
+
+fn instance(name: &str, vrid: u8, lines: &str) -> String {
+    format!("vrrp_instance {name} {{\n interface eth0\n virtual_router_id {vrid}\n {lines}\n}}\n")
+}
+
+#[test]
+fn no_example_has_a_bad_habit() {
+    let folder = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
+    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let files: Vec<_> = files.filter(|file| file.extension().is_some_and(|end| end == "conf")).collect();
+    assert!(files.len() > 5);
+    for (file, id) in files.iter().flat_map(|file| [(file, "node1"), (file, "node2")]) {
+        let reading = read(&Request { config_id: id, ..Request::offline(file) });
+        assert_eq!(lint(&reading.model.unwrap()), [], "{}", file.display());
+    }
+}
+
+const CHECK: &str = "global_defs {\n script_user root\n enable_script_security\n}\nvrrp_script chk {\n script /bin/true\n interval 2\n fall 2\n}\n";
+const VIP: &str = "virtual_ipaddress {\n 10.0.0.100/24\n }";
+
+const LEASE: &str = "lease {\n etcd http://127.0.0.1:2379\n on_store_loss release\n }";
+
+/// A takeover with one service and these further lines.
+fn takeover(name: &str, lines: &str) -> String {
+    format!(
+        "vrrp_service fs {{\n agent /bin/true\n}}\nvrrp_takeover {name} {{\n services {{\n fs\n }}\n {lines}\n}}\n"
+    )
+}
+
+#[test]
+fn a_node_that_does_not_share_the_lease_is_named() {
+    let leased = |name: &str| instance(name, 1, VIP) + &takeover(name, LEASE);
+    for (files, expected) in [
+        ([leased("a"), leased("a")], None),
+        ([instance("a", 1, VIP), instance("b", 1, VIP)], None),
+        ([instance("a", 1, VIP), leased("a")], Some(0)),
+        ([leased("a"), instance("a", 1, VIP) + &takeover("a", "")], Some(1)),
+        ([leased("a"), leased("b")], Some(1)),
+    ] {
+        let models = files.each_ref().map(|file| model(file));
+        let findings = judge(&models.each_ref().map(|model| Member { name: "node", model })).findings;
+        let nodes = findings.iter().filter(|(_, found)| found.code == "lease-differs").map(|(node, _)| *node);
+        assert_eq!(Vec::from_iter(nodes), expected.as_slice(), "{files:?}");
+    }
+}
+
+#[test]
+fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
+    let with_check = |lines: &str| format!("{CHECK}{}", instance("a", 1, &format!("{VIP}\n {lines}")));
+    let script = |lines: &str| with_check("track_script {\n chk\n }").replace("interval 2\n fall 2", lines);
+    let server = |address: &str, lines: &str| {
+        format!(
+            "{}virtual_server {address} 80 {{\n {lines}\n lb_algo rr\n lb_kind NAT\n protocol TCP\n real_server 10.0.1.1 80 {{\n \
+             TCP_CHECK {{\n connect_timeout 3\n }}\n }}\n}}\n",
+            instance("a", 1, VIP)
+        )
+    };
+    let with_session = |lines: &str, tracked: &str| {
+        let tracked = format!("priority 100\n track_bfd {{\n {tracked}\n }}\n {VIP}");
+        format!("bfd_instance up {{\n neighbor_ip 10.0.0.254\n {lines}\n}}\n{}", instance("a", 1, &tracked))
+    };
+    let both = |second: &str| instance("a", 1, VIP) + &instance("b", 2, &VIP.replace("100", second));
+    let cases = [
+        (
+            "weight-too-small",
+            with_check("priority 150\n track_script {\n chk weight -5\n }"),
+            with_check("priority 150\n track_script {\n chk weight -60\n }"),
+        ),
+        (
+            "weight-too-small",
+            with_check("priority 150\n track_script {\n chk weight 10\n }"),
+            with_check("priority 101\n track_script {\n chk weight 2\n }"),
+        ),
+        (
+            "nopreempt-with-weight",
+            with_check("state BACKUP\n nopreempt\n track_script {\n chk weight -60\n }"),
+            with_check("state BACKUP\n nopreempt\n track_script {\n chk\n }"),
+        ),
+        (
+            "check-timeout",
+            script("interval 2\n fall 2\n timeout 10"),
+            script("interval 2\n fall 2\n timeout 3"),
+        ),
+        ("check-outlives-failover", script("interval 60\n fall 3"), script("interval 10\n fall 3")),
+        (
+            "short-interval",
+            instance("a", 1, &format!("version 3\n advert_int 0.01\n {VIP}")),
+            instance("a", 1, &format!("version 3\n advert_int 0.1\n {VIP}")),
+        ),
+        (
+            "short-detection",
+            with_session("multiplier 3", "up"),
+            format!("global_defs {{\n bfd_rt_priority 50\n}}\n{}", with_session("multiplier 3", "up")),
+        ),
+        (
+            "weight-too-small",
+            with_session("", "up weight 5 reverse").replace("priority 100", "priority 150"),
+            with_session("", "up weight 5").replace("priority 100", "priority 104"),
+        ),
+        (
+            "nopreempt-with-weight",
+            with_session("", "up weight -60\n }\n nopreempt\n track_bfd {"),
+            with_session("", "up"),
+        ),
+        (
+            "services-with-preemption",
+            instance("a", 1, VIP) + &takeover("a", ""),
+            instance("a", 1, &format!("state BACKUP\n nopreempt\n {VIP}")) + &takeover("a", ""),
+        ),
+        (
+            "services-with-preemption",
+            GROUP.to_owned()
+                + &instance("a", 1, &format!("nopreempt\n {VIP}"))
+                + &instance("c", 2, &VIP.replace("100", "101"))
+                + &takeover("g", ""),
+            instance("a", 1, VIP) + &takeover("a", LEASE),
+        ),
+        ("address-twice", both("100"), both("101")),
+        (
+            "strict-drops-packets",
+            format!("global_defs {{\n vrrp_strict\n}}\n{}", instance("a", 1, VIP)),
+            format!("global_defs {{\n vrrp_version 3\n}}\n{}", instance("a", 1, VIP)),
+        ),
+        (
+            "subnet-out-of-reach",
+            instance("a", 1, &format!("unicast_src_ip 10.0.1.1\n unicast_peer {{\n 10.0.1.2\n }}\n {VIP}")),
+            instance("a", 1, &format!("unicast_src_ip 10.0.0.1\n unicast_peer {{\n 10.0.0.2\n }}\n {VIP}")),
+        ),
+        (
+            "subnet-out-of-reach",
+            format!(
+                "static_ipaddress {{\n 10.0.1.1/24 dev eth0\n}}\n{}",
+                instance("a", 1, &VIP.replace("/24", "/32"))
+            ),
+            format!(
+                "static_ipaddress {{\n 10.0.1.1/24 dev eth0\n}}\n{}",
+                instance("a", 1, &VIP.replace("/24", "/24 dev eth1"))
+            ),
+        ),
+        (
+            "virtual-server-without-address",
+            server("10.0.0.101", "delay_loop 6"),
+            server("10.0.0.100", "delay_loop 6"),
+        ),
+        (
+            "slow-real-server-check",
+            server("10.0.0.100", "delay_loop 2"),
+            server("10.0.0.100", "delay_loop 3"),
+        ),
+    ];
+    for (code, bad, good) in &cases {
+        assert_eq!(codes(bad), [*code], "{bad}");
+        assert_eq!(codes(good), [""; 0], "{good}");
+    }
+    // These have tests of their own, here and in `cli`.
+    let elsewhere = ["lease-differs", "readable-password", "unusable-regex"]
+        .into_iter()
+        .chain(CLUSTERS.iter().map(|(code, ..)| *code));
+    let tested: Vec<&str> = elsewhere.chain(cases.iter().map(|(code, ..)| *code)).collect();
+    assert!(ALL.iter().all(|lint| tested.contains(&lint.code)), "{tested:?}");
+    assert!(ALL.is_sorted_by_key(|lint| lint.code));
+}
+
+const GROUP: &str = "vrrp_sync_group g {\n group {\n a\n c\n }\n}\n";
+
+/// What another node has instead of the first one, and what is found then.
+const CLUSTERS: &[(&str, &str, &str)] = &[
+    ("", "priority 150", "priority 100"),
+    ("addresses-differ", "10.0.0.100/24", "10.0.0.100/24\n 10.0.0.101/24"),
+    ("alone", "virtual_router_id 1", "virtual_router_id 2"),
+    ("equal-priority", "priority 150", "priority 150"),
+    ("groups-differ", GROUP, ""),
+    ("interval-differs", "advert_int 1", "advert_int 2"),
+    ("never-master", "", ""),
+    ("number-shared", "10.0.0.100/24", "10.0.0.200/24"),
+    ("peers-one-sided", "unicast_peer {\n 10.0.0.2\n }", "unicast_peer {\n 10.0.0.3\n }"),
+    ("secret-differs", "auth_pass one", "auth_pass two"),
+    ("servers-differ", "real_server 10.0.1.1 80", "real_server 10.0.1.2 80"),
+    ("version-differs", "version 2", "version 3"),
+];
+
+fn model(text: &str) -> Model {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("keepalived.conf");
+    fs::write(&file, text).unwrap();
+    let reading = read(&Request::offline(&file));
+    assert_eq!(reading.problems, [], "{text}");
+    reading.model.unwrap()
+}
+
+#[test]
+fn nodes_that_do_not_fit_are_named_with_what_differs() {
+    let alone = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 2\n priority 150\n advert_int 1\n \
+                 authentication {\n auth_type PASS\n auth_pass one\n }\n unicast_src_ip 10.0.0.1\n \
+                 unicast_peer {\n 10.0.0.2\n }\n virtual_ipaddress {\n 10.0.0.100/24\n }\n}\n\
+                 virtual_server 10.0.0.100 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n real_server 10.0.1.1 80 {\n }\n}\n";
+    let second = instance("c", 9, "priority 150\n virtual_ipaddress {\n 10.0.9.9/24\n }");
+    let grouped = format!("{GROUP}{alone}{second}");
+    // It takes two instances: see below.
+    for (code, ours, theirs) in CLUSTERS.iter().filter(|(code, ..)| *code != "never-master") {
+        // Nobody hears of a group of others over unicast, and VRRPv3 has no passwords.
+        let drops: &[&str] = match *code {
+            "number-shared" => &["unicast_src_ip 10.0.0.1\n ", "unicast_peer {\n 10.0.0.2\n }\n "],
+            "version-differs" => &["authentication {\n auth_type PASS\n auth_pass one\n }\n "],
+            _ => &[],
+        };
+        let first = if *code == "groups-differ" { &grouped } else { alone };
+        let first = drops.iter().fold(first.to_owned(), |text, part| text.replace(part, ""));
+        assert!(first.contains(ours), "{ours}");
+        let swapped = first.replace("src_ip 10.0.0.1", "src_ip 10.0.0.x").replace("10.0.0.2\n", "10.0.0.1\n");
+        let other = swapped.replace("10.0.0.x", "10.0.0.2").replace("priority 150", "priority 100");
+        let ours = if *code == "peers-one-sided" { "unicast_peer {\n 10.0.0.1\n }" } else { ours };
+        let ours = if *code == "equal-priority" { "priority 100" } else { ours };
+        let models = [model(&first), model(&other.replace(ours, theirs))];
+        let nodes = [Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }];
+        let cluster = judge(&nodes);
+        let codes: BTreeSet<&str> = cluster.findings.iter().map(|(_, found)| found.code).collect();
+        // Who shares no router with others is alone whatever the reason, and its groups and servers are others.
+        let is_expected = |found: &&str| {
+            found == code
+                || (["alone", "number-shared"].contains(code) && ["alone", "groups-differ"].contains(found))
+        };
+        assert!(
+            codes.iter().all(is_expected) && (code.is_empty() || codes.contains(code)),
+            "{code}: {:#?}",
+            cluster.findings
+        );
+    }
+}
+
+#[test]
+fn who_serves_and_who_follows_is_told() {
+    let node = |priority: u8| {
+        model(
+            &(CHECK.to_owned()
+                + &instance(
+                    "web",
+                    51,
+                    &format!("priority {priority}\n {VIP}\n track_script {{\n chk weight -5\n }}"),
+                )),
+        )
+    };
+    let models = [node(100), node(150)];
+    let cluster = judge(&[Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }]);
+    assert_eq!(
+        cluster.roles,
+        ["web (virtual router 51): b serves with priority 150, then a (100) after 3.61 s"]
+    );
+    let (node, found) = &cluster.findings[0];
+    let text =
+        "whatever fails, the priority stays at 145 or above, and a has 100 at most: it does not take over";
+    assert_eq!((*node, found.code, found.text.as_str()), (1, "weight-too-small", text));
+}
+
+#[test]
+fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
+    let node = |web: u8, mail: u8, more: &str| {
+        let group = "vrrp_sync_group g {\n group {\n web\n mail\n }\n}\n".to_owned();
+        let vip = |last| format!("virtual_ipaddress {{\n 10.0.0.{last}/24\n }}\n {more}");
+        let web = instance("web", 51, &format!("priority {web}\n {}", vip(1)));
+        model(&(group + &web + &instance("mail", 52, &format!("priority {mail}\n {}", vip(2)))))
+    };
+    let found = |a: Model, b: Model| {
+        let cluster = judge(&[Member { name: "a", model: &a }, Member { name: "b", model: &b }]);
+        let nobody = cluster.findings.iter().any(|(_, found)| found.code == "never-master");
+        let all = |role: &String| role.ends_with("nobody can keep it, see never-master of its group `g`");
+        assert!(cluster.roles.len() == 2 && cluster.roles.iter().all(|role| all(role) == nobody));
+        cluster.findings.into_iter().map(|(node, found)| (node, found.code, found.text)).collect::<Vec<_>>()
+    };
+    let text = |ours, other, theirs| {
+        format!(
+            "this node has the highest priority for `{ours}`, {other} for `{theirs}`: nobody can keep both"
+        )
+    };
+    let torn = [(0, "never-master", text("web", "b", "mail")), (1, "never-master", text("mail", "a", "web"))];
+    assert_eq!(found(node(150, 100, ""), node(100, 150, "")), torn);
+    assert_eq!(found(node(150, 150, ""), node(100, 100, "")), []);
+    assert_eq!(found(node(150, 100, "nopreempt"), node(100, 150, "nopreempt")), []);
+}
+
+/// Debian's package has them. Two have virtual servers whose address their instances do not hold, as the lint says.
+#[test]
+fn the_samples_of_keepalived_have_no_other_bad_habit() {
+    let mut found = Vec::new();
+    for entry in fs::read_dir("/usr/share/doc/keepalived/samples").into_iter().flatten() {
+        let path = entry.unwrap().path();
+        let name = path.file_name().unwrap().to_string_lossy().into_owned();
+        let model = read(&Request::offline(&path)).model.filter(|_| name.starts_with("keepalived.conf"));
+        found.extend(model.iter().flat_map(lint).map(|one| (name.clone(), one.code)));
+    }
+    found.sort_unstable();
+    found.dedup();
+    let argued = ["keepalived.conf.SSL_GET", "keepalived.conf.sample"];
+    let argued = argued.map(|name| (name.to_owned(), "virtual-server-without-address"));
+    assert!(found.is_empty() || found == argued, "{found:?}");
+}
+
+/// Each by an example that the reader judges so; those left out need a host, other files, or too much text for a page.
+#[test]
+fn the_codes_of_the_reader_are_explained_by_what_it_finds() {
+    let described = [
+        "exposed-secret",
+        "include-loop",
+        "include-too-deep",
+        "include-without-match",
+        "line-too-long",
+        "nested-too-deep",
+        "no-effect-yet",
+        "no-interface",
+        "no-main-file",
+        "no-namespace",
+        "no-script-security",
+        "not-supported-yet",
+        "nul-byte",
+        "script",
+        "several-main-files",
+        "substitution",
+        "tls-file",
+        "too-many-alternatives",
+        "too-many-lines",
+        "too-many-references",
+        "too-much-text",
+        "unknown-user",
+    ];
+    assert!(READING.iter().map(|one| one.code).eq(Fault::CODES.iter().copied()));
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("keepalived.conf");
+    for one in READING.iter().filter(|one| !described.contains(&one.code)) {
+        fs::write(&file, format!("{}\n", one.example)).unwrap();
+        let problems = read(&Request::offline(&file)).problems;
+        assert!(problems.iter().any(|problem| problem.code == one.code), "{}: {problems:#?}", one.code);
+    }
+}

@@ -1,0 +1,11 @@
+//! Communication between the daemon's processes: their messages, the channel that carries them, and the shared state file.
+
+pub(super) mod bfd;
+pub(super) mod bfd_listener;
+pub(super) mod channel;
+pub(super) mod checker;
+pub(super) mod control;
+pub(super) mod etcd;
+pub(super) mod state_file;
+pub(super) mod state_records;
+pub(super) mod vrrp;

@@ -1,0 +1,345 @@
+//! What each instance does and how each BFD session is, for whoever takes over when this process, or all of them, are
+//! killed.
+//!
+//! The worker writes it as memory, so that it is true at every moment and costs neither a system call nor a wake-up.
+//! The supervisor reads it when it looks after the worker, and at its start, when a predecessor may have left one.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::fs::FileExt;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use rustc_hash::FxHashMap;
+use tracing::warn;
+use vrrpd_model::config::InstanceKey;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{InstanceId, KnownLease};
+use vrrpd_proto::takeover::lease::LeaseId;
+use vrrpd_proto::takeover::services::Condition;
+use vrrpd_proto::vrrp::State;
+use vrrpd_sys::kernel::OthersAlarm;
+use vrrpd_sys::os::SharedWords;
+
+use super::state_records::{
+    ALIVE, COUNT, HEAD, HOOKS_WAIT, LEASE, LEASE_UNTIL, LEFT, RECORD, SESSION_DOWN, SESSION_UNTOLD,
+    SESSION_UP, TAKEOVER_FILE, condition, condition_word, session_number, session_word, whole, word,
+};
+pub(in crate::daemon) use super::state_records::{MAGIC, Record, Records, here, number};
+use crate::daemon::process::heartbeat;
+use crate::daemon::process::run_files::RunFile;
+
+/// The supervisor's side.
+#[derive(Debug)]
+pub(in crate::daemon) struct StateFile {
+    file: File,
+    /// Where a successor finds it.
+    path: Option<RunFile>,
+    here: u64,
+}
+
+impl StateFile {
+    /// A new one that knows what `records` say. Without a `path`, or a place for it, it ends with its processes.
+    pub(in crate::daemon) fn create(path: Option<RunFile>, records: &Records) -> io::Result<Self> {
+        let here = here();
+        let text = records.text(here);
+        let named = path.and_then(|path| match path.replace(&text) {
+            Ok(file) => Some((file, Some(path))),
+            Err(error) => {
+                warn!("cannot write {path}: a daemon that is killed as a whole will begin anew: {error}");
+                None
+            }
+        });
+        let (file, path) = match named {
+            Some(named) => named,
+            None => {
+                let file = File::from(memfd_create(c"vrrpd states", MFdFlags::MFD_CLOEXEC)?);
+                file.write_all_at(&text, 0)?;
+                (file, None)
+            }
+        };
+        Ok(Self { file, path, here })
+    }
+
+    /// A descriptor for the worker.
+    pub(in crate::daemon) fn share(&self) -> io::Result<OwnedFd> {
+        Ok(self.file.try_clone()?.into())
+    }
+
+    /// This is what the next worker will find; none has begun yet.
+    pub(in crate::daemon) fn fill(&self, records: &Records) -> io::Result<()> {
+        self.file.write_all_at(&records.text(self.here), 0)
+    }
+
+    /// A worker begins.
+    pub(in crate::daemon) fn reset_sign(&self) -> io::Result<()> {
+        self.file.write_all_at(&[0; 8], ALIVE as u64 * 8)
+    }
+
+    /// When the worker ran last; `None` before its first sign.
+    pub(in crate::daemon) fn last_sign(&self) -> Option<Instant> {
+        last_sign(&self.file)
+    }
+
+    /// What the worker wrote last.
+    pub(in crate::daemon) fn records(&self) -> Records {
+        let text = whole(&self.file).ok();
+        text.and_then(|text| Records::read(&text, self.here)).unwrap_or_default()
+    }
+
+    /// Nobody serves any more. What a store may know of, and what could not be stopped, stays true.
+    pub(in crate::daemon) fn forget(&self) {
+        if let Err(error) = self.fill(&self.records().resumed(&[])) {
+            warn!("cannot write the file of states: {error}");
+        }
+    }
+
+    /// Where the worker saves the state of its takeovers.
+    pub(in crate::daemon) fn takeover_file(&self) -> Option<RunFile> {
+        self.path.as_ref().map(|path| path.sibling("takeovers"))
+    }
+
+    /// Removes the state file and the takeover file after an orderly stop.
+    pub(in crate::daemon) fn remove(&self) {
+        self.path.iter().chain(&self.takeover_file()).for_each(RunFile::remove);
+    }
+}
+
+/// When the worker that writes this state file ran last; `None` before its first heartbeat.
+pub(in crate::daemon) fn last_sign(file: &File) -> Option<Instant> {
+    let mut bytes = [0; 8];
+    file.read_exact_at(&mut bytes, ALIVE as u64 * 8).ok()?;
+    Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|sign| *sign != Instant::ZERO)
+}
+
+/// The worker's side.
+#[derive(Debug)]
+pub(in crate::daemon) struct StateWriter {
+    file: File,
+    words: SharedWords,
+    places: FxHashMap<InstanceId, usize>,
+    /// By the name of the `bfd_instance`.
+    sessions: FxHashMap<String, usize>,
+    /// By the name of the `vrrp_service`.
+    services: FxHashMap<String, usize>,
+    /// By the name of the `vrrp_takeover`.
+    leases: FxHashMap<String, usize>,
+    left: Vec<(String, u64)>,
+    /// Has the supervisor look whether this process hangs.
+    alarm: Option<OthersAlarm>,
+}
+
+impl StateWriter {
+    /// The one that a descriptor of ours refers to.
+    pub(in crate::daemon) fn of(descriptor: impl AsFd) -> io::Result<Self> {
+        let file = File::from(descriptor.as_fd().try_clone_to_owned()?);
+        let words = SharedWords::map(&file, HEAD)?;
+        Ok(Self {
+            words,
+            file,
+            places: FxHashMap::default(),
+            sessions: FxHashMap::default(),
+            services: FxHashMap::default(),
+            leases: FxHashMap::default(),
+            left: Vec::new(),
+            alarm: None,
+        })
+    }
+
+    /// Puts this off with each sign.
+    pub(in crate::daemon) fn with_alarm(self, alarm: OthersAlarm) -> Self {
+        Self { alarm: Some(alarm), ..self }
+    }
+
+    /// Makes a place for each of these instances, sessions and services; what is known of one stays known. `left` are services that
+    /// may still run, with the takeovers that had them.
+    ///
+    /// # Errors
+    /// There is no room where the file is; a successor will know of nothing.
+    pub(in crate::daemon) fn arrange(
+        &mut self,
+        instances: &[(InstanceId, InstanceKey)],
+        sessions: &[String],
+        services: &[String],
+        leases: &[String],
+        left: &[(String, u64)],
+    ) -> io::Result<()> {
+        let known = Records::read(&whole(&self.file)?, here()).unwrap_or_default();
+        let before = std::mem::take(&mut self.places);
+        self.places.reserve(instances.len());
+        self.sessions.clear();
+        self.services.clear();
+        self.leases.clear();
+        let has_takeovers = !services.is_empty() || !leases.is_empty();
+        let count = instances.len() + sessions.len() + services.len() + left.len() + 2 * leases.len();
+        let count = count + usize::from(has_takeovers);
+        let words = SharedWords::map(&self.file, HEAD + count * RECORD);
+        self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
+        for (nth, (id, key)) in instances.iter().enumerate() {
+            let place = HEAD + nth * RECORD;
+            self.places.insert(*id, place);
+            if before.get(id) == Some(&place) {
+                // An instance keeps its key, and after a reload most stand where they stood.
+                continue;
+            }
+            let record = known.of(key).copied();
+            // Whoever reads this half written finds an instance in INIT.
+            self.words[place + 2].store(0, Ordering::Release);
+            self.words[place].store(number(key), Ordering::Release);
+            let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
+            self.words[place + 1].store(last_advert, Ordering::Release);
+            self.words[place + 2].store(record.as_ref().map_or(0, word), Ordering::Release);
+        }
+        for (nth, name) in sessions.iter().enumerate() {
+            let place = HEAD + (instances.len() + nth) * RECORD;
+            let up = known.sessions.get(&session_number(name)).copied();
+            self.words[place + 2].store(SESSION_UNTOLD, Ordering::Release);
+            self.words[place].store(session_number(name), Ordering::Release);
+            self.words[place + 2].store(up.map_or(SESSION_UNTOLD, session_word), Ordering::Release);
+            self.sessions.insert(name.clone(), place);
+        }
+        for (nth, name) in services.iter().enumerate() {
+            let place = HEAD + (instances.len() + sessions.len() + nth) * RECORD;
+            let condition = known.services.get(&session_number(name)).copied().unwrap_or_default();
+            self.words[place + 2].store(condition_word(Condition::Unknown), Ordering::Release);
+            self.words[place].store(session_number(name), Ordering::Release);
+            self.words[place + 2].store(condition_word(condition), Ordering::Release);
+            self.services.insert(name.clone(), place);
+        }
+        for (nth, (takeover, service)) in left.iter().enumerate() {
+            let place = HEAD + (instances.len() + sessions.len() + services.len() + nth) * RECORD;
+            for (offset, word) in [session_number(takeover), *service, LEFT].into_iter().enumerate() {
+                self.words[place + offset].store(word, Ordering::Release);
+            }
+        }
+        self.left = left.to_vec();
+        if has_takeovers {
+            let place = HEAD + (count - 2 * leases.len() - 1) * RECORD;
+            for (offset, word) in TAKEOVER_FILE.into_iter().enumerate() {
+                self.words[place + offset].store(word, Ordering::Release);
+            }
+        }
+        for (nth, name) in leases.iter().enumerate() {
+            let place = HEAD + (count - 2 * (leases.len() - nth)) * RECORD;
+            let key = session_number(name);
+            let left = known.leases.iter().find(|(known, _)| *known == key);
+            let [id, until] = left.map(|(_, lease)| *lease).unwrap_or_default();
+            for (offset, word) in [key, id, LEASE, key, until, LEASE_UNTIL].into_iter().enumerate() {
+                self.words[place + offset].store(word, Ordering::Release);
+            }
+            self.leases.insert(name.clone(), place);
+        }
+        self.words[COUNT].store(count as u64, Ordering::Release);
+        Ok(())
+    }
+
+    /// The sessions that were told, and whether they are up.
+    pub(in crate::daemon) fn sessions(&self) -> impl Iterator<Item = (&str, bool)> {
+        self.sessions.iter().filter_map(|(name, place)| match self.words[place + 2].load(Ordering::Acquire) {
+            SESSION_DOWN => Some((name.as_str(), false)),
+            SESSION_UP => Some((name.as_str(), true)),
+            _ => None,
+        })
+    }
+
+    /// A session is up, or is not.
+    pub(in crate::daemon) fn session_told(&self, name: &str, up: bool) {
+        let word = self.sessions.get(name).and_then(|place| self.words.get(place + 2));
+        word.into_iter().for_each(|word| word.store(session_word(up), Ordering::Release));
+    }
+
+    /// How each service was left.
+    pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = (&str, Condition)> {
+        self.services.iter().filter_map(|(name, place)| {
+            Some((name.as_str(), condition(self.words[place + 2].load(Ordering::Acquire))?))
+        })
+    }
+
+    /// A service is, or may soon be, as its condition says.
+    pub(in crate::daemon) fn service_told(&self, name: &str, condition: Condition) {
+        let word = self.services.get(name).and_then(|place| self.words.get(place + 2));
+        word.into_iter().for_each(|word| word.store(condition_word(condition), Ordering::Release));
+    }
+
+    /// What a predecessor could not stop of services that these takeovers do not have any more. To be asked before the first
+    /// [`Self::arrange`], which keeps only what it is told.
+    pub(in crate::daemon) fn left_by_predecessor<'a>(
+        &self,
+        takeovers: impl Iterator<Item = &'a str>,
+    ) -> Vec<(String, u64)> {
+        let known = whole(&self.file).ok().and_then(|text| Records::read(&text, here())).unwrap_or_default();
+        let of = |name: &'a str| {
+            let theirs = known.left.iter().filter(move |(takeover, _)| *takeover == session_number(name));
+            theirs.map(|(_, service)| (name.to_owned(), *service))
+        };
+        takeovers.flat_map(of).collect()
+    }
+
+    /// Whether the predecessor kept the takeover file up to date. Valid until the first [`Self::arrange`].
+    pub(in crate::daemon) fn predecessor_saved_takeovers(&self) -> bool {
+        let known = whole(&self.file).ok().and_then(|text| Records::read(&text, here()));
+        known.is_some_and(|known| known.has_takeover_file)
+    }
+
+    /// What was said of them last.
+    pub(in crate::daemon) fn left(&self) -> &[(String, u64)] {
+        &self.left
+    }
+
+    /// The leases that a store may know of.
+    pub(in crate::daemon) fn leases(&self) -> impl Iterator<Item = KnownLease> {
+        self.leases.iter().filter_map(|(name, place)| {
+            let [id, until] = [1, 4].map(|offset| self.words[place + offset].load(Ordering::Acquire));
+            let until = (until != 0).then(|| Instant::from_nanos(until));
+            (id != 0).then(|| (name.clone(), LeaseId(id), until))
+        })
+    }
+
+    /// A lease is ours until then, or may be known to the store.
+    pub(in crate::daemon) fn lease_told(&self, name: &str, id: LeaseId, until: Option<Instant>) {
+        let Some(place) = self.leases.get(name) else { return };
+        let [known_id, known_until] = [1, 4].map(|offset| &self.words[place + offset]);
+        let until = until.map_or(0, Instant::as_nanos);
+        if known_id.load(Ordering::Acquire) != id.0 {
+            // Whoever reads this half written finds a lease that is not ours.
+            known_until.store(0, Ordering::Release);
+            known_id.store(id.0, Ordering::Release);
+        }
+        known_until.store(until, Ordering::Release);
+    }
+
+    /// An instance advertises.
+    #[inline]
+    pub(in crate::daemon) fn advertised(&self, id: InstanceId, now: Instant) {
+        self.store(id, 1, now.as_nanos());
+    }
+
+    /// An instance is in this state, and its hooks have, or have not, been started.
+    pub(in crate::daemon) fn entered(&self, id: InstanceId, state: State, hooks_wait: bool) {
+        self.store(id, 2, word(&Record { state, last_advert: Instant::ZERO, hooks_wait }));
+    }
+
+    /// The hooks of its state have been started.
+    pub(in crate::daemon) fn hooks_started(&self, id: InstanceId) {
+        if let Some(word) = self.places.get(&id).and_then(|place| self.words.get(place + 2)) {
+            word.fetch_and(!HOOKS_WAIT, Ordering::Release);
+        }
+    }
+
+    /// This process runs at `now`, or will be busy until then.
+    #[inline]
+    pub(in crate::daemon) fn alive(&self, now: Instant) {
+        self.words[ALIVE].store(now.as_nanos(), Ordering::Release);
+        self.alarm.iter().for_each(|alarm| alarm.put_off(now + heartbeat::PATIENCE));
+    }
+
+    #[inline]
+    fn store(&self, id: InstanceId, offset: usize, value: u64) {
+        let word: Option<&AtomicU64> = self.places.get(&id).and_then(|place| self.words.get(place + offset));
+        word.into_iter().for_each(|word| word.store(value, Ordering::Release));
+    }
+}
+#[cfg(test)]
+#[path = "state_file_tests.rs"]
+mod tests;

@@ -1,0 +1,247 @@
+//! What a worker leaves to its successor, as records of three numbers: the form of the file of states.
+//!
+//! A record whose last number is unknown is passed over, so that an earlier version can read what a later one wrote.
+
+use std::fs::{self, File};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt};
+
+use rustc_hash::FxHashMap;
+use tracing::warn;
+use vrrpd_model::config::InstanceKey;
+use vrrpd_model::units::{Instant, stable_hash};
+use vrrpd_proto::takeover::services::Condition;
+use vrrpd_proto::vrrp::{Past, State};
+
+use crate::daemon::process::run_files::RunFile;
+/// What the file begins with: [`MAGIC`], where it was written, when the worker ran last, how many records follow.
+pub(in crate::daemon) const HEAD: usize = 4;
+/// Name and form of the file.
+pub(in crate::daemon) const MAGIC: u64 = u64::from_be_bytes(*b"vrrpd\0\0\x01");
+/// Place of the time at which the worker ran last.
+pub(in crate::daemon) const ALIVE: usize = 2;
+/// Place of the number of records.
+pub(in crate::daemon) const COUNT: usize = 3;
+/// A record: which instance or session, when it advertised last, its state.
+pub(in crate::daemon) const RECORD: usize = 3;
+/// Added to a state whose hooks have not been started.
+pub(in crate::daemon) const HOOKS_WAIT: u64 = 1 << 8;
+/// States of BFD sessions, which no instance has.
+pub(in crate::daemon) const SESSION_DOWN: u64 = 4;
+pub(in crate::daemon) const SESSION_UP: u64 = 5;
+/// Nobody has said yet how it is.
+pub(in crate::daemon) const SESSION_UNTOLD: u64 = 6;
+
+/// Added to the condition of a service, which no instance and no session has.
+const SERVICE: u64 = 16;
+/// A service of earlier settings that has not stopped: its takeover, its number.
+pub(in crate::daemon) const LEFT: u64 = 66;
+/// The worker keeps the takeover file up to date. Release 788821e drops this record, which marks that file as stale.
+pub(in crate::daemon) const TAKEOVER_FILE: [u64; RECORD] = [0, 0, 67];
+/// The lease of a takeover is two records: its number, and until when it is ours.
+pub(in crate::daemon) const LEASE: u64 = 64;
+pub(in crate::daemon) const LEASE_UNTIL: u64 = 65;
+const CONDITIONS: [Condition; 5] =
+    [Condition::Unknown, Condition::Stopped, Condition::Running, Condition::Broken, Condition::Unclean];
+/// What is known of one instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::daemon) struct Record {
+    /// Its state.
+    pub(in crate::daemon) state: State,
+    /// When it advertised last.
+    pub(in crate::daemon) last_advert: Instant,
+    /// The hooks of that state have not been started.
+    pub(in crate::daemon) hooks_wait: bool,
+}
+
+/// What is known of all instances and sessions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::daemon) struct Records {
+    pub(in crate::daemon) instances: FxHashMap<u64, Record>,
+    /// Whether each is up.
+    pub(in crate::daemon) sessions: FxHashMap<u64, bool>,
+    pub(in crate::daemon) services: FxHashMap<u64, Condition>,
+    /// Takeovers with services that may still run and that they do not have any more.
+    pub(in crate::daemon) left: Vec<(u64, u64)>,
+    pub(in crate::daemon) leases: Vec<(u64, [u64; 2])>,
+    /// Whether the takeover file belongs to these records.
+    pub(in crate::daemon) has_takeover_file: bool,
+}
+
+impl Records {
+    /// What a dead daemon left in this run of this host, in this network namespace; nothing when that is not sure.
+    pub(in crate::daemon) fn left_in(file: Option<&RunFile>) -> Self {
+        let Some(file) = file else { return Self::default() };
+        match file.read() {
+            Ok(text) => text.and_then(|text| Self::read(&text, here())).unwrap_or_default(),
+            Err(error) => {
+                warn!("ignoring {file}: {error}");
+                Self::default()
+            }
+        }
+    }
+
+    /// `None` when it was not written `here` or is not whole.
+    pub(in crate::daemon) fn read(text: &[u8], here: u64) -> Option<Self> {
+        let words: Vec<u64> = text
+            .chunks_exact(8)
+            .map(|word| word.try_into().map(u64::from_ne_bytes))
+            .collect::<Result<_, _>>()
+            .ok()?;
+        let (head, records) = words.split_at_checked(HEAD)?;
+        let count = usize::try_from(*head.get(COUNT)?).ok()?;
+        if head[..ALIVE] != [MAGIC, here] || records.len() / RECORD < count {
+            return None;
+        }
+        let records = records.chunks_exact(RECORD).take(count);
+        let instance = |words: &[u64]| Some((*words.first()?, record(words)?));
+        let session = |words: &[u64]| match words {
+            [key, _, SESSION_DOWN] => Some((*key, false)),
+            [key, _, SESSION_UP] => Some((*key, true)),
+            _ => None,
+        };
+        let left = |words: &[u64]| match words {
+            [takeover, service, LEFT] => Some((*takeover, *service)),
+            _ => None,
+        };
+        let lease = |(one, other): (&[u64], &[u64])| match (one, other) {
+            (&[key, id, LEASE], &[same, until, LEASE_UNTIL]) if key == same => Some((key, [id, until])),
+            _ => None,
+        };
+        Some(Self {
+            has_takeover_file: records.clone().any(|words| words == TAKEOVER_FILE),
+            leases: records.clone().zip(records.clone().skip(1)).filter_map(lease).collect(),
+            instances: records.clone().filter_map(instance).collect(),
+            sessions: records.clone().filter_map(session).collect(),
+            left: records.clone().filter_map(left).collect(),
+            services: records
+                .filter_map(|words| Some((*words.first()?, condition(*words.last()?)?)))
+                .collect(),
+        })
+    }
+
+    /// What the worker of the program before this one wrote, which gave these numbers to instances.
+    pub(in crate::daemon) fn handed_over(
+        file: &File,
+        instances: impl Iterator<Item = (InstanceKey, u64)>,
+    ) -> Self {
+        let text = whole(file).unwrap_or_default();
+        // It has not left this run of this host, nor this namespace.
+        let there = text.get(8..16).and_then(|word| word.try_into().ok()).map(u64::from_ne_bytes);
+        let Some(theirs) = there.and_then(|there| Self::read(&text, there)) else {
+            return Self::default();
+        };
+        let record =
+            |(key, theirs_is): (InstanceKey, u64)| Some((number(&key), *theirs.instances.get(&theirs_is)?));
+        let instances = instances.filter_map(record).collect();
+        Self { instances, ..theirs }
+    }
+
+    /// What the next daemon begins with when it goes on with these instances: with its leases in any case, since others wait for
+    /// those that nobody renews or returns, and with what may run without its knowledge.
+    pub(in crate::daemon) fn resumed(&self, past: &[Past]) -> Self {
+        let record = |past: &Past| {
+            let Past { key, state, last_advert, hooks_wait, .. } = past;
+            (number(key), Record { state: *state, last_advert: *last_advert, hooks_wait: *hooks_wait })
+        };
+        let instances = past.iter().map(record).collect();
+        let (leases, left) = (self.leases.clone(), self.left.clone());
+        Self { instances, leases, left, has_takeover_file: self.has_takeover_file, ..Self::default() }
+    }
+
+    /// Of the instance with this key.
+    pub(in crate::daemon) fn of(&self, key: &InstanceKey) -> Option<&Record> {
+        self.instances.get(&number(key))
+    }
+
+    /// Whether the worker has a `vrrp_takeover`, and so may take long to stop.
+    pub(in crate::daemon) fn has_takeovers(&self) -> bool {
+        self.has_takeover_file || !self.services.is_empty()
+    }
+
+    /// How many instances are in this state.
+    pub(in crate::daemon) fn count(&self, state: State) -> usize {
+        self.instances.values().filter(|record| record.state == state).count()
+    }
+
+    pub(in crate::daemon) fn text(&self, here: u64) -> Vec<u8> {
+        let count = self.instances.len() + self.sessions.len() + self.services.len();
+        let count = count + self.left.len() + 2 * self.leases.len() + usize::from(self.has_takeover_file);
+        let head = [MAGIC, here, 0, count as u64];
+        let instance = |(key, record): (&u64, &Record)| [*key, record.last_advert.as_nanos(), word(record)];
+        let session = |(key, up): (&u64, &bool)| [*key, 0, session_word(*up)];
+        let service = |(key, condition): (&u64, &Condition)| [*key, 0, condition_word(*condition)];
+        let records = self.instances.iter().flat_map(instance).chain(self.sessions.iter().flat_map(session));
+        let lease = |(key, [id, until]): &(u64, [u64; 2])| [*key, *id, LEASE, *key, *until, LEASE_UNTIL];
+        let left = |(takeover, service): &(u64, u64)| [*takeover, *service, LEFT];
+        let records =
+            records.chain(self.services.iter().flat_map(service)).chain(self.left.iter().flat_map(left));
+        let records = records.chain(self.leases.iter().flat_map(lease));
+        let records = records.chain(self.has_takeover_file.then_some(TAKEOVER_FILE).into_iter().flatten());
+        head.into_iter().chain(records).flat_map(u64::to_ne_bytes).collect()
+    }
+}
+
+/// Without moving the offset, which both processes share.
+pub(in crate::daemon) fn whole(file: &File) -> io::Result<Vec<u8>> {
+    let len = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
+    let mut text = vec![0; len];
+    file.read_exact_at(&mut text, 0)?;
+    Ok(text)
+}
+
+fn record(words: &[u64]) -> Option<Record> {
+    let &[_, last_advert, word] = words else { return None };
+    let state = match word & !HOOKS_WAIT {
+        0 => State::Init,
+        1 => State::Backup,
+        2 => State::Master,
+        3 => State::Fault,
+        _ => return None,
+    };
+    Some(Record { state, last_advert: Instant::from_nanos(last_advert), hooks_wait: word & HOOKS_WAIT != 0 })
+}
+
+pub(in crate::daemon) fn word(record: &Record) -> u64 {
+    let state = match record.state {
+        State::Init => 0,
+        State::Backup => 1,
+        State::Master => 2,
+        State::Fault => 3,
+    };
+    state | if record.hooks_wait { HOOKS_WAIT } else { 0 }
+}
+
+pub(in crate::daemon) fn session_word(up: bool) -> u64 {
+    if up { SESSION_UP } else { SESSION_DOWN }
+}
+
+pub(in crate::daemon) fn condition_word(condition: Condition) -> u64 {
+    let code = CONDITIONS.iter().position(|known| *known == condition).unwrap_or_default();
+    SERVICE + code as u64
+}
+
+pub(in crate::daemon) fn condition(word: u64) -> Option<Condition> {
+    let code = usize::try_from(word.checked_sub(SERVICE)?).ok()?;
+    CONDITIONS.get(code).copied()
+}
+
+/// The same in every build (FNV-1a): the program after this one finds sessions and services by it.
+pub(in crate::daemon) fn session_number(name: &str) -> u64 {
+    stable_hash(name.bytes())
+}
+
+/// The same in each process of one build; another build begins anew, or is told the numbers.
+pub(in crate::daemon) fn number(what: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    what.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// This run of this host and this network namespace: times and addresses of any other mean nothing.
+pub(in crate::daemon) fn here() -> u64 {
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let namespace = fs::metadata("/proc/self/ns/net").map(|about| (about.dev(), about.ino())).ok();
+    number(&(boot, namespace, env!("CARGO_PKG_VERSION")))
+}

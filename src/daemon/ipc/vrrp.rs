@@ -1,0 +1,292 @@
+//! What supervisor and worker say to each other.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+use vrrpd_config::Fingerprint;
+use vrrpd_control::{Changed, Slice};
+use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpTakeover};
+use vrrpd_model::units::IfName;
+use vrrpd_proto::engine::{Balanced, InstanceId, Ordered, Steer, Steered, Unmanaged};
+use vrrpd_proto::vrrp::{Memory, Notice, Past, Rejection};
+use vrrpd_sys::kernel::{self, ChangedSetting};
+use vrrpd_sys::notify::FifoFiles;
+use vrrpd_sys::script::ScriptPermissions;
+
+use crate::daemon::process::packed::Packed;
+use crate::daemon::process::run_files::RunFile;
+use crate::daemon::workers::vrrp::instances::Instances;
+use crate::dump::Dump;
+
+/// How many names from [`Report::Interfaces`] are kept. A container host creates new ones without end.
+pub(in crate::daemon) const MAX_SEEN_INTERFACES: usize = 4096;
+
+/// Each virtual server with its real servers. There may be tens of thousands, and only the process that balances looks at
+/// them, where they differ from those before.
+pub(in crate::daemon) type Pools = Vec<Pool>;
+
+/// A virtual server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::daemon) struct Pool {
+    pub(in crate::daemon) server: Packed<VirtualServer>,
+    /// By which the next reading of the file knows its block.
+    pub(in crate::daemon) text: Option<Fingerprint>,
+}
+
+impl Pool {
+    /// Takes a virtual server out of a Model, which only says whom it serves then.
+    pub(in crate::daemon) fn take(server: &mut VirtualServer, text: Option<Fingerprint>) -> Self {
+        let rest = VirtualServer::of(server.service.clone());
+        Self { server: Packed::of(&std::mem::replace(server, rest)), text }
+    }
+}
+
+/// Takes all of them out of a Model that no file was read for.
+pub(in crate::daemon) fn take_pools(model: &mut Model) -> Pools {
+    model.virtual_servers.iter_mut().map(|server| Pool::take(server, None)).collect()
+}
+
+/// A configuration with everything about it that takes a look at this host: users, paths, permissions.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::daemon) struct WorkerConfig {
+    /// Of its virtual servers it says only whom they serve; the rest stands in `pools`.
+    pub(in crate::daemon) model: Model,
+    pub(in crate::daemon) pools: Pools,
+    pub(in crate::daemon) permissions: ScriptPermissions,
+    /// Paths of the FIFOs that are there to be written, in order.
+    pub(in crate::daemon) fifos: Vec<String>,
+}
+
+impl WorkerConfig {
+    /// Settles the names of interfaces of `model` and makes its FIFOs.
+    pub(in crate::daemon) fn new(
+        mut model: Model,
+        pools: Pools,
+        permissions: ScriptPermissions,
+        fifos: &mut FifoFiles,
+    ) -> Self {
+        if let Err(error) = kernel::choose_names(&mut model) {
+            warn!("names of VMACs are not checked against this host: {error}");
+        }
+        let has_instances = !model.instances.is_empty();
+        Self::with_names(model, has_instances, pools, permissions, fifos)
+    }
+
+    /// The same for a Model that needs no names; its instances may be elsewhere.
+    pub(in crate::daemon) fn with_names(
+        model: Model,
+        has_instances: bool,
+        pools: Pools,
+        permissions: ScriptPermissions,
+        fifos: &mut FifoFiles,
+    ) -> Self {
+        permissions.log();
+        if !has_instances
+            && model.statics == Statics::default()
+            && model.virtual_servers.is_empty()
+            && model.bfd_instances.is_empty()
+        {
+            warn!("there is nothing to do: no vrrp_instance is to run");
+        }
+        let fifos = fifos.prepare(&model.global.fifos, &permissions);
+        Self { model, pools, permissions, fifos }
+    }
+
+    /// What those who ask may hear of: with real servers only where somebody asks for them.
+    pub(in crate::daemon) fn shown(&self) -> Cow<'_, Model> {
+        if !self.model.global.snmp.checkers {
+            return Cow::Borrowed(&self.model);
+        }
+        let mut model = self.model.clone();
+        model.virtual_servers = self.pools.iter().map(|pool| pool.server.unpack()).collect();
+        Cow::Owned(model)
+    }
+
+    /// Everything in its place, for who balances.
+    pub(in crate::daemon) fn whole(mut self) -> Self {
+        let pools = std::mem::take(&mut self.pools);
+        self.model.virtual_servers = pools.iter().map(|pool| pool.server.unpack()).collect();
+        self
+    }
+
+    /// The places of the virtual servers that differ from those of `before`, which are the only ones that are known whole
+    /// then; `None` when more is different than some virtual servers.
+    pub(in crate::daemon) fn differences(&mut self, before: &Self) -> Option<Vec<usize>> {
+        // Whom they serve is a part of the Model.
+        if self.model != before.model {
+            return None;
+        }
+        let mut differ = Vec::new();
+        let pools = self.pools.iter().zip(&before.pools).zip(&mut self.model.virtual_servers);
+        for (place, ((now, then), server)) in
+            pools.enumerate().filter(|(_, ((now, then), _))| !now.server.is(&then.server))
+        {
+            *server = now.server.unpack();
+            if !server.is_same_service(&then.server.unpack()) {
+                return None;
+            }
+            differ.push(place);
+        }
+        Some(differ)
+    }
+}
+
+/// Those of the FIFOs `made` that are to hear of something.
+pub(in crate::daemon) fn listeners(
+    global: &GlobalDefs,
+    made: &[String],
+    hears: impl Fn(&Fifo) -> bool,
+) -> Vec<String> {
+    let hears = |path: &&String| global.fifos.iter().any(|fifo| fifo.path == **path && hears(fifo));
+    made.iter().filter(hears).cloned().collect()
+}
+
+/// A configuration as the supervisor keeps it: the whole is only wanted when a worker dies or another one comes.
+#[derive(Debug)]
+pub(in crate::daemon) struct StoredConfig {
+    pub(in crate::daemon) global: GlobalDefs,
+    /// How long its services may take to stop.
+    pub(in crate::daemon) longest_stop: Duration,
+    /// For the worker.
+    pub(in crate::daemon) config: PackedConfig,
+    pools: Pools,
+}
+
+/// A configuration on its way to the worker, without `pools`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::daemon) struct PackedConfig {
+    /// Everything else.
+    rest: Packed<WorkerConfig>,
+    pub(in crate::daemon) instances: Instances,
+}
+
+impl PackedConfig {
+    /// The Model with those instances that differ from all `before`.
+    pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
+        Model { instances: self.instances.new_after(&before.instances), ..self.without_instances().model }
+    }
+
+    /// What there is besides them.
+    pub(in crate::daemon) fn without_instances(&self) -> WorkerConfig {
+        self.rest.unpack()
+    }
+
+    /// The whole again.
+    pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
+        let mut config = self.without_instances();
+        config.model.instances = self.instances.unpack();
+        config
+    }
+}
+
+impl StoredConfig {
+    pub(in crate::daemon) fn new(mut config: WorkerConfig) -> Self {
+        let instances = Instances::take(&mut config.model);
+        Self::with_instances(config, instances)
+    }
+
+    /// The same with instances that have been taken out.
+    pub(in crate::daemon) fn with_instances(mut config: WorkerConfig, instances: Instances) -> Self {
+        let pools = std::mem::take(&mut config.pools);
+        let longest = |one: &VrrpTakeover| one.longest_stop() + one.longest_farewell();
+        let longest_stop = config.model.takeovers.iter().map(longest).sum();
+        let global = config.model.global.clone();
+        Self { global, longest_stop, config: PackedConfig { rest: Packed::of(&config), instances }, pools }
+    }
+
+    /// All virtual servers.
+    pub(in crate::daemon) fn pools(&self) -> &Pools {
+        &self.pools
+    }
+
+    /// The whole again.
+    pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
+        WorkerConfig { pools: self.pools.clone(), ..self.config.unpack() }
+    }
+}
+
+/// What a worker begins with.
+#[derive(Debug, Serialize, Deserialize)]
+pub(in crate::daemon) struct Start {
+    /// Run this,
+    pub(in crate::daemon) config: PackedConfig,
+    /// where a predecessor left off if there was one.
+    pub(in crate::daemon) past: Vec<Past>,
+    /// Settings of the kernel that a predecessor changed and did not put back.
+    pub(in crate::daemon) settings: Vec<ChangedSetting>,
+    /// What [`Report::Proven`] told.
+    pub(in crate::daemon) proven: Vec<Test>,
+    /// What [`Report::Duties`] told.
+    pub(in crate::daemon) duties: Vec<(InstanceKey, Ordered)>,
+    /// The last [`Report::Unmanaged`].
+    pub(in crate::daemon) unmanaged: Unmanaged,
+    /// As [`Order::Balanced`].
+    pub(in crate::daemon) balanced: Balanced,
+    /// Where the state of takeovers is saved for successors.
+    pub(in crate::daemon) takeover_file: Option<RunFile>,
+    /// The predecessor died during a shutdown, and [`Order::Stop`] follows.
+    pub(in crate::daemon) is_stopping: bool,
+}
+
+/// Tells the rollback process of an upgrade to exit. It may run another version, so this must not change.
+pub(in crate::daemon) const DISMISS_ROLLBACK: [u8; 1] = [1];
+
+/// From the supervisor.
+#[derive(Debug, Serialize, Deserialize)]
+pub(in crate::daemon) enum Order {
+    /// The first message.
+    Run(Start),
+    /// Confirms an upgrade. From now on the worker shuts down in order if the supervisor dies.
+    Stay,
+    /// Run this from now on.
+    Reload(PackedConfig),
+    /// What the kernel makes of the virtual servers from now on.
+    Balanced(Balanced),
+    /// Write this.
+    Dump(Dump),
+    /// Tell how some instances are, from this place on in file order.
+    Look(usize),
+    /// An operator wants this; answered by [`Report::Steered`].
+    Steer(Steer),
+    /// Give everything up and end.
+    Stop,
+}
+
+/// From the worker.
+#[derive(Debug, Serialize, Deserialize)]
+pub(in crate::daemon) enum Report {
+    /// The engine cannot run, for this reason.
+    CannotBegin(String),
+    /// The engine runs.
+    Ready,
+    /// An [`Order::Reload`] has been carried out.
+    Reloaded,
+    /// One cannot be, for this reason; everything stays as it was.
+    NotReloaded(String),
+    /// What a successor must know of the packets of these instances; their states stand in the file of states.
+    Memories(Vec<(InstanceKey, Memory)>),
+    /// These settings of the kernel are changed now.
+    Settings(Vec<ChangedSetting>),
+    /// These checks, which did not count until they succeeded, have.
+    Proven(Vec<Test>),
+    /// This happened; whoever wants to hear of it does so from the supervisor.
+    Notices(Vec<(InstanceId, Notice)>),
+    /// States that changed.
+    Changes(Vec<Changed>),
+    /// Packets that were dropped, for managers.
+    Rejections(Vec<Rejection>),
+    /// What operators have ordered holds for these instances, and for no others; told before what came of the order.
+    Duties(Vec<(InstanceKey, Ordered)>),
+    /// All unmanaged services; sent before the answer to the command that changed them.
+    Unmanaged(Unmanaged),
+    /// What came of [`Order::Steer`]s, with their numbers.
+    Steered(Vec<(u32, Steered)>),
+    /// Names of interfaces that have appeared, including all that existed when the worker started.
+    Interfaces(Vec<IfName>),
+    /// What an [`Order::Look`] asked.
+    Instances(Slice),
+    /// Somebody sent the reload signal to the worker instead of the supervisor.
+    ReloadWanted,
+}

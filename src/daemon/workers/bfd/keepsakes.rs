@@ -1,0 +1,154 @@
+//! What a successor needs to go on before a neighbour notices anything: how each session is, and the sockets on which packets
+//! come in, where they wait meanwhile.
+//!
+//! The supervisor holds both and looks at neither.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::fs::FileExt;
+
+use nix::fcntl::{FcntlArg, fcntl};
+use serde::{Deserialize, Serialize};
+use vrrpd_proto::bfd::Session;
+use vrrpd_sys::os;
+
+/// Where the second copy begins. The file has no bytes where nothing was written.
+const HALF: u64 = 1 << 30;
+/// Before each copy: its number, which is 0 while it is being written, its length, and [`FORM`].
+const HEAD: usize = 24;
+/// Number of the form of a copy: the reader may be another version. Whoever changes a field of a session takes the next.
+const FORM: u64 = 1;
+/// The most descriptors that [`os::take_descriptors`] of any version reads from one message.
+const SOCKETS_PER_MESSAGE: usize = 8;
+
+/// How one session was.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Left {
+    pub(super) session: Session,
+    /// Where its packets come from.
+    pub(super) port: u16,
+}
+
+/// A file that two copies take turns in: one is whole whenever this process ends.
+pub(super) struct Memory {
+    file: File,
+    number: u64,
+}
+
+impl Memory {
+    /// Waits for the end of who has it now, of which the kernel tells at once. Answers what was left.
+    pub(super) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<Left>)> {
+        // A lock that belongs to a process: both have the same open file.
+        let whole = libc::flock {
+            l_type: libc::F_WRLCK as i16,
+            l_whence: libc::SEEK_SET as i16,
+            l_start: 0,
+            l_len: 0,
+            l_pid: 0,
+        };
+        fcntl(&file, FcntlArg::F_SETLKW(&whole))?;
+        Ok(Self::of(file))
+    }
+
+    fn of(file: OwnedFd) -> (Self, Vec<Left>) {
+        let file = File::from(file);
+        let newest = [0, HALF].into_iter().filter_map(|at| read(&file, at)).max_by_key(|(number, _)| *number);
+        let (number, left) = newest.unwrap_or_default();
+        (Self { file, number }, left)
+    }
+
+    /// From now on sessions are like this.
+    pub(super) fn write(&mut self, sessions: &[Left]) -> io::Result<()> {
+        let text = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
+        let number = self.number + 1;
+        let at = if number.is_multiple_of(2) { 0 } else { HALF };
+        self.file.write_all_at(&[0; 8], at)?;
+        self.file.write_all_at(&text, at + HEAD as u64)?;
+        let head = [number, text.len() as u64, FORM].map(u64::to_ne_bytes);
+        self.file.write_all_at(&head.concat(), at)?;
+        self.number = number;
+        Ok(())
+    }
+}
+
+fn read(file: &File, at: u64) -> Option<(u64, Vec<Left>)> {
+    let mut head = [0; HEAD];
+    file.read_exact_at(&mut head, at).ok()?;
+    let word = |at: usize| head[at..at + 8].try_into().map(u64::from_ne_bytes).ok();
+    word(16).filter(|form| *form == FORM)?;
+    let (number, length) = (word(0).filter(|number| *number != 0)?, word(8)?);
+    let mut text = vec![0; usize::try_from(length).ok().filter(|length| *length < HALF as usize)?];
+    file.read_exact_at(&mut text, at + HEAD as u64).ok()?;
+    Some((number, postcard::from_bytes(&text).ok()?))
+}
+
+/// Both ends of a stream in which descriptors lie: they stay open while it is.
+pub(super) struct Deposit {
+    pub(super) inlet: OwnedFd,
+    pub(super) outlet: OwnedFd,
+}
+
+impl Deposit {
+    /// Takes out everything that lies there.
+    pub(super) fn take(&self) -> Vec<OwnedFd> {
+        let batch = || os::take_descriptors(&self.outlet).ok().filter(|batch| !batch.is_empty());
+        std::iter::from_fn(batch).flatten().collect()
+    }
+
+    /// Has these lie there and no others.
+    pub(super) fn replace<'s>(&self, sockets: impl Iterator<Item = BorrowedFd<'s>>) -> io::Result<()> {
+        drop(self.take());
+        let sockets: Vec<_> = sockets.collect();
+        sockets
+            .chunks(SOCKETS_PER_MESSAGE)
+            .try_for_each(|batch| os::put_descriptors(self.inlet.as_fd(), batch))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    #[test]
+    fn a_successor_finds_the_last_whole_copy() {
+        let path = tempfile::NamedTempFile::new().unwrap();
+        let open = || OwnedFd::from(path.reopen().unwrap());
+        let config = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&config, "bfd_instance a {\n neighbor_ip 10.0.0.2\n}\n").unwrap();
+        let model = vrrpd_config::read(&vrrpd_config::Request::offline(config.path())).model.unwrap();
+        let left = |port| vec![Left { session: Session::new(model.bfd_instances[0].clone(), 7, 1), port }];
+        let found = || Memory::of(open()).1.iter().map(|left| left.port).collect::<Vec<_>>();
+        assert_eq!(found(), [0; 0]);
+        let (mut memory, _) = Memory::of(open());
+        for port in 1..5 {
+            memory.write(&left(port)).unwrap();
+            assert_eq!(found(), [port]);
+        }
+        // The next copy is under way when the process ends.
+        memory.file.write_all_at(&[0; 8], HALF).unwrap();
+        memory.file.write_all_at(&[0xff; 9], HALF + HEAD as u64).unwrap();
+        assert_eq!(found(), [4]);
+    }
+
+    #[test]
+    fn sockets_outlive_who_opened_them() {
+        let (inlet, outlet) = UnixStream::pair().unwrap();
+        outlet.set_nonblocking(true).unwrap();
+        let deposit = Deposit { inlet: inlet.into(), outlet: outlet.into() };
+        assert!(deposit.take().is_empty());
+        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        let address = socket.local_addr().unwrap();
+        for _ in 0..3 {
+            deposit.replace([socket.as_fd()].into_iter()).unwrap();
+        }
+        drop(socket);
+        let found: Vec<_> = deposit.take().into_iter().map(std::net::UdpSocket::from).collect();
+        assert_eq!(found.iter().map(|socket| socket.local_addr().unwrap()).collect::<Vec<_>>(), [address]);
+        // Sessions in many VRFs need more receivers than fit in one message.
+        deposit.replace([found[0].as_fd(); 20].into_iter()).unwrap();
+        assert_eq!(deposit.take().len(), 20);
+    }
+}

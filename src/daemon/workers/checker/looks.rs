@@ -1,0 +1,144 @@
+//! Looks at real servers that are under way. Most of them only open a connection; those take no task each.
+
+use std::collections::HashMap;
+use std::future::pending;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::{AbortHandle, Id, JoinSet};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind, Target};
+use vrrpd_sys::checker::{self, Means, begin_connection, judge_connection};
+use vrrpd_sys::kernel::{self, Connections};
+
+/// What a look has found.
+pub(super) type Found = (CheckId, Outcome);
+
+/// All of them.
+pub(super) struct Looks {
+    connections: Connections<Duration>,
+    others: JoinSet<Outcome>,
+    running: HashMap<CheckId, AbortHandle>,
+    /// Of those that are wanted, which is which.
+    ids: HashMap<Id, CheckId>,
+    /// What was found at once.
+    found: Vec<Found>,
+}
+
+impl Looks {
+    /// None yet. Needs the runtime.
+    pub(super) fn new() -> io::Result<Self> {
+        let (others, running, ids) = (JoinSet::new(), HashMap::new(), HashMap::new());
+        Ok(Self { connections: Connections::new()?, others, running, ids, found: Vec::new() })
+    }
+
+    /// Begins one.
+    pub(super) fn begin(&mut self, id: CheckId, probe: &Arc<Probe>, means: &Means) {
+        if probe.kind == ProbeKind::Tcp {
+            let begun = self.connect(id, &probe.target, means);
+            self.found.extend(begun.err().map(|outcome| (id, outcome)));
+            return;
+        }
+        let (probe, means) = (probe.clone(), means.clone());
+        let look = async move { checker::look(&probe, &means).await };
+        let look = self.others.spawn(look);
+        self.ids.insert(look.id(), id);
+        self.running.insert(id, look);
+    }
+
+    fn connect(&mut self, id: CheckId, target: &Target, means: &Means) -> Result<(), Outcome> {
+        let socket = begin_connection(target, means)?;
+        let now = kernel::now();
+        self.connections.add(now, id.0, socket, now + target.timeout, target.timeout);
+        Ok(())
+    }
+
+    /// Nobody wants to know any more.
+    pub(super) fn cancel(&mut self, id: CheckId) {
+        self.connections.remove(id.0);
+        if let Some(look) = self.running.remove(&id) {
+            self.ids.remove(&look.id());
+            look.abort();
+        }
+    }
+
+    /// Nobody wants to know of any.
+    pub(super) fn end(&mut self) {
+        self.others.abort_all();
+    }
+
+    /// When to call [`Self::found`] at the latest.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.connections.deadline()
+    }
+
+    /// Until one has found something. Cancel-safe.
+    pub(super) async fn next(&mut self) {
+        if !self.found.is_empty() {
+            return;
+        }
+        loop {
+            let (task, outcome) = tokio::select! {
+                // An error would come again and again; time ends these looks as well.
+                Ok(()) = self.connections.ready() => return,
+                Some(ended) = self.others.join_next_with_id() => match ended {
+                    Ok((task, outcome)) => (task, outcome),
+                    // Without a result it would never be looked at again.
+                    Err(error) => (error.id(), Outcome::Unknown("the check broke off".to_owned())),
+                },
+                else => return pending().await,
+            };
+            // Nobody wants to know of one that was cancelled; there may be many.
+            if let Some(id) = self.ids.remove(&task) {
+                self.running.remove(&id);
+                return self.found.push((id, outcome));
+            }
+        }
+    }
+
+    /// What they have found by now.
+    pub(super) fn found(&mut self) -> Vec<Found> {
+        let mut found = std::mem::take(&mut self.found);
+        let connected = self.connections.ended(kernel::now()).into_iter();
+        found.extend(connected.map(|(id, timeout, how)| (CheckId(id), judge_connection(timeout, how))));
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::UdpSocket;
+
+    use vrrpd_model::config::TlsClient;
+    use vrrpd_sys::script::ScriptPermissions;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn those_that_were_cancelled_hold_up_nobody() {
+        let server = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let to = server.local_addr().unwrap();
+        let target = Target {
+            address: to.ip(),
+            port: to.port(),
+            source: None,
+            source_port: 0,
+            interface: None,
+            fwmark: 0,
+            timeout: Duration::from_millis(50),
+        };
+        let kind = ProbeKind::Udp { payload: Vec::new(), reply: None, min_reply: 0, max_reply: 0 };
+        let probe = Arc::new(Probe { target, kind });
+        let means = Means::new(ScriptPermissions::default(), TlsClient::default());
+        let mut looks = Looks::new().unwrap();
+        for id in 0..100 {
+            looks.begin(CheckId(id), &probe, &means);
+            looks.cancel(CheckId(id));
+        }
+        looks.begin(CheckId(7), &probe, &means);
+        looks.next().await;
+        assert_eq!(looks.found(), [(CheckId(7), Outcome::Passed { weight: None })]);
+        assert!(looks.running.is_empty() && looks.ids.is_empty());
+    }
+}

@@ -1,0 +1,139 @@
+//! Runs the notify scripts of real servers and quorums in the order that the queue decides.
+
+use std::collections::HashMap;
+use std::future::pending;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::task::{Id, JoinSet};
+use tracing::{info, warn};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::{Hook, HookId, HookQueue, HookSubject};
+use vrrpd_sys::kernel;
+use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
+
+/// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
+const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
+/// How often the time limits of scripts are checked at shutdown.
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The running and the waiting scripts.
+#[derive(Default)]
+pub(super) struct Scripts {
+    permissions: ScriptPermissions,
+    starter: Starter,
+    queue: HookQueue,
+    tasks: JoinSet<()>,
+    running: HashMap<Id, Running>,
+    is_stopping: bool,
+}
+
+struct Running {
+    id: HookId,
+    subject: HookSubject,
+    command_line: String,
+    group: Group,
+    started: Instant,
+}
+
+impl Scripts {
+    /// The decisions of a new configuration; scripts under way go on.
+    pub(super) fn set_permissions(&mut self, permissions: ScriptPermissions) {
+        self.permissions = permissions;
+    }
+
+    /// Queues a script, and starts it if the queue allows that.
+    pub(super) fn run(&mut self, hook: Hook) {
+        if let Some(replaced) = self.queue.push(hook) {
+            info!("Script {} reports an outdated state - not run", replaced.command.argv.join(" "));
+        }
+        self.start();
+    }
+
+    /// See [`HookQueue::await_down_scripts`].
+    pub(super) fn await_down_scripts(&mut self) {
+        self.queue.await_down_scripts(kernel::now());
+    }
+
+    fn start(&mut self) {
+        while let Some((id, Hook { subject, command, .. })) = self.queue.next(kernel::now()) {
+            let command_line = command.argv.join(" ");
+            let permission = match self.permissions.get(&command) {
+                Ok(permission) => permission.clone(),
+                Err(refusal) => {
+                    warn!("Script {command_line} {refusal} - not run");
+                    self.queue.ended(id);
+                    continue;
+                }
+            };
+            if self.is_stopping {
+                self.terminate_outdated(subject);
+            }
+            let (group, starter) = (Group::default(), self.starter.clone());
+            let (task_group, script) = (group.clone(), command_line.clone());
+            let args = command.argv.iter().skip(1).cloned().collect();
+            let task = self.tasks.spawn(async move {
+                match starter.start_retrying(task_group, permission, args, Vec::new()).await {
+                    // The exit status is not used.
+                    Ok(mut leader) => drop(leader.ended().await),
+                    Err(error) => warn!("Script {script} cannot be started: {error}"),
+                }
+            });
+            self.running
+                .insert(task.id(), Running { id, subject, command_line, group, started: kernel::now() });
+        }
+    }
+
+    /// A slow `quorum_up` must not finish after the final `quorum_down` and undo it.
+    fn terminate_outdated(&self, subject: HookSubject) {
+        for script in self.running.values().filter(|script| script.subject == subject) {
+            warn!("Script {} reports an outdated state at shutdown; terminating it", script.command_line);
+            script.group.end(Signal::SIGTERM);
+        }
+    }
+
+    /// Waits until another script can start, and starts it; forever while none runs. Cancel-safe.
+    pub(super) async fn next(&mut self) {
+        let deadline = self.queue.deadline();
+        let deadline = async {
+            match deadline {
+                Some(end) => tokio::time::sleep(end.since(kernel::now())).await,
+                None => pending().await,
+            }
+        };
+        let ended = tokio::select! {
+            Some(ended) = self.tasks.join_next_with_id() => ended,
+            () = deadline => return self.start(),
+        };
+        if let Some(script) = self.running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id)) {
+            self.queue.ended(script.id);
+        }
+        self.start();
+    }
+
+    /// Begins the shutdown. It must be called before the final scripts are queued, which may start at once.
+    pub(super) fn begin_stop(&mut self) {
+        self.is_stopping = true;
+    }
+
+    /// Runs all remaining scripts at shutdown, and calls `heartbeat` regularly meanwhile.
+    ///
+    /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
+    pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
+        let (stopped, limit) = (kernel::now(), child_wait_time.max(MIN_TIME_AT_STOP));
+        self.begin_stop();
+        self.queue.stop(stopped);
+        while !self.running.is_empty() || !self.queue.is_empty() {
+            heartbeat();
+            let _ = tokio::time::timeout(STOP_POLL_INTERVAL, self.next()).await;
+            let now = kernel::now();
+            let is_overdue = |_: &Id, script: &mut Running| now.since(script.started.max(stopped)) >= limit;
+            for (_, script) in self.running.extract_if(is_overdue) {
+                warn!("Script {} still runs after child_wait_time; killing it", script.command_line);
+                script.group.end(Signal::SIGKILL);
+                self.queue.ended(script.id);
+            }
+            self.start();
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! `lvs_sync_daemon`: another balancer hears of connections, so that they go on there.
+
+use tracing::{error, info};
+use vrrpd_model::config as model;
+use vrrpd_sys::kernel::{Fact, Ipvs, SyncDaemon, SyncRole};
+
+use super::sync_link::SyncLink;
+
+/// One end of it, and how that talks.
+type End = (SyncRole, SyncDaemon);
+
+/// The ends that run, and those that should. They are the kernel's, and go on when this process dies.
+#[derive(Debug, Default)]
+pub(super) struct Synchronisation {
+    settings: Option<model::SyncDaemon>,
+    /// The instance that decides about it is master.
+    is_master: bool,
+    /// `None` until the kernel was asked.
+    running: Option<Vec<End>>,
+    /// `net_namespace_ipvs`.
+    namespace: Option<String>,
+    /// The interface as it was at the last [`Self::settle`]; `None` if it did not exist.
+    link: Option<SyncLink>,
+    /// Running sync daemons were started by the previous checker process of this daemon, and need no restart. Those of an
+    /// earlier daemon may be bound to an interface that has been recreated since.
+    adopts: bool,
+    /// Said already.
+    complaint: String,
+}
+
+impl Synchronisation {
+    /// Creates the state without changing the kernel. `may_run` means that an earlier process may have left sync daemons
+    /// running, and `is_first` that this is the daemon's first checker process.
+    pub(super) fn new(is_master: bool, may_run: bool, is_first: bool) -> Self {
+        let running = if may_run { None } else { Some(Vec::new()) };
+        Self { is_master, running, adopts: !is_first, ..Self::default() }
+    }
+
+    /// Sets the network namespace that contains the interface.
+    pub(super) fn set_namespace(&mut self, namespace: Option<String>) {
+        self.namespace = namespace;
+    }
+
+    /// Whether the interface must be polled, because netlink events of its namespace are not received.
+    pub(super) fn needs_polling(&self) -> bool {
+        self.settings.is_some() && self.namespace.is_some()
+    }
+
+    /// Whether a link or address event is about the interface.
+    pub(super) fn is_affected_by(&self, fact: &Fact) -> bool {
+        let Some(settings) = &self.settings else { return false };
+        let index = match fact {
+            Fact::Link(link) if link.name == settings.interface => return true,
+            Fact::Link(link) => link.index,
+            Fact::LinkGone(index) => *index,
+            Fact::Address(address) | Fact::AddressGone(address) | Fact::AddressSwept(address) => {
+                address.interface
+            }
+        };
+        self.link.is_some_and(|link| link.index() == index)
+    }
+
+    /// Sets the configuration for the next [`Self::settle`].
+    pub(super) fn set(&mut self, settings: Option<model::SyncDaemon>) {
+        // Ask the kernel again: a killed daemon may have left sync daemons running, or `ipvsadm` may have stopped ours.
+        // With changed settings they are restarted anyway.
+        let is_unchanged = settings == self.settings;
+        if settings.is_some() && (is_unchanged || self.running.as_ref().is_some_and(Vec::is_empty)) {
+            self.running = None;
+        }
+        self.settings = settings;
+    }
+
+    /// Nobody knows which ends run.
+    pub(super) fn forget(&mut self) {
+        self.running = None;
+    }
+
+    /// The instance that decides about it is master now, or is not.
+    pub(super) fn follow(&mut self, is_master: bool) {
+        self.is_master = is_master;
+    }
+
+    /// Starts and ends what is not as it should be; answers whether all is well.
+    pub(super) fn settle(&mut self, ipvs: &mut Ipvs) -> bool {
+        let wanted = self.wanted();
+        let mut errors = Vec::new();
+        let is_stale = self.update_link();
+        let running = self.running.get_or_insert_with(|| known(ipvs, &wanted));
+        if let Some((_, daemon)) = running.iter().find(|end| wanted.contains(end))
+            && is_stale
+            && self.link.is_some()
+        {
+            info!("Restarting the IPVS sync daemon to bind it to the current interface {}", daemon.interface);
+        }
+        // First what ends, as keepalived does it.
+        running.retain(|end| {
+            let stays = !is_stale && wanted.contains(end);
+            stays || ipvs.stop_sync_daemon(end.0).map_err(|error| errors.push(error.to_string())).is_err()
+        });
+        for (role, daemon) in wanted {
+            if !running.iter().any(|(other, _)| *other == role) {
+                match ipvs.start_sync_daemon(role, &daemon) {
+                    Ok(()) => running.push((role, daemon)),
+                    Err(error) => errors.push(error.to_string()),
+                }
+            }
+        }
+        let complaint = errors.join("; ");
+        if complaint != self.complaint && !complaint.is_empty() {
+            error!("{complaint}");
+        }
+        self.complaint = complaint;
+        self.complaint.is_empty()
+    }
+
+    /// Looks up the interface again. Returns whether running sync daemons may be bound to an earlier state of it.
+    fn update_link(&mut self) -> bool {
+        let find = |settings: &model::SyncDaemon| {
+            SyncLink::find(self.namespace.as_deref(), &settings.interface, self.link)
+        };
+        let link = self.settings.as_ref().and_then(find);
+        let has_changed = std::mem::replace(&mut self.link, link) != link;
+        !std::mem::take(&mut self.adopts) && has_changed
+    }
+
+    /// One that follows an instance hears until that is master, and tells from then on; any other does both.
+    fn wanted(&self) -> Vec<End> {
+        let Some(settings) = &self.settings else { return Vec::new() };
+        let roles: &[SyncRole] = match (&settings.instance, self.is_master) {
+            (None, _) => &[SyncRole::Master, SyncRole::Backup],
+            (Some(_), true) => &[SyncRole::Master],
+            (Some(_), false) => &[SyncRole::Backup],
+        };
+        let daemon = SyncDaemon {
+            interface: settings.interface.clone(),
+            id: settings.id.unwrap_or(0),
+            max_length: settings.max_length.unwrap_or(0),
+            port: settings.port.unwrap_or(0),
+            ttl: settings.ttl.unwrap_or(0),
+            group: settings.group,
+        };
+        roles.iter().map(|role| (*role, daemon.clone())).collect()
+    }
+}
+
+/// The ends that run already. What the kernel chose is as it should be where nothing else is wanted.
+fn known(ipvs: &mut Ipvs, wanted: &[End]) -> Vec<End> {
+    let running = ipvs.sync_daemons().unwrap_or_default();
+    let known = |(role, daemon): End| {
+        let same = wanted.iter().find(|(other, wanted)| *other == role && daemon.is_as(wanted));
+        same.cloned().unwrap_or((role, daemon))
+    };
+    running.into_iter().map(known).collect()
+}

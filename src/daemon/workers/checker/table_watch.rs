@@ -1,0 +1,82 @@
+//! Whether the kernel's table is still there: `ipvsadm -C` empties it, and with its module it goes as a whole.
+
+use std::time::Duration;
+
+use tracing::warn;
+use vrrpd_model::units::{Backoff, Instant};
+use vrrpd_proto::balancer::{Balancer, Event, TableEntry};
+use vrrpd_sys::kernel::{self, Ipvs};
+
+use super::surroundings::Surroundings;
+use crate::daemon::ipc::vrrp::WorkerConfig;
+
+/// Looks now and then, more seldom while somebody empties the table again and again.
+pub(super) struct TableWatch {
+    next: Instant,
+    pauses: Backoff,
+    /// When a status request may read the whole table again.
+    next_refresh: Instant,
+}
+
+impl TableWatch {
+    /// The first look comes after a pause.
+    pub(super) fn new(now: Instant) -> Self {
+        let mut pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
+        Self { next: now + pauses.next_pause(), pauses, next_refresh: now }
+    }
+
+    /// When to look.
+    pub(super) fn deadline(&self) -> Instant {
+        self.next
+    }
+
+    /// Reads the table so that a status reports the kernel's state. Frequent requests for a large table reuse the last
+    /// result, which limits the reads to a tenth of the process's time.
+    pub(super) fn refresh(&mut self, ipvs: &mut Ipvs, balancer: &mut Balancer) {
+        let start = kernel::now();
+        if start < self.next_refresh {
+            return;
+        }
+        // An error means that the module was unloaded, which `look` detects and logs.
+        if let Ok(table) = ipvs.table() {
+            balancer.observe_table(&table);
+        }
+        self.next_refresh = start + 10 * kernel::now().since(start);
+    }
+
+    /// Asks for one virtual server, which costs the same however many there are. If it is gone, answers the table as it is.
+    ///
+    /// `open` opens it again when the module was unloaded, with the configuration to keep by.
+    ///
+    /// # Errors
+    /// Why there is no table any more.
+    pub(super) fn look(
+        &mut self,
+        now: Instant,
+        balancer: &Balancer,
+        (ipvs, surroundings): (&mut Ipvs, &mut Surroundings),
+        open: impl FnOnce() -> Result<(Ipvs, Vec<TableEntry>, WorkerConfig), String>,
+    ) -> Result<Option<Event>, String> {
+        let found = balancer.service_in_table().map_or(Ok(true), |service| ipvs.has(&service));
+        if matches!(found, Ok(true)) {
+            self.pauses.reset();
+        }
+        self.next = now + self.pauses.next_pause();
+        let table = match found {
+            Ok(true) => return Ok(None),
+            Ok(false) => ipvs.table().map_err(|error| error.to_string()),
+            Err(_) => open().map(|(opened, table, config)| {
+                warn!("IPVS was unloaded, and is there again");
+                *ipvs = opened;
+                surroundings.begin_again(&config.model, ipvs);
+                table
+            }),
+        };
+        if table.is_err() {
+            // Nobody else empties it.
+            self.pauses.reset();
+            self.next = now + self.pauses.next_pause();
+        }
+        table.map(|table| Some(Event::Table(table)))
+    }
+}

@@ -1,0 +1,74 @@
+//! Serves status requests inside the supervisor while the control process cannot be forked.
+//!
+//! The supervisor is privileged, so this server reads only requests from root and from the daemon's own user, on the local
+//! socket. It exits as soon as it is idle, and the next request tries to fork the control process again.
+
+use std::io;
+use std::os::fd::BorrowedFd;
+use std::os::unix::net::UnixStream;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::net::UnixListener;
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::sleep;
+use vrrpd_control as control;
+use vrrpd_control::Service;
+
+use super::worker::{begin, follow};
+use crate::daemon::ipc::channel::{self, Receiver, Sender};
+use crate::daemon::ipc::control::{News, Question, Start};
+
+/// The server exits after this time without a connection.
+const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
+/// A long-lived connection (`vrrpd watch`) must not keep other users, metrics, SNMP and D-Bus unserved indefinitely.
+const MAX_LIFETIME: Duration = Duration::from_secs(30);
+
+/// The server, with the supervisor's end of the channel that a control process would use.
+pub(in crate::daemon) struct EmbeddedServer {
+    news: Sender<News>,
+    questions: Receiver<Question>,
+    server: Pin<Box<dyn Future<Output = ()>>>,
+}
+
+impl EmbeddedServer {
+    /// Prepares to serve `listener`. The server runs while [`Self::next`] is awaited. `refusal` is sent to other users.
+    pub(in crate::daemon) fn new(
+        listener: BorrowedFd<'_>,
+        start: Start,
+        refusal: String,
+    ) -> io::Result<Self> {
+        let listener = UnixListener::from_std(listener.try_clone_to_owned()?.into())?;
+        let (ours, theirs) = UnixStream::pair()?;
+        let (questions, news) = channel::open(ours)?;
+        let (mut incoming, mut outgoing) = channel::open(theirs)?;
+        let serve = async move {
+            let service = Rc::new(Service::default());
+            begin(&service, start);
+            spawn_local(control::serve_privileged(service.clone(), listener, refusal));
+            tokio::select! {
+                _ = follow(&service, None, &mut incoming, &mut outgoing) => {}
+                () = service.unused_for(IDLE_TIMEOUT) => {}
+                () = sleep(MAX_LIFETIME) => {}
+            }
+        };
+        Ok(Self { news, questions, server: Box::pin(async { LocalSet::new().run_until(serve).await }) })
+    }
+
+    pub(in crate::daemon) fn send(&mut self, news: &News) {
+        // The channel fails only when the server has exited, which `next` reports.
+        drop(self.news.send(news));
+    }
+
+    /// Runs the server until it needs data from a worker. `None` means that it has exited and must be dropped. Cancel-safe.
+    pub(in crate::daemon) async fn next(&mut self) -> Option<Question> {
+        loop {
+            tokio::select! {
+                () = &mut self.server => return None,
+                question = self.questions.next() => return question.ok().flatten(),
+                flushed = self.news.flush(), if self.news.is_waiting() => flushed.ok()?,
+            }
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Its loop: takes down what the supervisor tells, asks when somebody wants to know more, and ends when nobody does.
+
+use std::future::pending;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+use std::time::Duration;
+
+use nix::unistd::{Gid, Uid, User, geteuid, setgid, setgroups, setuid};
+use tokio::net::{TcpListener, UnixListener};
+use tokio::task::{LocalSet, spawn_local};
+use tracing::{debug, warn};
+use vrrpd_control as control;
+use vrrpd_control::Service;
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::os;
+
+use super::bus::Bus;
+use super::looks::InstanceLooks;
+use super::master_agent::MasterAgent;
+use super::pools::PoolLook;
+use crate::cli::ProgramName;
+use crate::daemon::ipc::channel::{self, Receiver, Sender};
+use crate::daemon::ipc::control::{News, Peer, Question, Start};
+use crate::daemon::process::doing::Doing;
+use crate::daemon::process::role;
+use crate::daemon::process::run::run_child;
+
+/// It ends when nobody has been connected for this long: a little more than the minute in which Prometheus comes again.
+const IDLE: Duration = Duration::from_secs(70);
+
+/// Who it runs as, the first whom this host knows.
+const USERS: [&str; 2] = ["vrrpd", "nobody"];
+
+/// Answers until nobody asks any more. In its standard output lie the sockets on which it listens.
+pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
+    run_child("control process", name, log, async |_log| {
+        give_up_privileges(somebody_known)?;
+        LocalSet::new().run_until(work()).await
+    })
+}
+
+/// Who reads what strangers send must not be able to do anything else.
+pub(in crate::daemon) fn give_up_privileges(somebody_else: fn() -> (Uid, Gid)) -> io::Result<()> {
+    if geteuid().is_root()
+        && let Err(error) = become_somebody_else(somebody_else())
+    {
+        // So it is in some containers. Without capabilities it can do little more than read what is root's.
+        debug!("the control process stays with its user: {error}");
+    }
+    // What is in effect must be permitted, so it goes first.
+    for set in [caps::CapSet::Effective, caps::CapSet::Permitted] {
+        caps::clear(None, set).map_err(io::Error::other)?;
+    }
+    Ok(nix::sys::prctl::set_no_new_privs()?)
+}
+
+/// Nobody, without asking for the name: a directory service may be behind the network that has just failed.
+pub(in crate::daemon) fn nobody() -> (Uid, Gid) {
+    (Uid::from_raw(65_534), Gid::from_raw(65_534))
+}
+
+fn somebody_known() -> (Uid, Gid) {
+    let known = USERS.into_iter().find_map(|name| User::from_name(name).ok().flatten());
+    known.map_or_else(nobody, |user| (user.uid, user.gid))
+}
+
+fn become_somebody_else((uid, gid): (Uid, Gid)) -> nix::Result<()> {
+    setgroups(&[])?;
+    setgid(gid)?;
+    setuid(uid)
+}
+
+async fn work() -> io::Result<()> {
+    let (mut news, mut questions) = channel::open::<News, Question>(role::supervisor()?)?;
+    let Some(News::Start(start)) = news.next().await.doing("hear the supervisor")? else { return Ok(()) };
+    let service = Rc::new(Service::default());
+    let mut sockets = os::take_descriptors(io::stdout())?.into_iter();
+    if start.is_local {
+        let listener = UnixListener::from_std(sockets.next().ok_or(io::ErrorKind::InvalidData)?.into())?;
+        spawn_local(control::serve(service.clone(), listener));
+    }
+    for socket in sockets {
+        let listener = TcpListener::from_std(socket.into())?;
+        spawn_local(control::serve_remote(service.clone(), listener));
+    }
+    // Before anybody is answered.
+    begin(&service, start);
+    let agent = service.update(|board| board.has_objects()).then(|| MasterAgent::begin(service.clone()));
+    follow(&service, agent, &mut news, &mut questions).await
+}
+
+pub(super) fn begin(service: &Service, start: Start) {
+    let Start { description, history, daemon, bfd_problems, .. } = start;
+    set_clock(service);
+    service.describe(description);
+    service.update(|board| {
+        history.forgotten().for_each(|(change, times)| board.count(&change, times));
+        history.changes().for_each(|change| drop(board.change(&change)));
+        board.note_daemon(daemon);
+        board.set_bfd_problems(bfd_problems);
+    });
+    drop(history);
+    os::give_memory_back();
+}
+
+pub(super) async fn follow(
+    service: &Rc<Service>,
+    agent: Option<MasterAgent>,
+    news: &mut Receiver<News>,
+    questions: &mut Sender<Question>,
+) -> io::Result<()> {
+    let mut looks = InstanceLooks::default();
+    let mut pools = PoolLook::default();
+    let mut bus = Bus::serve(service);
+    loop {
+        let always_answers = service.update(|board| board.always_answers());
+        let news = tokio::select! {
+            biased;
+            news = news.next() => news.doing("hear the supervisor")?,
+            () = service.wanted() => {
+                let count = service.update(|board| board.instances_described());
+                looks.begin(count).iter().for_each(|question| ask(questions, question));
+                if service.update(|board| board.balances()) {
+                    pools.begin().iter().for_each(|question| ask(questions, question));
+                }
+                continue;
+            }
+            sought = service.sought() => {
+                looks.seek(sought).iter().for_each(|question| ask(questions, question));
+                continue;
+            }
+            () = wants_connection(agent.as_ref()) => {
+                ask(questions, &Question::Connect(Peer::MasterAgent));
+                continue;
+            }
+            question = bus.asks() => {
+                ask(questions, &question);
+                continue;
+            }
+            _ = questions.flush(), if questions.is_waiting() => continue,
+            // Who comes from now on finds the supervisor at the door.
+            () = service.unused_for(IDLE), if !always_answers => return Ok(()),
+        };
+        set_clock(service);
+        match news {
+            None => return Ok(()),
+            Some(News::Start(_)) => warn!("told to start while running"),
+            Some(News::Configuration(description)) => {
+                service.describe(description);
+                os::give_memory_back();
+            }
+            Some(News::Daemon(daemon)) => service.update(|board| board.note_daemon(daemon)),
+            Some(News::Changes(changes)) => changes.iter().for_each(|changed| service.changed(changed)),
+            Some(News::Rejections(rejections)) => {
+                rejections.into_iter().for_each(|rejection| service.rejected(rejection));
+            }
+            Some(News::Servers(part)) => {
+                pools.note(part, service).iter().for_each(|question| ask(questions, question));
+            }
+            Some(News::BfdProblems(problems)) => service.update(|board| board.set_bfd_problems(problems)),
+            Some(News::Turns(turns)) => turns.iter().for_each(|turn| service.turned(turn)),
+            Some(News::Connection(peer, made)) => {
+                let socket = made.and_then(|()| socket_from_supervisor().map_err(|error| error.to_string()));
+                match (peer, &agent) {
+                    (Peer::MessageBus, _) => bus.connected(socket),
+                    (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),
+                    (Peer::MasterAgent, None) => {
+                        warn!("nobody has asked for a connection to the master agent");
+                    }
+                }
+            }
+            Some(News::ServersRemoved(last_status)) => service.servers_removed(last_status),
+            Some(News::Invalidate) => service.invalidate(),
+            Some(News::End) => {
+                service.end();
+                tokio::join!(bus.finish(), async {
+                    if let Some(agent) = agent {
+                        agent.finish().await;
+                    }
+                });
+                return Ok(());
+            }
+            Some(News::Instances(slice)) => {
+                looks.note(slice, service).iter().for_each(|question| ask(questions, question));
+            }
+        }
+    }
+}
+
+async fn wants_connection(agent: Option<&MasterAgent>) {
+    match agent {
+        Some(agent) => agent.wants_connection().await,
+        None => pending().await,
+    }
+}
+
+fn socket_from_supervisor() -> io::Result<OwnedFd> {
+    let socket = os::take_descriptors(io::stdout())?.pop();
+    socket.ok_or_else(|| io::ErrorKind::NotConnected.into())
+}
+
+/// The wall clock may have been set.
+fn set_clock(service: &Service) {
+    let since_boot = kernel::now().since(vrrpd_model::units::Instant::ZERO);
+    service.update(|board| board.set_clock(kernel::unix_time().saturating_sub(since_boot)));
+}
+
+fn ask(questions: &mut Sender<Question>, question: &Question) {
+    if let Err(error) = questions.send(question) {
+        warn!("the supervisor does not hear us: {error}");
+    }
+}

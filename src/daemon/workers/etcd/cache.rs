@@ -1,0 +1,89 @@
+//! What the etcd client processes have reported. They are short-lived, so the VRRP worker keeps it and passes it on.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use tracing::{info, warn};
+use vrrpd_model::config::{LeaseStore, VrrpTakeover};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::ToStore;
+use vrrpd_proto::takeover::lease::Question;
+
+use crate::daemon::ipc::etcd::{HostAddresses, MAX_ADDRESSES, Request};
+
+/// The same warning is logged at most once in this time.
+const WARNING_INTERVAL: Duration = Duration::from_secs(600);
+
+/// Addresses of etcd hosts, accepted passwords and recent warnings.
+#[derive(Default)]
+pub(in crate::daemon) struct StoreCache {
+    addresses: HostAddresses,
+    /// `addresses` has changed since it was saved.
+    is_unsaved: bool,
+    /// By takeover name, with the settings under which etcd accepted the password.
+    passwords: FxHashMap<String, (Arc<LeaseStore>, String)>,
+    warnings: FxHashMap<String, Instant>,
+}
+
+impl StoreCache {
+    /// Returns the message that asks a client process for `query`.
+    pub(in crate::daemon) fn request(&self, query: ToStore) -> Request {
+        let is_used = |name: &String| query.store.hosts.iter().any(|host| host.name == *name);
+        let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
+        let addresses = addresses.map(|(name, addresses)| (name.clone(), addresses.clone())).collect();
+        // A probe must fail if the password file is wrong, because the next worker has nothing else.
+        let is_probe = matches!(query.question, Question::Probe(_));
+        let accepted =
+            self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.store && !is_probe);
+        Request { addresses, previous_password: accepted.map(|(_, password)| password.clone()), query }
+    }
+
+    /// Returns the addresses of the host names that `takeovers` use, if any address has changed since the last call.
+    pub(in crate::daemon) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<HostAddresses> {
+        if !std::mem::take(&mut self.is_unsaved) {
+            return None;
+        }
+        let stores = || takeovers.iter().filter_map(|takeover| takeover.lease.as_ref());
+        self.addresses
+            .retain(|name, _| stores().flat_map(|store| &store.hosts).any(|host| host.name == *name));
+        Some(self.addresses.clone())
+    }
+
+    /// Starts with the addresses that the previous worker knew.
+    pub(in crate::daemon) fn restore(&mut self, addresses: HostAddresses) {
+        self.addresses = addresses;
+    }
+
+    pub(in crate::daemon) fn record_addresses(
+        &mut self,
+        takeover: &str,
+        name: String,
+        mut addresses: Vec<IpAddr>,
+    ) {
+        addresses.truncate(MAX_ADDRESSES);
+        let list: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+        info!("({takeover}) The etcd host {name} resolves to {}", list.join(", "));
+        self.addresses.insert(name, addresses);
+        self.is_unsaved = true;
+    }
+
+    pub(in crate::daemon) fn record_password(
+        &mut self,
+        takeover: &str,
+        store: &Arc<LeaseStore>,
+        password: String,
+    ) {
+        self.passwords.insert(takeover.to_owned(), (store.clone(), password));
+    }
+
+    /// Logs a warning of a client process, unless it was logged recently.
+    pub(in crate::daemon) fn warn(&mut self, now: Instant, takeover: &str, text: &str) {
+        self.warnings.retain(|_, logged| now.since(*logged) < WARNING_INTERVAL);
+        self.warnings.entry(format!("({takeover}) {text}")).or_insert_with_key(|line| {
+            warn!("{line}");
+            now
+        });
+    }
+}

@@ -1,0 +1,300 @@
+//! Sends HTTP requests to etcd, trying one endpoint after another until one of them responds.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use vrrpd_model::config::{HostPort, LeaseStore};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::takeover::lease::etcd::{self, Reply};
+use vrrpd_proto::takeover::lease::{Timeouts, login};
+use vrrpd_sys::checker::{Verified, http_answer};
+use vrrpd_sys::kernel;
+
+use super::resolver::Resolver;
+use crate::daemon::ipc::etcd::{HostAddresses, Report};
+
+/// Connect timeout for the first attempt at each endpoint, so that a dead host costs little.
+const FAST_CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
+/// Longest wait for new addresses when all known ones have failed. They may work again at any moment.
+const LOOKUP_GRACE: Duration = Duration::from_millis(100);
+/// Limit on the size of a response. The expected ones have a few hundred bytes.
+const MAX_RESPONSE: usize = 64 * 1024;
+
+/// One address of an etcd member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Endpoint {
+    address: SocketAddr,
+    /// The configured host name, if any, without a trailing dot.
+    name: Option<String>,
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(f, "{name} ({})", self.address),
+            None => self.address.fmt(f),
+        }
+    }
+}
+
+/// Why an attempt at one endpoint failed.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Connection(#[from] io::Error),
+    /// One side did not accept the other's certificate or TLS version.
+    #[error("{0}")]
+    Tls(String),
+    #[error("{0}")]
+    Response(String),
+}
+
+/// The endpoints of one etcd cluster.
+pub(super) struct Transport {
+    store: Arc<LeaseStore>,
+    tls: Option<Verified>,
+    resolver: Resolver,
+    /// The first one is tried next. It moves to the back when it fails.
+    endpoints: VecDeque<Endpoint>,
+    /// The cluster ID of the first response.
+    cluster: Value,
+    timeouts: Timeouts,
+    /// When the current query times out.
+    deadline: Instant,
+    /// The current query is a renewal, which must never be blocked by a lookup.
+    is_renewal: bool,
+    /// The latest request failed, and TLS was the cause at one endpoint or more.
+    has_tls_error: bool,
+}
+
+impl Transport {
+    pub(super) fn new(store: Arc<LeaseStore>, tls: Option<Verified>, resolver: Resolver) -> Self {
+        Self {
+            timeouts: Timeouts::for_ttl(store.ttl),
+            store,
+            tls,
+            resolver,
+            endpoints: VecDeque::new(),
+            cluster: Value::Null,
+            deadline: Instant::ZERO,
+            is_renewal: false,
+            has_tls_error: false,
+        }
+    }
+
+    /// Starts a query. Its requests share one deadline.
+    pub(super) fn begin(
+        &mut self,
+        store: &Arc<LeaseStore>,
+        known: &HostAddresses,
+        timeouts: Timeouts,
+        is_renewal: bool,
+    ) {
+        // Only the configuration can name another cluster. A changed DNS record cannot.
+        if (&store.servers, &store.hosts) != (&self.store.servers, &self.store.hosts) {
+            self.cluster = Value::Null;
+        }
+        self.store = store.clone();
+        (self.timeouts, self.deadline) = (timeouts, kernel::now() + timeouts.total());
+        self.is_renewal = is_renewal;
+        self.resolver.configure(&store.hosts, known);
+        self.resolver.refresh();
+    }
+
+    /// Whether the latest request failed because of TLS.
+    pub(super) fn has_tls_error(&self) -> bool {
+        self.has_tls_error
+    }
+
+    /// Whether a host name lookup is in progress.
+    pub(super) fn is_resolving(&self) -> bool {
+        self.resolver.is_busy()
+    }
+
+    /// Returns the results of lookups that the worker has not been sent yet.
+    pub(super) fn take_reports(&mut self) -> Vec<Report> {
+        self.resolver.collect(Duration::ZERO);
+        self.resolver.take_reports()
+    }
+
+    /// Sends a request and returns the first valid response. Each endpoint gets two attempts, if the deadline allows.
+    pub(super) fn post(&mut self, path: &str, body: &str, token: Option<&str>) -> Result<Reply, String> {
+        self.has_tls_error = false;
+        self.resolver.collect(Duration::ZERO);
+        self.update_endpoints();
+        let mut error: Option<(Endpoint, Failure)> = None;
+        let mut attempts = 0;
+        while let Some(endpoint) = self.next_endpoint(&mut attempts) {
+            let is_first_round = attempts <= self.endpoints.len();
+            let failure = match self.attempt(&endpoint, is_first_round, path, body, token) {
+                Ok(reply) => {
+                    self.has_tls_error = false;
+                    return Ok(reply);
+                }
+                Err(failure) => failure,
+            };
+            self.has_tls_error |= matches!(failure, Failure::Tls(_));
+            // The error of a member that responded says more than that of one that is down.
+            let is_down = |failure: &Failure| matches!(failure, Failure::Connection(_));
+            if !is_down(&failure) || error.as_ref().is_none_or(|(_, earlier)| is_down(earlier)) {
+                error = Some((endpoint, failure));
+            }
+            self.endpoints.rotate_left(1);
+            self.resolver.retry(false);
+            if self.resolver.collect(Duration::ZERO) {
+                self.update_endpoints();
+                attempts = 0;
+            }
+        }
+        let error = error.map(|(endpoint, failure)| format!("{endpoint}: {failure}"));
+        let causes: Vec<String> = error.into_iter().chain(self.resolver.error()).collect();
+        Err(if causes.is_empty() { "timed out".to_owned() } else { causes.join("; ") })
+    }
+
+    /// Returns the endpoint for the next attempt and counts it. When all have failed, waits for a lookup to find others.
+    fn next_endpoint(&mut self, attempts: &mut usize) -> Option<Endpoint> {
+        let remaining = self.deadline.since(kernel::now());
+        if remaining.is_zero() {
+            return None;
+        }
+        if *attempts >= 2 * self.endpoints.len() {
+            self.resolver.retry(!self.is_renewal || self.endpoints.is_empty());
+            let wait = if self.endpoints.is_empty() { remaining } else { remaining.min(LOOKUP_GRACE) };
+            if !self.resolver.collect(wait) {
+                return None;
+            }
+            self.update_endpoints();
+            *attempts = 0;
+        }
+        *attempts += 1;
+        self.endpoints.front().cloned()
+    }
+
+    /// Follows the configuration and the resolver. Endpoints that remain keep their order, so the one in use stays first.
+    fn update_endpoints(&mut self) {
+        let mut current: Vec<_> =
+            self.store.servers.iter().map(|address| Endpoint { address: *address, name: None }).collect();
+        for HostPort { name, port } in &self.store.hosts {
+            current.extend(self.resolver.addresses(name).iter().map(|ip| Endpoint {
+                address: SocketAddr::new(*ip, *port),
+                name: Some(name.trim_end_matches('.').to_owned()),
+            }));
+        }
+        self.endpoints.retain(|endpoint| current.contains(endpoint));
+        for endpoint in current {
+            if !self.endpoints.contains(&endpoint) {
+                self.endpoints.push_back(endpoint);
+            }
+        }
+    }
+
+    /// Sends the request to one endpoint. It uses HTTP/1.0, so the response ends with the connection.
+    fn attempt(
+        &mut self,
+        Endpoint { address, name }: &Endpoint,
+        is_first_round: bool,
+        path: &str,
+        body: &str,
+        token: Option<&str>,
+    ) -> Result<Reply, Failure> {
+        let timeout = match path {
+            // Verifying a password is expensive, and a retry would only add to etcd's load.
+            login::PATH => self.timeouts.total(),
+            _ if etcd::is_write(path) => self.timeouts.write(),
+            _ => self.timeouts.read(),
+        };
+        let connect_timeout = if is_first_round { FAST_CONNECT_TIMEOUT } else { self.timeouts.read() };
+        let mut connection =
+            Connection::open(*address, connect_timeout, self.deadline.min(kernel::now() + timeout))?;
+        let host =
+            name.as_ref().map_or_else(|| address.to_string(), |name| format!("{name}:{}", address.port()));
+        let token = token.map(|token| format!("Authorization: {token}\r\n")).unwrap_or_default();
+        // Without `Accept`, etcd 3.4 attributes the request to the CommonName of its own certificate.
+        let request = format!(
+            "POST {path} HTTP/1.0\r\nHost: {host}\r\nAccept: application/json\r\nContent-Type: application/json\r\n\
+             {token}Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let response = match &self.tls {
+            Some(tls) => {
+                let server = name.clone().unwrap_or_else(|| address.ip().to_string());
+                connection.request_over_tls(tls, &server, request.as_bytes())?
+            }
+            None => connection.request(request.as_bytes())?,
+        };
+        let (status, page) =
+            http_answer(&response).ok_or_else(|| Failure::Response("the response is not HTTP".to_owned()))?;
+        // A streaming response can contain several JSON values. The first one answers the request.
+        let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);
+        let text = || Value::String(String::from_utf8_lossy(page).into_owned());
+        let body = first.filter(Value::is_object).unwrap_or_else(text);
+        etcd::check_response((status, body), &mut self.cluster).map_err(Failure::Response)
+    }
+}
+
+/// A TCP connection with a deadline and a limit on the bytes received.
+struct Connection {
+    stream: TcpStream,
+    deadline: Instant,
+    received: usize,
+}
+
+impl Connection {
+    fn open(address: SocketAddr, connect_timeout: Duration, deadline: Instant) -> io::Result<Self> {
+        let remaining = remaining(deadline)?;
+        let stream = TcpStream::connect_timeout(&address, connect_timeout.min(remaining))?;
+        stream.set_nodelay(true)?;
+        stream.set_write_timeout(Some(remaining))?;
+        Ok(Self { stream, deadline, received: 0 })
+    }
+
+    fn request(&mut self, request: &[u8]) -> io::Result<Vec<u8>> {
+        let mut response = self.exchange(request)?;
+        loop {
+            let more = self.exchange(&[])?;
+            if more.is_empty() {
+                return Ok(response);
+            }
+            response.extend(more);
+        }
+    }
+
+    fn request_over_tls(&mut self, tls: &Verified, server: &str, request: &[u8]) -> Result<Vec<u8>, Failure> {
+        let mut is_broken = false;
+        let response =
+            tls.ask(server, request, &mut |bytes| self.exchange(bytes).inspect_err(|_| is_broken = true));
+        response.map_err(|error| if is_broken { io::Error::other(error).into() } else { Failure::Tls(error) })
+    }
+
+    /// Sends `bytes` and returns the next bytes received, or none if the server has closed the connection.
+    fn exchange(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
+        self.stream.write_all(bytes)?;
+        if self.received > MAX_RESPONSE {
+            return Err(io::Error::other("the response is too long"));
+        }
+        self.stream.set_read_timeout(Some(remaining(self.deadline)?))?;
+        let mut part = vec![0; 4096];
+        let count = self.stream.read(&mut part).map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => io::ErrorKind::TimedOut.into(),
+            _ => error,
+        })?;
+        part.truncate(count);
+        self.received += count;
+        Ok(part)
+    }
+}
+
+fn remaining(deadline: Instant) -> io::Result<Duration> {
+    Some(deadline.since(kernel::now()))
+        .filter(|time| !time.is_zero())
+        .ok_or_else(|| io::ErrorKind::TimedOut.into())
+}
+
+#[cfg(test)]
+#[path = "transport_tests.rs"]
+pub(super) mod tests;

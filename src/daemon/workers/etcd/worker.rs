@@ -1,0 +1,101 @@
+//! The main loop of the etcd client process. It handles one query at a time and may block, so it needs no async runtime.
+
+use std::io;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::time::Duration;
+
+use nix::poll::{PollFd, PollFlags, poll};
+use vrrpd_proto::takeover::lease::{Answer, Finding, Question};
+use vrrpd_sys::kernel;
+
+use super::client::Client;
+use super::resolver::Resolver;
+use super::secrets::{Secrets, Watched};
+use super::transport::Transport;
+use crate::cli::exit;
+use crate::daemon::ipc::channel;
+use crate::daemon::ipc::etcd::{Report, Request};
+use crate::daemon::process::role;
+use crate::daemon::workers::control::{give_up_privileges, nobody};
+
+/// The process exits after this time without a query. Every probe thus gets a new process, which reads the files, logs in and
+/// learns the cluster ID again, as it would in a failover.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long an idle process waits for its host name lookups, whose results its successors need.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
+/// How often it checks for these results, in milliseconds.
+const LOOKUP_POLL_INTERVAL: u8 = 100;
+/// Time until unreadable files are read again, if renewals fail because of them.
+const URGENT_REREAD_INTERVAL: Duration = Duration::from_secs(1);
+/// Time until unreadable files are read again otherwise. Each attempt takes a new process.
+const REREAD_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Runs queries until the process is idle. Termination signals stay blocked, so that the worker can still return its lease.
+pub(in crate::daemon) fn run() -> u8 {
+    match work() {
+        Ok(()) => exit::OK,
+        Err(_) => exit::FATAL,
+    }
+}
+
+fn work() -> io::Result<()> {
+    let mut worker = role::supervisor()?;
+    worker.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    // A read error means that the worker has exited or has no further query.
+    let Ok(mut request) = channel::read::<Request>(&mut worker) else { return Ok(()) };
+    let (began, store) = (kernel::now(), request.query.store.clone());
+    let mut files = Watched::new(&store.access, began);
+    let secrets = Secrets::read(&store.access);
+    give_up_privileges(nobody)?;
+    let mut client = secrets.map(|Secrets { tls, credentials }| {
+        Client::new(
+            Transport::new(store, tls, Resolver::new()),
+            credentials,
+            request.previous_password.take(),
+        )
+    });
+    loop {
+        let sent = kernel::now();
+        let (finding, token) = match &mut client {
+            Ok(client) => client.run(&request),
+            Err(error) => (Finding::Unknown(error.clone()), None),
+        };
+        let succeeded = !matches!(finding, Finding::Unknown(_));
+        if let Ok(client) = &mut client {
+            send_reports(client, &mut worker)?;
+        }
+        channel::write(&mut worker, &Report::Answer(Answer { to: request.query.id, sent, finding }, token))?;
+
+        let now = kernel::now();
+        let is_urgent = !succeeded && matches!(request.query.question, Question::Renew(_));
+        let interval = if is_urgent { URGENT_REREAD_INTERVAL } else { REREAD_INTERVAL };
+        let lacks_file = client.as_ref().map_or(true, Client::lacks_password);
+        let is_rejected = !succeeded && client.as_ref().is_ok_and(Client::is_rejected);
+        if files.are_old(now, succeeded, is_rejected) || (lacks_file && now.since(began) >= interval) {
+            // Only a new process has the privileges to read the files.
+            return Ok(());
+        }
+        if let Ok(client) = &mut client {
+            finish_lookups(client, &mut worker)?;
+        }
+        let Ok(next) = channel::read(&mut worker) else { return Ok(()) };
+        request = next;
+    }
+}
+
+fn send_reports(client: &mut Client, worker: &mut UnixStream) -> io::Result<()> {
+    client.take_reports().iter().try_for_each(|report| channel::write(worker, report))
+}
+
+/// Reports the lookups in progress as they finish. Returns as soon as the next query arrives.
+fn finish_lookups(client: &mut Client, worker: &mut UnixStream) -> io::Result<()> {
+    let deadline = kernel::now() + LOOKUP_TIMEOUT;
+    while client.is_resolving()
+        && kernel::now() < deadline
+        && poll(&mut [PollFd::new(worker.as_fd(), PollFlags::POLLIN)], LOOKUP_POLL_INTERVAL) == Ok(0)
+    {
+        send_reports(client, worker)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,7 @@
+//! The child processes of the daemon.
+
+pub(super) mod bfd;
+pub(super) mod checker;
+pub(super) mod control;
+pub(super) mod etcd;
+pub(super) mod vrrp;

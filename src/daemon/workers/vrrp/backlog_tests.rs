@@ -1,0 +1,327 @@
+//! The order in which work is done: in slices, in turns, and after rules that somebody waits for.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use vrrpd_model::config::{Prefix, Rule, RuleAction, VirtualAddress};
+use vrrpd_model::units::{Family, IfIndex, MacAddr, Priority};
+use vrrpd_proto::vrrp::{Notice, NoticeKind, Reason, State};
+
+use super::*;
+
+const ID: InstanceId = InstanceId(0);
+const PATIENCE_ENDS: Instant = Instant::from_nanos(1_000_000_000);
+
+fn addresses(count: u32) -> Arc<[InterfaceAddress]> {
+    let interface = IfIndex::new(1).unwrap();
+    let address = |n| VirtualAddress::plain(Prefix::host(IpAddr::V4(Ipv4Addr::from_bits(n))));
+    (0..count).map(|n| InterfaceAddress { interface, address: address(n) }).collect()
+}
+
+fn announcements(count: u32) -> Arc<[Announcement]> {
+    let announce = |placed: &InterfaceAddress| Announcement {
+        interface: placed.interface,
+        mac: MacAddr::BROADCAST,
+        address: placed.address.prefix.address(),
+    };
+    addresses(count).iter().map(announce).collect()
+}
+
+fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
+    std::iter::from_fn(|| {
+        Some(match backlog.next()? {
+            Slice::Block(_, addresses) => ("block", 0..addresses.len()),
+            Slice::Unblock(_, addresses) => ("unblock", 0..addresses.len()),
+            Slice::SweepFirewall => ("sweep", 0..0),
+            Slice::Add(_, _, range) => ("add", range),
+            Slice::Remove(_, _, range) => ("remove", range),
+            Slice::AddRouting(_, _, range) => ("route", range),
+            Slice::RemoveRouting(_, _, range) => ("unroute", range),
+            Slice::Announce(_, range) => ("announce", range),
+            Slice::RemoveInterface(_) | Slice::Notify(..) => ("whole", 0..0),
+        })
+    })
+    .collect()
+}
+
+#[test]
+fn orders_are_done_in_order_and_in_slices() {
+    let mut backlog = Backlog::default();
+    backlog.push(ID, Action::RemoveAddresses(addresses(1)));
+    backlog.push(ID, Action::AddAddresses(addresses(33)));
+    backlog.push(ID, Action::Announce { addresses: announcements(65), repeat: 2 });
+    let done = ranges(&mut backlog);
+    let expected = [
+        ("remove", 0..1),
+        ("add", 0..16),
+        ("announce", 0..16),
+        ("add", 16..32),
+        ("announce", 16..32),
+        ("add", 32..33),
+        ("announce", 32..65),
+        ("announce", 0..64),
+        ("announce", 64..65),
+    ];
+    assert_eq!(done, expected);
+    assert!(backlog.is_empty());
+}
+
+/// The next slices as whose they are, by the number of their addresses.
+fn sizes(backlog: &mut Backlog) -> Vec<usize> {
+    let size = |slice: Slice| match slice {
+        Slice::Add(_, of, _) | Slice::Remove(_, of, _) => of.len(),
+        Slice::Announce(of, _) => of.len(),
+        other => panic!("{other:?}"),
+    };
+    std::iter::from_fn(|| backlog.next().map(size)).collect()
+}
+
+#[test]
+fn an_instance_with_many_addresses_lets_the_others_go_first() {
+    let mut backlog = Backlog::default();
+    for (id, count) in [(ID, 40), (InstanceId(1), 1), (InstanceId(2), 20)] {
+        backlog.push(id, Action::AddAddresses(addresses(count)));
+        backlog.push(id, Action::Announce { addresses: announcements(count), repeat: 1 });
+    }
+    assert_eq!(sizes(&mut backlog), [40, 40, 1, 1, 20, 20, 40, 40, 20, 20, 40, 40]);
+}
+
+#[test]
+fn an_address_is_given_up_by_one_instance_before_another_takes_it() {
+    let mut backlog = Backlog::default();
+    backlog.push(ID, Action::RemoveAddresses(addresses(40)));
+    backlog.push(InstanceId(1), Action::AddAddresses(addresses(1)));
+    assert_eq!(sizes(&mut backlog), [40, 40, 40, 1]);
+}
+
+#[test]
+fn what_is_given_up_is_neither_taken_nor_announced_any_more() {
+    let mut backlog = Backlog::default();
+    let (all, announced) = (addresses(40), announcements(40));
+    backlog.push(ID, Action::AddAddresses(all.clone()));
+    backlog.push(ID, Action::Announce { addresses: announced, repeat: 5 });
+    backlog.next();
+    backlog.push(ID, Action::RemoveAddresses(all));
+    assert_eq!(ranges(&mut backlog), [("remove", 0..16), ("remove", 16..32), ("remove", 32..40)]);
+}
+
+/// A reload that keeps a few of thousands does not wait for the others to come.
+#[test]
+fn what_stays_is_still_taken_and_announced_when_the_rest_is_given_up() {
+    let (all, announced) = (addresses(40), announcements(40));
+    for slices in 0..4 {
+        let mut backlog = Backlog::default();
+        backlog.push(ID, Action::AddAddresses(all.clone()));
+        backlog.push(ID, Action::Announce { addresses: announced.clone(), repeat: 2 });
+        let (mut taken, mut told) = (Vec::new(), Vec::new());
+        let mut note = |slice: Slice| match slice {
+            Slice::Add(_, of, range) => {
+                taken.extend(of[range].iter().map(|one| one.address.prefix.address()))
+            }
+            Slice::Announce(of, range) => told.extend(of[range].iter().map(|one| one.address)),
+            Slice::Remove(..) => {}
+            other => panic!("{other:?}"),
+        };
+        (0..slices).for_each(|_| note(backlog.next().unwrap()));
+        // The first and the last stay.
+        backlog.push(ID, Action::RemoveAddresses(all[1..39].into()));
+        std::iter::from_fn(|| backlog.next()).for_each(&mut note);
+        let times =
+            |list: &[IpAddr], one: usize| list.iter().filter(|ip| **ip == announced[one].address).count();
+        assert_eq!([times(&taken, 0), times(&taken, 39)], [1, 1], "after {slices}");
+        assert_eq!([times(&told, 0), times(&told, 39)], [2, 2], "after {slices}");
+        assert_eq!(times(&taken, 38), 0, "after {slices}");
+    }
+}
+
+#[test]
+fn routes_that_are_given_up_are_not_put_in_place_any_more() {
+    let rule = |priority| Routing::Rule(Box::new(Rule::plain(Family::V4, priority, RuleAction::Nop)));
+    let all: Arc<[Routing]> = (0..40).map(rule).collect();
+    let mut backlog = Backlog::default();
+    backlog.push(ID, Action::AddRouting(all.clone()));
+    backlog.next();
+    backlog.push(ID, Action::RemoveRouting(all[..39].into()));
+    let Some(Slice::AddRouting(_, left, range)) = backlog.next() else { panic!() };
+    assert_eq!(left[range], all[39..]);
+}
+
+#[test]
+fn who_gives_up_what_it_has_not_taken_does_not_wait_for_rules() {
+    let mut backlog = held_up();
+    backlog.push(ID, Action::AddAddresses(addresses(1)));
+    backlog.push(ID, Action::RemoveAddresses(addresses(2)));
+    assert_eq!(ranges(&mut backlog), [("remove", 0..2)]);
+    assert!(backlog.is_empty());
+}
+
+#[test]
+fn rules_that_do_not_come_are_not_waited_for_for_ever() {
+    let mut backlog = held_up();
+    backlog.push(ID, Action::AddAddresses(addresses(1)));
+    assert_eq!((ranges(&mut backlog), backlog.patience_ends()), (vec![], Some(PATIENCE_ENDS)));
+    backlog.lose_patience(Instant::ZERO);
+    assert_eq!(ranges(&mut backlog), []);
+    backlog.lose_patience(PATIENCE_ENDS);
+    assert_eq!((ranges(&mut backlog), backlog.patience_ends()), (vec![("add", 0..1)], None));
+}
+
+#[test]
+fn a_group_is_told_after_its_members() {
+    let notice = |subject| {
+        Action::Notify(Notice {
+            name: "V".into(),
+            kind: NoticeKind::Entered(State::Master),
+            subject,
+            scripts: Arc::default(),
+            reason: Reason::Start,
+        })
+    };
+    let mut backlog = held_up();
+    backlog.push(ID, notice(Subject::Instance(Priority::OWNER)));
+    backlog.push(InstanceId(7), notice(Subject::Group));
+    assert_eq!(ranges(&mut backlog), []);
+    backlog.go_on(|_| true);
+    let told = std::iter::from_fn(|| backlog.next()).map(|slice| match slice {
+        Slice::Notify(id, _) => id,
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(told.collect::<Vec<_>>(), [ID, InstanceId(7)]);
+}
+
+#[test]
+fn routes_and_rules_come_after_their_addresses_and_go_before_them_the_last_first() {
+    let rule = Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)));
+    let places = HeldResources { addresses: addresses(1), routing: vec![rule; 20].into() };
+    let mut backlog = Backlog::default();
+    backlog.keep(places.clone());
+    assert_eq!(ranges(&mut backlog), [("add", 0..1), ("route", 0..16), ("route", 16..20)]);
+    backlog.drop_all(places);
+    assert_eq!(ranges(&mut backlog), [("unroute", 4..20), ("unroute", 0..4), ("remove", 0..1)]);
+}
+
+#[test]
+fn what_will_be_blocked_is_known_before_its_turn() {
+    let mut backlog = Backlog::default();
+    backlog.push(ID, Action::BlockPackets(addresses(257)));
+    backlog.push(ID, Action::AddAddresses(addresses(1)));
+    backlog.push(InstanceId(1), Action::BlockPackets(addresses(2)));
+    let ahead: Vec<_> = backlog.blocks().map(|(id, addresses)| (id, addresses.len())).collect();
+    assert_eq!(ahead, [(ID, 257), (InstanceId(1), 2)]);
+}
+
+/// Blocks the address of one instance, which waits for it from then on.
+fn held_up() -> Backlog {
+    let mut backlog = Backlog::default();
+    backlog.push(ID, Action::BlockPackets(addresses(1)));
+    assert_eq!(backlog.next(), Some(Slice::Block(ID, addresses(1))));
+    backlog.hold_up(ID, Ordered::default(), PATIENCE_ENDS);
+    backlog
+}
+
+#[test]
+fn an_address_comes_after_its_rules_and_others_do_not_wait() {
+    let mut backlog = held_up();
+    backlog.push(ID, Action::AddAddresses(addresses(2)));
+    backlog.push(InstanceId(1), Action::AddAddresses(addresses(3)));
+    backlog.push(ID, Action::UnblockPackets(addresses(1)));
+    backlog.push(InstanceId(1), Action::RemoveAddresses(addresses(2)));
+    assert_eq!(ranges(&mut backlog), [("add", 0..1), ("remove", 0..2)]);
+    assert!(backlog.is_idle() && !backlog.is_empty());
+    backlog.go_on(|_| false);
+    assert_eq!(ranges(&mut backlog), []);
+    backlog.go_on(|_| true);
+    assert_eq!(ranges(&mut backlog), [("add", 0..2), ("unblock", 0..1)]);
+    assert!(backlog.is_empty());
+}
+
+#[test]
+fn an_address_is_taken_after_whoever_gives_one_up_has_done_so() {
+    let mut backlog = held_up();
+    backlog.push(ID, Action::AddAddresses(addresses(2)));
+    backlog.push(ID, Action::RemoveAddresses(addresses(1)));
+    backlog.push(InstanceId(1), Action::AddAddresses(addresses(2)));
+    backlog.keep(HeldResources { addresses: addresses(3), routing: [].into() });
+    assert_eq!(ranges(&mut backlog), []);
+    assert!(backlog.is_idle() && !backlog.is_empty());
+    backlog.go_on(|_| true);
+    let done = [("add", 0..1), ("remove", 0..1), ("add", 0..2), ("add", 0..3), ("route", 0..0)];
+    assert_eq!(ranges(&mut backlog), done);
+}
+
+/// Two instances that wait for rules swap an address each; a reload gives everything up before anything is taken.
+#[test]
+fn instances_that_were_held_up_together_do_not_take_from_each_other() {
+    let (one, other) = (InstanceId(1), InstanceId(2));
+    // Which of the two goes on first must not matter, nor how far it has come by then.
+    for (first, slices) in
+        [one, other].into_iter().flat_map(|first| (0..4).map(move |slices| (first, slices)))
+    {
+        let mut backlog = Backlog::default();
+        for (id, until) in [(one, 1), (other, 2)] {
+            backlog.push(id, Action::BlockPackets(addresses(1)));
+            backlog.next();
+            let patience_ends = Instant::from_nanos(until);
+            backlog.hold_up(id, Ordered::default(), patience_ends);
+        }
+        backlog.push(one, Action::RemoveAddresses(addresses(1)));
+        backlog.push(other, Action::RemoveAddresses(addresses(2)));
+        backlog.push(one, Action::AddAddresses(addresses(2)));
+        backlog.push(other, Action::AddAddresses(addresses(1)));
+        assert_eq!(ranges(&mut backlog), []);
+        let mut done = Vec::new();
+        let mut note = |slice: Option<Slice>| match slice {
+            Some(Slice::Remove(_, of, _)) => done.push(("remove", of.len())),
+            Some(Slice::Add(_, of, _)) => done.push(("add", of.len())),
+            None => {}
+            Some(other) => panic!("{other:?}"),
+        };
+        backlog.release(|id, _| id == first);
+        (0..slices).for_each(|_| note(backlog.next()));
+        backlog.release(|_, _| true);
+        while !backlog.is_empty() {
+            note(backlog.next());
+        }
+        let place = |what| done.iter().position(|one| *one == what).unwrap();
+        for address in [1, 2] {
+            assert!(place(("remove", address)) < place(("add", address)), "{first:?} {slices}: {done:?}");
+        }
+    }
+}
+
+#[test]
+fn a_route_is_taken_after_whoever_gives_one_up_has_done_so() {
+    let rule: Arc<[Routing]> = [Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)))].into();
+    let mut backlog = held_up();
+    backlog.push(ID, Action::RemoveRouting(rule.clone()));
+    backlog.push(InstanceId(1), Action::AddRouting(rule));
+    assert_eq!(ranges(&mut backlog), []);
+    backlog.go_on(|_| true);
+    assert_eq!(ranges(&mut backlog), [("unroute", 0..1), ("route", 0..1)]);
+}
+
+#[test]
+fn thousands_of_instances_take_their_turns_without_delay() {
+    const COUNT: u32 = 2_000;
+    let (of, announced) = (addresses(40), announcements(40));
+    let mut backlog = Backlog::default();
+    for id in (0..COUNT).map(InstanceId) {
+        backlog.push(id, Action::AddAddresses(of.clone()));
+        backlog.push(id, Action::Announce { addresses: announced.clone(), repeat: 5 });
+    }
+    let began = std::time::Instant::now();
+    let done = ranges(&mut backlog);
+    // Looking at all orders after each slice takes more than a minute.
+    assert!(began.elapsed() < std::time::Duration::from_secs(5), "{:?}", began.elapsed());
+    let firsts = done.iter().take(2 * COUNT as usize).filter(|(_, range)| *range == (0..16));
+    assert_eq!(firsts.count(), 2 * COUNT as usize, "everybody has a first turn before anybody has a second");
+}
+
+#[test]
+fn every_round_of_an_announcement_covers_every_address() {
+    for (count, repeat) in [(1, 1), (1, 5), (64, 5), (128, 3)] {
+        let mut backlog = Backlog::default();
+        backlog.push(ID, Action::Announce { addresses: announcements(count), repeat });
+        let announced: usize = ranges(&mut backlog).iter().map(|(_, range)| range.len()).sum();
+        assert_eq!(announced, (count * repeat) as usize, "{count} x {repeat}");
+    }
+}

@@ -1,0 +1,102 @@
+//! The instances of a configuration on their way to the worker: there may be thousands, of which a reload changes a few.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::{Model, NotifyScripts, VrrpInstance};
+
+use crate::daemon::ipc::state_file::number;
+use crate::daemon::process::packed::{PackedList, unpack};
+
+/// Each one packed by itself, so that its bytes say whether it has changed. Copies share them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(in crate::daemon) struct Instances(PackedList<VrrpInstance>);
+
+impl Instances {
+    /// Takes them out of a Model.
+    pub(in crate::daemon) fn take(model: &mut Model) -> Self {
+        Self(PackedList::of(std::mem::take(&mut model.instances)))
+    }
+
+    pub(in crate::daemon) fn is_empty(&self) -> bool {
+        self.0.each().next().is_none()
+    }
+
+    /// All of them again.
+    pub(in crate::daemon) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
+        self.unpack_unknown(std::iter::repeat(None))
+    }
+
+    /// By which the next reload knows each of them. Another one has the same by a chance of 1 to 2^64.
+    pub(super) fn fingerprints(&self) -> Vec<u64> {
+        self.0.each().map(|bytes| number(&bytes)).collect()
+    }
+
+    /// All of them and their fingerprints, for who has some by theirs: what has not changed is not there twice.
+    pub(super) fn unpack_after(
+        &self,
+        known: &FxHashMap<u64, Arc<VrrpInstance>>,
+    ) -> (Vec<Arc<VrrpInstance>>, Vec<u64>) {
+        let fingerprints = self.fingerprints();
+        (self.unpack_unknown(fingerprints.iter().map(|one| known.get(one).cloned())), fingerprints)
+    }
+
+    fn unpack_unknown(
+        &self,
+        known: impl Iterator<Item = Option<Arc<VrrpInstance>>>,
+    ) -> Vec<Arc<VrrpInstance>> {
+        let mut hooks = Arc::<NotifyScripts>::default();
+        let mut new = |bytes| {
+            let mut instance: VrrpInstance = unpack(bytes);
+            // Neighbours mostly have the same, or none.
+            if instance.notify == hooks {
+                instance.notify = hooks.clone();
+            }
+            hooks = instance.notify.clone();
+            Arc::new(instance)
+        };
+        self.0.each().zip(known).map(|(bytes, known)| known.unwrap_or_else(|| new(bytes))).collect()
+    }
+
+    /// Those that differ from all `before`.
+    pub(in crate::daemon) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
+        let mut known = FxHashSet::default();
+        known.reserve(before.0.each().count());
+        known.extend(before.0.each());
+        self.0.each().filter(|bytes| !known.contains(bytes)).map(|bytes| Arc::new(unpack(bytes))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+
+    use super::*;
+
+    fn instance(vrid: u8, smtp_alert: bool) -> Arc<VrrpInstance> {
+        let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
+        let plain = VrrpInstance::with_defaults("web", Vrid::new(vrid).unwrap(), interval);
+        Arc::new(VrrpInstance {
+            notify: Arc::new(NotifyScripts { smtp_alert, ..NotifyScripts::default() }),
+            ..plain
+        })
+    }
+
+    #[test]
+    fn an_instance_that_has_not_changed_is_not_there_twice_wherever_it_stands() {
+        let packed = |all: &[_]| Instances::take(&mut Model { instances: all.to_vec(), ..Model::default() });
+        let old = [instance(1, false), instance(2, false), instance(3, true)];
+        let new = [instance(3, true), instance(2, true), instance(4, false), instance(1, false)];
+        let (before, after) = (packed(&old), packed(&new));
+        let known = before.unpack();
+        assert_eq!(known, old);
+        let (unpacked, _) =
+            after.unpack_after(&before.fingerprints().into_iter().zip(known.clone()).collect());
+        assert_eq!(unpacked, new);
+        let places = unpacked.iter().map(|one| known.iter().position(|known| Arc::ptr_eq(known, one)));
+        assert_eq!(places.collect::<Vec<_>>(), [Some(2), None, None, Some(0)]);
+        assert_eq!(after.new_after(&before), new[1..3]);
+        assert!(packed(&[]).is_empty() && !before.is_empty());
+    }
+}

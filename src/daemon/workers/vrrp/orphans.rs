@@ -1,0 +1,172 @@
+//! Finds and adopts the agents that a previous worker left running.
+//!
+//! A start, a stop or a fence action is never interrupted: it may have asked another daemon, which would carry on. Monitors
+//! change nothing and are killed.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::Path;
+use std::process::ExitStatus;
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use vrrpd_model::config::{Agent, VrrpService, VrrpTakeover};
+use vrrpd_proto::engine::SavedTakeover;
+use vrrpd_proto::takeover::services::{CallId, RunningCall, Task};
+use vrrpd_sys::kernel;
+use vrrpd_sys::os::PidFd;
+use vrrpd_sys::script::{self, Agents, Orphan};
+
+use super::takeover_file::TakeoverFile;
+use crate::daemon::process::procfs::{ProcessId, Stat};
+
+/// Between two checks for the exit of an agent on a kernel without pidfds.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Hands the agents of a previous worker to `agents`. Returns the state with which the engine resumes `takeovers`.
+pub(super) fn adopt(
+    takeovers: &[VrrpTakeover],
+    file: &mut TakeoverFile,
+    agents: &mut Agents,
+) -> Vec<SavedTakeover> {
+    if takeovers.is_empty() {
+        return Vec::new();
+    }
+    let mut candidates: Vec<Candidate> = Stat::all_running().filter_map(Candidate::of).collect();
+    let saved_calls = takeovers.iter().filter_map(|settings| file.takeover(&settings.name)?.call());
+    let mut next_id = saved_calls.map(|call| call.id.0.wrapping_add(1)).max().unwrap_or_default();
+    let mut resumed = Vec::new();
+    for settings in takeovers {
+        let saved = file.takeover(&settings.name).cloned();
+        for service in settings.services().chain(saved.iter().flat_map(SavedTakeover::services)) {
+            for monitor in candidates.iter().filter(|one| one.is_call(service, Task::Monitor)) {
+                // It may have exited by now.
+                let _ = killpg(Pid::from_raw(monitor.process.pid), Signal::SIGKILL);
+            }
+        }
+        for node in settings.fence.iter().flat_map(|fences| &fences.nodes) {
+            let is_agent =
+                |one: &mut Candidate| one.runs(&node.program()) && one.has(script::NODE_VARIABLE, &node.name);
+            for Candidate { process, .. } in candidates.extract_if(.., is_agent) {
+                let remaining = node.timeout.saturating_sub(process.age().unwrap_or_default());
+                if let Some(orphan) = orphan(process) {
+                    agents.adopt_fence(&node.name, orphan, remaining);
+                }
+            }
+        }
+        let unsaved =
+            || Some(SavedTakeover::inferred(settings, unsaved_call(settings, &candidates, &mut next_id)?));
+        let Some(mut saved) = saved.or_else(unsaved) else { continue };
+        if let Some(call) = saved.call() {
+            // The predecessor may have died before it recorded the process.
+            let search =
+                || Some(candidates.iter().find(|one| one.is_call(&call.service, call.task))?.process);
+            match file.process(call.id).or_else(search).and_then(|process| Some((process, orphan(process)?)))
+            {
+                Some((process, orphan)) => {
+                    file.record_process(call.id, process);
+                    agents.adopt(call, orphan);
+                }
+                None => saved.forget_call(),
+            }
+        }
+        resumed.push(saved);
+    }
+    resumed
+}
+
+/// A start or stop of a predecessor without a takeover file, such as release 788821e.
+fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut u32) -> Option<RunningCall> {
+    let mut actions = settings.services().flat_map(|service| [(service, Task::Start), (service, Task::Stop)]);
+    actions.find_map(|(service, task)| {
+        let age = candidates.iter().find(|one| one.is_call(service, task))?.process.age()?;
+        let since = kernel::now() - age;
+        Some(RunningCall { id: CallId::fresh(next_id), service: Arc::clone(service), task, since })
+    })
+}
+
+/// A process that a dead worker of this network namespace may have started as an agent.
+struct Candidate {
+    process: ProcessId,
+    arguments: Vec<OsString>,
+}
+
+impl Candidate {
+    fn of(stat: Stat) -> Option<Self> {
+        let process = stat.id;
+        // An agent leads a process group. A session leader is a daemon that an agent has started.
+        if stat.group != process.pid || stat.session == process.pid {
+            return None;
+        }
+        let worker = process.variable(script::WORKER_VARIABLE)?.parse().ok()?;
+        let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
+        let is_ours =
+            Stat::running(worker).is_none() && namespace(&process.pid.to_string()) == namespace("self");
+        is_ours.then(|| Self { process, arguments: process.arguments() })
+    }
+
+    fn runs(&self, program: &Path) -> bool {
+        self.arguments.iter().any(|argument| argument == program)
+    }
+
+    fn has(&self, variable: &str, value: &str) -> bool {
+        self.process.variable(variable).is_some_and(|found| found == value)
+    }
+
+    fn ends_with(&self, arguments: &[impl AsRef<str>]) -> bool {
+        let arguments: Vec<OsString> = arguments.iter().map(|argument| argument.as_ref().into()).collect();
+        self.arguments.ends_with(&arguments)
+    }
+
+    fn is_call(&self, service: &VrrpService, task: Task) -> bool {
+        let (program, arguments) = script::agent_command(service, task);
+        let is_call = self.runs(&program) && self.ends_with(&arguments);
+        match &service.agent {
+            // Release 788821e calls systemctl directly.
+            Agent::Systemd(unit) => is_call || self.ends_with(&[&task.to_string(), "--quiet", "--", unit]),
+            Agent::Ocf { .. } | Agent::Program(_) => {
+                is_call && self.has(script::SERVICE_VARIABLE, &service.name)
+            }
+        }
+    }
+}
+
+/// Opens what is needed to follow a process that is not our child, unless it has exited.
+fn orphan(process: ProcessId) -> Option<Orphan> {
+    let pidfd = PidFd::open(process.pid).ok();
+    // Checked after opening, so that the pidfd cannot refer to another process with the same pid.
+    process
+        .is_running()
+        .then(|| Orphan::new(process.pid, stderr(process, pidfd.as_ref()), exit(process, pidfd)))
+}
+
+/// The pipe that the previous worker read. While a shell redirects its standard error, it keeps the pipe under another number.
+fn stderr(process: ProcessId, pidfd: Option<&PidFd>) -> Option<File> {
+    let mut descriptors = fs::read_dir(format!("/proc/{}/fd", process.pid)).ok()?.flatten();
+    descriptors.find_map(|entry| {
+        let is_anonymous = fs::read_link(entry.path()).ok()?.is_relative();
+        let pipe = is_anonymous.then(|| fs::metadata(entry.path()))?.ok()?;
+        if !pipe.file_type().is_fifo() || pipe.mode() & 0o777 != script::STDERR_MODE {
+            return None;
+        }
+        // Only a duplicate shares the flags of the agent's descriptor, which are changed when the agent exits.
+        let number = entry.file_name().to_str()?.parse().ok()?;
+        let duplicate = pidfd.and_then(|pidfd| pidfd.duplicate(number).ok()).map(File::from);
+        duplicate.or_else(|| File::options().read(true).write(true).open(entry.path()).ok())
+    })
+}
+
+/// Waits for the exit of the process. Before Linux 6.15, its status is lost as soon as init has reaped it.
+async fn exit(process: ProcessId, pidfd: Option<PidFd>) -> Option<ExitStatus> {
+    let has_exited = match &pidfd {
+        Some(pidfd) => pidfd.exited().await.is_ok(),
+        None => false,
+    };
+    while !has_exited && process.is_running() {
+        kernel::rest_until(kernel::now() + POLL_INTERVAL).await;
+    }
+    process.zombie_status().or_else(|| pidfd?.exit_status())
+}

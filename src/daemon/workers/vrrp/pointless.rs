@@ -1,0 +1,72 @@
+//! What is left of an order when its instance gives up some of what it is about: nobody is to wait for the rest.
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Routing};
+
+use super::work::{News, Work};
+
+/// What is given up.
+pub(in crate::daemon) enum GivenUp<'a> {
+    Addresses(HashSet<(IfIndex, IpAddr)>),
+    /// In the order in which it was taken.
+    Routing(&'a [Routing]),
+}
+
+impl<'a> GivenUp<'a> {
+    pub(in crate::daemon) fn addresses(gone: &[InterfaceAddress]) -> Self {
+        Self::Addresses(gone.iter().map(place).collect())
+    }
+
+    pub(in crate::daemon) fn routing(gone: &'a [Routing]) -> Self {
+        Self::Routing(gone)
+    }
+
+    /// Takes out of `work` what need not be done any more: to take this, and to announce it. Answers whether anything is
+    /// left.
+    pub(in crate::daemon) fn cut(&self, work: &mut Work) -> bool {
+        match (self, work) {
+            (Self::Addresses(gone), Work::Add(addresses, done, news)) => {
+                let told = news.as_ref().map_or(*done, |news| news.seen);
+                if !addresses[told..].iter().any(|one| gone.contains(&place(one))) {
+                    return true;
+                }
+                let stays = |one: &&InterfaceAddress| !gone.contains(&place(one));
+                let before = addresses[told..*done].iter().filter(stays).count();
+                *addresses = addresses[told..].iter().filter(stays).cloned().collect();
+                *done = before;
+                if let Some(News { of, told, seen }) = news {
+                    let left = of[*told..].iter().filter(|one| !gone.contains(&(one.interface, one.address)));
+                    (*of, *told, *seen) = (left.copied().collect(), 0, 0);
+                }
+                !addresses.is_empty()
+            }
+            (Self::Addresses(gone), Work::Announce { addresses, done, .. }) => {
+                let stays = |one: &&Announcement| !gone.contains(&(one.interface, one.address));
+                if !addresses.iter().all(|one| stays(&one)) {
+                    *done = addresses[..*done].iter().filter(stays).count();
+                    *addresses = addresses.iter().filter(stays).copied().collect();
+                }
+                !addresses.is_empty()
+            }
+            (Self::Routing(gone), Work::AddRouting(routing, done)) => {
+                let mut gone = gone.iter().peekable();
+                let stays: Vec<bool> = routing.iter().map(|one| gone.next_if_eq(&one).is_none()).collect();
+                if stays.contains(&false) {
+                    let left = routing.iter().zip(&stays).filter(|(_, stays)| **stays);
+                    *routing = left.map(|(one, _)| one.clone()).collect();
+                    *done = stays[..*done].iter().filter(|stays| **stays).count();
+                }
+                !routing.is_empty()
+            }
+            _ => true,
+        }
+    }
+}
+
+/// What tells addresses apart here.
+pub(in crate::daemon) fn place(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
+    (placed.interface, placed.address.prefix.address())
+}

@@ -1,0 +1,145 @@
+//! The takeover file: running agents, failures, removed services and addresses of etcd hosts, saved for the next worker.
+//!
+//! It is JSON beside the state file, whose fixed records cannot hold settings and exit reasons. It is replaced atomically, and
+//! only when its content changes.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+use vrrpd_proto::engine::SavedTakeover;
+use vrrpd_proto::takeover::services::CallId;
+
+use crate::daemon::ipc::etcd::HostAddresses;
+use crate::daemon::process::procfs::ProcessId;
+use crate::daemon::process::run_files::RunFile;
+
+/// Number of the stored format.
+const FORMAT: u32 = 1;
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+struct Content {
+    format: u32,
+    takeovers: Vec<SavedTakeover>,
+    /// The agent processes of the saved calls, once they have been started.
+    processes: Vec<(CallId, ProcessId)>,
+    /// Lets a successor renew its leases during a resolver outage.
+    #[serde(default)]
+    etcd_addresses: HostAddresses,
+}
+
+/// The file and its current content.
+#[derive(Debug)]
+pub(super) struct TakeoverFile {
+    /// `None` on a host without a tmpfs.
+    path: Option<RunFile>,
+    content: Content,
+    is_written: bool,
+    has_warned: bool,
+}
+
+impl TakeoverFile {
+    /// Reads the file if the predecessor has kept it up to date, and removes it otherwise.
+    pub(super) fn open(path: Option<RunFile>, is_current: bool) -> Self {
+        let content = match &path {
+            Some(path) if is_current => read(path).unwrap_or_else(|error| {
+                warn!("Ignoring {path}, so the failure counts of services start at 0: {error}");
+                Content::default()
+            }),
+            Some(path) => {
+                path.remove();
+                Content::default()
+            }
+            None => Content::default(),
+        };
+        Self { path, content: Content { format: FORMAT, ..content }, is_written: true, has_warned: false }
+    }
+
+    pub(super) fn takeover(&self, name: &str) -> Option<&SavedTakeover> {
+        self.content.takeovers.iter().find(|saved| saved.name() == name)
+    }
+
+    /// The agent process of a saved call.
+    pub(super) fn process(&self, id: CallId) -> Option<ProcessId> {
+        self.content.processes.iter().find(|(call, _)| *call == id).map(|(_, process)| *process)
+    }
+
+    /// Records the process of a call for the next [`Self::save`]. Only those of starts and stops are kept.
+    pub(super) fn record_process(&mut self, id: CallId, process: ProcessId) {
+        self.content.processes.retain(|(call, _)| *call != id);
+        self.content.processes.push((id, process));
+        self.is_written &= !is_saved(&self.content.takeovers, id);
+    }
+
+    /// Returns the last known addresses of etcd's host names.
+    pub(super) fn etcd_addresses(&self) -> &HostAddresses {
+        &self.content.etcd_addresses
+    }
+
+    /// Records the addresses of etcd's host names for the next [`Self::save`].
+    pub(super) fn record_etcd_addresses(&mut self, addresses: HostAddresses) {
+        self.content.etcd_addresses = addresses;
+        self.is_written = false;
+    }
+
+    /// Writes the file if it is out of date. After an error the next call tries again.
+    pub(super) fn save(&mut self, takeovers: Vec<SavedTakeover>) {
+        self.content.processes.retain(|(id, _)| is_saved(&takeovers, *id));
+        if self.is_written && takeovers == self.content.takeovers {
+            return;
+        }
+        self.content.takeovers = takeovers;
+        let Some(path) = &self.path else { return };
+        let written =
+            serde_json::to_vec(&self.content).map_err(io::Error::from).and_then(|text| path.replace(&text));
+        self.is_written = written.is_ok();
+        if let Err(error) = written {
+            // Without the file a successor searches for running agents. With an outdated one it would miss them.
+            path.remove();
+            if !self.has_warned {
+                warn!(
+                    "Cannot write {path}; a worker crash or an upgrade would reset the failure counts of services: {error}"
+                );
+            }
+        }
+        self.has_warned = !self.is_written;
+    }
+}
+
+fn is_saved(takeovers: &[SavedTakeover], id: CallId) -> bool {
+    takeovers.iter().filter_map(SavedTakeover::call).any(|call| call.id == id)
+}
+
+fn read(path: &RunFile) -> io::Result<Content> {
+    let Some(text) = path.read()? else { return Ok(Content::default()) };
+    let content: Content = serde_json::from_slice(&text)?;
+    if content.format != FORMAT {
+        return Err(io::Error::other(format!("unsupported format {}", content.format)));
+    }
+    Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As the first release with this file writes it. Later releases must be able to read it.
+    const FORMAT_1: &str = include_str!("../../../../tests/upgrade/takeovers-1.json");
+
+    #[test]
+    fn only_a_current_and_intact_file_is_used() {
+        let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+        let path = RunFile::beside(&directory.path().join("vrrp.pid"), "takeovers").unwrap();
+        let open = |text: &str, is_current| {
+            path.replace(text.as_bytes()).unwrap();
+            TakeoverFile::open(Some(path.clone()), is_current)
+        };
+        let file = open(FORMAT_1, true);
+        let call = file.takeover("web").unwrap().call().unwrap();
+        assert!(file.process(call.id).is_some());
+        assert!(open(&FORMAT_1[..100], true).takeover("web").is_none());
+        assert!(open(&FORMAT_1.replace("\"format\": 1", "\"format\": 2"), true).takeover("web").is_none());
+        assert!(open(FORMAT_1, false).takeover("web").is_none());
+        assert_eq!(path.read().unwrap(), None, "a stale file is removed");
+    }
+}

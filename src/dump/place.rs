@@ -1,0 +1,119 @@
+//! Where each dump is written.
+
+use std::path::{Path, PathBuf};
+
+use vrrpd_model::config::{DumpOptions, GlobalDefs};
+
+/// The files that are written on request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DumpFile {
+    /// `keepalived_parent.data`: what the supervisor has to say.
+    ParentData,
+    /// `keepalived.data`: configuration and state.
+    Data,
+    /// `keepalived_check.data`: the same of virtual servers.
+    CheckData,
+    /// `keepalived_bfd.data`: the same of BFD sessions.
+    BfdData,
+    /// `keepalived.stats`: counters.
+    Stats,
+    /// `keepalived.json`: both, for programs.
+    Json,
+}
+
+impl DumpFile {
+    /// Every path at which readers may look for it. `folder` is the default one.
+    pub(super) fn paths(self, folder: &Path, global: &GlobalDefs) -> Vec<PathBuf> {
+        let DumpOptions { state, stats, json, .. } = &global.dumps;
+        let beside = |name: &str, other: &Option<String>| {
+            let other = other.iter().map(|path| named(folder, path, name));
+            std::iter::once(folder.join(name)).chain(other).collect()
+        };
+        match self {
+            Self::Data => vec![data(folder, state, "", global)],
+            Self::CheckData => vec![data(folder, state, "_check", global)],
+            Self::BfdData => vec![data(folder, state, "_bfd", global)],
+            Self::ParentData => vec![data(folder, state, "_parent", global)],
+            Self::Stats => beside("keepalived.stats", stats),
+            Self::Json => beside("keepalived.json", json),
+        }
+    }
+}
+
+/// `$TMPDIR` if that is absolute, as keepalived has it.
+pub(super) fn default_folder() -> PathBuf {
+    let set = std::env::var_os("TMPDIR").map(PathBuf::from);
+    set.filter(|folder| folder.is_absolute()).unwrap_or_else(|| "/tmp".into())
+}
+
+/// A path of the configuration; one that ends with `/` is a folder.
+fn named(folder: &Path, path: &str, default: &str) -> PathBuf {
+    let path = folder.join(path).into_os_string();
+    let is_folder = path.as_encoded_bytes().ends_with(b"/");
+    let path = PathBuf::from(path);
+    if is_folder { path.join(default) } else { path }
+}
+
+/// With what tells it from others, before the last dot of the name.
+fn data(folder: &Path, state: &Option<String>, suffix: &str, global: &GlobalDefs) -> PathBuf {
+    let default = "keepalived.data";
+    let path = state.as_ref().map_or_else(|| folder.join(default), |path| named(folder, path, default));
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let (stem, extension) = name.rfind('.').map_or((&*name, ""), |dot| name.split_at(dot));
+    let place = global.dumps.use_instance.then(|| global.place.suffix().replacen('_', ".", 1));
+    path.with_file_name(format!("{stem}{suffix}{}{extension}", place.unwrap_or_default()))
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::config::Place;
+
+    use super::*;
+
+    fn paths(file: DumpFile, dumps: DumpOptions, namespace: Option<&str>, instance: Option<&str>) -> String {
+        let name = |name: Option<&str>| name.map(str::to_owned);
+        let place = Place { net_namespace: name(namespace), instance: name(instance), ..Place::default() };
+        let global = GlobalDefs { dumps, place, ..GlobalDefs::default() };
+        let paths = file.paths(Path::new("/tmp"), &global);
+        paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn dumps_are_where_keepalived_writes_them() {
+        use DumpFile::{CheckData, Data, Json, ParentData, Stats};
+        let state = |path: &str| DumpOptions { state: Some(path.to_owned()), ..DumpOptions::default() };
+        let named = |options| DumpOptions { use_instance: true, ..options };
+        let default = DumpOptions::default;
+        let cases = [
+            (Data, default(), None, None, "/tmp/keepalived.data"),
+            (ParentData, default(), None, None, "/tmp/keepalived_parent.data"),
+            (CheckData, default(), None, None, "/tmp/keepalived_check.data"),
+            (Stats, default(), None, None, "/tmp/keepalived.stats"),
+            (Json, default(), None, Some("b"), "/tmp/keepalived.json"),
+            (Data, state("other.txt"), None, None, "/tmp/other.txt"),
+            (ParentData, state("other.txt"), None, None, "/tmp/other_parent.txt"),
+            (ParentData, state("/run/x/"), None, None, "/run/x/keepalived_parent.data"),
+            (ParentData, state("/run.d/x"), None, None, "/run.d/x_parent"),
+            (Data, default(), Some("lr-a"), Some("b"), "/tmp/keepalived.data"),
+            (Data, named(default()), Some("lr-a"), None, "/tmp/keepalived.lr-a.data"),
+            (Data, named(default()), Some("lr-a"), Some("b"), "/tmp/keepalived.lr-a_b.data"),
+            (ParentData, named(state("other.txt")), None, Some("inst"), "/tmp/other_parent.inst.txt"),
+            (Data, named(default()), None, None, "/tmp/keepalived.data"),
+        ];
+        for (file, options, namespace, instance, want) in cases {
+            let said = format!("{file:?} {options:?} {namespace:?} {instance:?}");
+            assert_eq!(paths(file, options, namespace, instance), want, "{said}");
+        }
+    }
+
+    #[test]
+    fn named_files_of_counters_stand_beside_the_default_ones() {
+        let options = DumpOptions {
+            stats: Some("/run/s".to_owned()),
+            json: Some("j".to_owned()),
+            ..DumpOptions::default()
+        };
+        assert_eq!(paths(DumpFile::Stats, options.clone(), None, None), "/tmp/keepalived.stats /run/s");
+        assert_eq!(paths(DumpFile::Json, options, None, None), "/tmp/keepalived.json /tmp/j");
+    }
+}

@@ -1,0 +1,260 @@
+//! `keepalived_check.data`: virtual servers, each with its pool, and what decides who is in it.
+
+use vrrpd_model::config::virtual_server::{
+    CONNECT_TIMEOUT, Checker, DELAY_LOOP, Forwarding, GroupEntry, Protocol, Service, SorryServer, Tunnel,
+};
+use vrrpd_model::config::{Model, TableAtStop, VirtualServer, VirtualServerGroup};
+use vrrpd_model::units::Family;
+use vrrpd_proto::balancer::{ServerStanding, Standing};
+
+use super::Data;
+use super::real_server::{forwarding, seconds};
+use super::values::{enabled, on, yes};
+
+impl Data<'_> {
+    /// What the process that balances has to say.
+    pub(super) fn balancing(mut self, standing: &Standing) -> String {
+        let model: &Model = &self.snapshot.model;
+        self.global();
+        self.balancing_as_a_whole();
+        self.tls();
+        self.page.section("LVS Topology");
+        self.page.remark("System is compiled with LVS v1.2.1");
+        for group in &model.virtual_server_groups {
+            self.group(group, standing);
+        }
+        let servers = || model.virtual_servers.iter().zip(&standing.servers);
+        for (server, standing) in servers() {
+            self.virtual_server(server, standing);
+        }
+        if servers().any(|(server, _)| server.real_servers.iter().any(|real| !real.checkers.is_empty())) {
+            self.page.section("Health checkers");
+        }
+        for (server, standing) in servers() {
+            for (real, real_standing) in server.real_servers.iter().zip(&standing.reals) {
+                for (checker, check) in real.checkers.iter().zip(&real_standing.checks) {
+                    self.page.remark(format_args!("{} -> {}", standing.name, real_standing.name));
+                    self.check(checker, check, standing.rests);
+                }
+            }
+        }
+        if !model.track_files.is_empty() {
+            self.page.section("Checker track files");
+        }
+        for file in &model.track_files {
+            self.checked_file(file, standing);
+        }
+        self.page.into_text()
+    }
+
+    fn balancing_as_a_whole(&mut self) {
+        let global = &self.snapshot.model.global;
+        let balancing = &global.balancing;
+        self.page.object("Checkers log all failures", balancing.log_all_failures);
+        let timeouts = balancing.timeouts;
+        for (key, timeout) in [
+            ("LVS TCP timeout", timeouts.tcp),
+            ("LVS TCP FIN timeout", timeouts.tcp_fin),
+            ("LVS UDP timeout", timeouts.udp),
+        ] {
+            self.page.objects(key, &timeout.map(|timeout| timeout.as_secs()));
+        }
+        self.page.object("LVS flush", balancing.flush_at_start);
+        let at_stop = match balancing.at_stop {
+            TableAtStop::Emptied => "disabled",
+            TableAtStop::ServicesRemoved => "VS",
+            TableAtStop::Flushed => "full",
+        };
+        self.page.object("LVS flush on stop", at_stop);
+        for fifo in global.fifos.iter().filter(|fifo| fifo.virtual_servers_only) {
+            let account = self.account(fifo.account.as_ref());
+            self.page.object("LVS notify fifo", format_args!("{}, uid:gid {account}", fifo.path));
+            if let Some(command) = fifo.reader.as_ref().and_then(|reader| self.command(reader)) {
+                self.page.object("LVS notify fifo script", command);
+            }
+        }
+    }
+
+    /// There only while something uses it.
+    fn tls(&mut self) {
+        let model = &self.snapshot.model;
+        let mut checkers = model
+            .virtual_servers
+            .iter()
+            .flat_map(|server| &server.real_servers)
+            .flat_map(|real| &real.checkers);
+        if !checkers.any(|checker| matches!(checker, Checker::Http(check) if check.tls)) {
+            return;
+        }
+        let tls = &model.global.balancing.tls;
+        self.page.section("SSL definitions");
+        // Dumps hold no secrets.
+        let password = tls.password.as_ref().map(|_| "********".to_owned());
+        let all = [
+            ("Password", &password),
+            ("CA-file", &tls.ca),
+            ("Certificate file", &tls.certificate),
+            ("Key file", &tls.key),
+        ];
+        self.page.remark_if(all.iter().all(|(_, value)| value.is_none()), "Using autogen SSL context");
+        for (key, value) in all {
+            value.iter().for_each(|value| self.page.remark(format_args!("{key} : {value}")));
+        }
+    }
+
+    fn group(&mut self, group: &VirtualServerGroup, standing: &Standing) {
+        let users: Vec<(&VirtualServer, &ServerStanding)> = self
+            .snapshot
+            .model
+            .virtual_servers
+            .iter()
+            .zip(&standing.servers)
+            .filter(|(server, _)| matches!(&server.service, Service::Group(name) if *name == group.name))
+            .collect();
+        let family_of = |server: &VirtualServer| server.family.unwrap_or(Family::V4);
+        let has = |family: Family| {
+            group.entries.iter().any(|entry| match entry.family() {
+                Some(own) => own == family,
+                None => users.iter().any(|(server, _)| family_of(server) == family),
+            })
+        };
+        let (four, six) = (yes(has(Family::V4)), yes(has(Family::V6)));
+        self.page.remark("------< Virtual server group >------");
+        let families = format_args!("{}, IPv4 = {four}, IPv6 = {six}", group.name);
+        self.page.object("Virtual Server Group", families);
+        // Real servers that stand in the table of those that are chosen.
+        let listed = |chosen: &dyn Fn(&VirtualServer) -> bool| -> usize {
+            let chosen = users.iter().filter(|(server, _)| chosen(server));
+            chosen.flat_map(|(_, standing)| &standing.reals).filter(|real| real.is_listed).count()
+        };
+        let by = |protocol: Protocol| listed(&|server| server.protocol == Some(protocol));
+        let by_protocol = format!(
+            "Alive: {} tcp, {} udp, {} sctp",
+            by(Protocol::Tcp),
+            by(Protocol::Udp),
+            by(Protocol::Sctp)
+        );
+        for entry in &group.entries {
+            match entry {
+                GroupEntry::Range { first, last, port } => {
+                    let range = if first == last { first.to_string() } else { format!("{first}-{last}") };
+                    let kind = if first == last { "VIP" } else { "VIP Range" };
+                    self.page.field(kind, format_args!("{range}, VPORT = {port}"));
+                    self.page.item(&by_protocol);
+                }
+                GroupEntry::Fwmark { mark, family } => {
+                    let only = match family {
+                        Some(Family::V4) => " IPv4",
+                        Some(Family::V6) => " IPv6",
+                        None => "",
+                    };
+                    self.page.field("FWMARK", format_args!("{mark}{only}"));
+                    let by = |family: Family| listed(&|server| family_of(server) == family);
+                    let (four, six) = (by(Family::V4), by(Family::V6));
+                    self.page.item(format_args!("Alive: {four} IPv4, {six} IPv6"));
+                }
+            }
+            self.page.item("reloaded = False");
+        }
+    }
+
+    fn virtual_server(&mut self, server: &VirtualServer, standing: &ServerStanding) {
+        let own = &server.defaults;
+        self.page.remark("------< Virtual server >------");
+        match &server.service {
+            Service::Address { address, port } => {
+                self.page.object("VS VIP", format_args!("{address}, VPORT = {port}"));
+            }
+            Service::Fwmark(mark) => self.page.object("VS FWMARK", mark),
+            Service::Group(_) => self.page.object("VS GROUP", &standing.name),
+        }
+        self.page.fields("VirtualHost", &own.virtualhost);
+        self.page.fields("SNMP name", &own.snmp_name.as_ref().map(|name| format!("'{name}'")));
+        let family = if server.family == Some(Family::V6) { "inet6" } else { "inet" };
+        self.page.field("Address family", family);
+        self.page.field("connection timeout", seconds(own.connect_timeout.unwrap_or(CONNECT_TIMEOUT)));
+        self.page.field("delay_loop", seconds(own.delay_loop.unwrap_or(DELAY_LOOP)));
+        self.scheduler(server);
+        self.page.field("protocol", server.protocol.map_or("none", protocol_word));
+        self.page.note(format_args!("alpha is {}", on(own.alpha == Some(true))));
+        self.page.note(format_args!("omega is {}", on(server.omega)));
+        self.retries(own.retry, own.delay_before_retry, own.warmup);
+        self.page.note(format_args!("Inhibit on failure is {}", on(own.inhibit == Some(true))));
+        self.page.field("quorum", format_args!("{}, hysteresis = {}", server.quorum, server.hysteresis));
+        for (key, script) in [
+            ("Quorum up notify script", &server.quorum_up),
+            ("Quorum down notify script", &server.quorum_down),
+        ] {
+            let command = script.as_ref().and_then(|script| self.command(script));
+            self.page.fields(key, &command);
+        }
+        self.page.note_if(server.ha_suspend, "Using HA suspend");
+        self.page.field("Using smtp notification", yes(standing.mails));
+        let method = server.forwarding.unwrap_or(Forwarding::Nat);
+        // keepalived's word for some of them.
+        let with_more = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
+        let key = if with_more { "forwarding method" } else { "default forwarding method" };
+        self.page.field(key, forwarding(method));
+        if let (Some(sorry), Some((name, is_listed))) = (&server.sorry_server, &standing.sorry) {
+            self.sorry_server(sorry, name, *is_listed, standing.has_quorum, method);
+        }
+        self.page.field("VS alive", 1);
+        self.page.field("quorum_state_up", u8::from(standing.has_quorum));
+        self.page.field("reloaded", 0);
+        for (real, standing) in server.real_servers.iter().zip(&standing.reals) {
+            self.real_server(real, server, standing);
+        }
+    }
+
+    fn scheduler(&mut self, server: &VirtualServer) {
+        let name = server.scheduler.as_deref().unwrap_or("wlc");
+        self.page.field("lvs_sched", name);
+        self.page.field("Hashed", enabled(false));
+        let [first, second, third] = server.scheduler_flags.map(enabled);
+        if matches!(name, "sh" | "mh") {
+            self.page.field(&format!("{name}-port"), second);
+            self.page.field(&format!("{name}-fallback"), first);
+        } else {
+            self.page.field("flag-1", first);
+            self.page.field("flag-2", second);
+            self.page.field("flag-3", third);
+        }
+        self.page.field("One packet scheduling", enabled(server.one_packet));
+        self.page.fields("persistence timeout", &server.persistence.map(|time| time.as_secs()));
+        if let Some(granularity) = server.granularity.filter(|_| server.persistence.is_some()) {
+            if server.family == Some(Family::V6) {
+                self.page.field("persistence granularity", granularity);
+            } else {
+                self.page.field("persistence granularity", std::net::Ipv4Addr::from_bits(granularity));
+            }
+        }
+    }
+
+    fn sorry_server(
+        &mut self,
+        sorry: &SorryServer,
+        name: &str,
+        is_listed: bool,
+        has_quorum: bool,
+        method: Forwarding,
+    ) {
+        self.page.field("sorry server", name);
+        self.page
+            .item(format_args!("forwarding method = {}", forwarding(sorry.forwarding.unwrap_or(method))));
+        self.page.item(format_args!("Inhibit on failure is {}", on(sorry.inhibit)));
+        self.page.item(format_args!("set = {}", u8::from(is_listed)));
+        self.page.item(format_args!("alive = {}", u8::from(!has_quorum)));
+    }
+}
+
+fn protocol_word(protocol: Protocol) -> &'static str {
+    match protocol {
+        Protocol::Tcp => "TCP",
+        Protocol::Udp => "UDP",
+        Protocol::Sctp => "SCTP",
+    }
+}
+
+#[cfg(test)]
+#[path = "virtual_server_tests.rs"]
+mod tests;

@@ -1,0 +1,120 @@
+//! The messages about links, addresses, routes and rules. What else the protocol has (traffic control, neighbours, statistics)
+//! is nothing to us, and code that understands it would only make the program larger.
+
+use rtnetlink::packet_core::{
+    DecodeError, Emitable, NetlinkDeserializable, NetlinkHeader, NetlinkPayload, NetlinkSerializable,
+    NlasIterator, Parseable,
+};
+use rtnetlink::packet_route::address::AddressMessage;
+use rtnetlink::packet_route::link::LinkMessage;
+use rtnetlink::packet_route::route::RouteMessage;
+use rtnetlink::packet_route::rule::RuleMessage;
+
+/// One message, by its type.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RouteNetlinkMessage {
+    NewLink(LinkMessage),
+    DelLink(LinkMessage),
+    GetLink(LinkMessage),
+    SetLink(LinkMessage),
+    NewAddress(AddressMessage),
+    DelAddress(AddressMessage),
+    GetAddress(AddressMessage),
+    NewRoute(RouteMessage),
+    DelRoute(RouteMessage),
+    GetRoute(RouteMessage),
+    NewRule(RuleMessage),
+    DelRule(RuleMessage),
+    GetRule(RuleMessage),
+}
+
+impl RouteNetlinkMessage {
+    /// Its number, and what follows its header.
+    fn parts(&self) -> (u16, &dyn Emitable) {
+        match self {
+            Self::NewLink(link) => (libc::RTM_NEWLINK, link),
+            Self::DelLink(link) => (libc::RTM_DELLINK, link),
+            Self::GetLink(link) => (libc::RTM_GETLINK, link),
+            Self::SetLink(link) => (libc::RTM_SETLINK, link),
+            Self::NewAddress(address) => (libc::RTM_NEWADDR, address),
+            Self::DelAddress(address) => (libc::RTM_DELADDR, address),
+            Self::GetAddress(address) => (libc::RTM_GETADDR, address),
+            Self::NewRoute(route) => (libc::RTM_NEWROUTE, route),
+            Self::DelRoute(route) => (libc::RTM_DELROUTE, route),
+            Self::GetRoute(route) => (libc::RTM_GETROUTE, route),
+            Self::NewRule(rule) => (libc::RTM_NEWRULE, rule),
+            Self::DelRule(rule) => (libc::RTM_DELRULE, rule),
+            Self::GetRule(rule) => (libc::RTM_GETRULE, rule),
+        }
+    }
+}
+
+impl NetlinkSerializable for RouteNetlinkMessage {
+    fn message_type(&self) -> u16 {
+        self.parts().0
+    }
+
+    fn buffer_len(&self) -> usize {
+        self.parts().1.buffer_len()
+    }
+
+    fn serialize(&self, buffer: &mut [u8]) {
+        self.parts().1.emit(buffer);
+    }
+}
+
+impl NetlinkDeserializable for RouteNetlinkMessage {
+    type Error = DecodeError;
+
+    /// Only what the kernel says.
+    fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
+        match header.message_type {
+            libc::RTM_NEWLINK => link(payload).map(Self::NewLink),
+            libc::RTM_DELLINK => link(payload).map(Self::DelLink),
+            libc::RTM_NEWADDR => AddressMessage::parse(payload).map(Self::NewAddress),
+            libc::RTM_DELADDR => AddressMessage::parse(payload).map(Self::DelAddress),
+            libc::RTM_NEWROUTE => RouteMessage::parse(payload).map(Self::NewRoute),
+            libc::RTM_DELROUTE => RouteMessage::parse(payload).map(Self::DelRoute),
+            libc::RTM_NEWRULE => RuleMessage::parse(payload).map(Self::NewRule),
+            libc::RTM_DELRULE => RuleMessage::parse(payload).map(Self::DelRule),
+            other => {
+                Err(DecodeError::from(format!("no message about links, addresses, routes or rules: {other}")))
+            }
+        }
+    }
+}
+
+/// The attributes of a link that anybody here asks for. The dozens of others would be read and kept for nothing, and a host may
+/// have a VMAC for each of thousands of instances.
+const OF_A_LINK: [u16; 8] = [
+    libc::IFLA_ADDRESS,
+    libc::IFLA_IFNAME,
+    libc::IFLA_MTU,
+    libc::IFLA_LINK,
+    libc::IFLA_MASTER,
+    libc::IFLA_LINKINFO,
+    libc::IFLA_GROUP,
+    libc::IFLA_LINK_NETNSID,
+];
+
+fn link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
+    const HEAD: usize = 16;
+    let Some((head, attributes)) = payload.split_at_checked(HEAD) else { return LinkMessage::parse(payload) };
+    let mut wanted = Vec::with_capacity(payload.len());
+    wanted.extend_from_slice(head);
+    for attribute in NlasIterator::new(attributes) {
+        let attribute = attribute?;
+        if OF_A_LINK.contains(&attribute.kind()) {
+            let length = usize::from(attribute.length());
+            wanted.extend(attribute.into_inner().iter().take(length));
+            wanted.resize(wanted.len().next_multiple_of(4), 0);
+        }
+    }
+    LinkMessage::parse(&wanted[..])
+}
+
+impl From<RouteNetlinkMessage> for NetlinkPayload<RouteNetlinkMessage> {
+    fn from(message: RouteNetlinkMessage) -> Self {
+        Self::InnerMessage(message)
+    }
+}

@@ -1,0 +1,150 @@
+//! What may run: checked values, one file per block of keepalived.conf.
+//!
+//! In: drafts that the keyword tables filled. Out: values that are right because they exist; the engine and
+//! whoever acts on the host read them without checking again. They travel from the supervisor to the worker as serde messages.
+//! Never here: words of the file, spans, defaults that depend on the host.
+
+mod address;
+mod announce_limits;
+mod authentication;
+mod balancing;
+mod bfd;
+mod dump_options;
+mod encap;
+mod fence;
+mod firewall_table;
+mod global_defs;
+mod message_bus;
+mod metrics;
+mod netlink_buffers;
+mod notify;
+mod own_interface;
+mod process;
+mod reload_options;
+mod route;
+mod rule;
+mod script;
+mod snmp;
+mod statics;
+mod sync_group;
+mod takeover;
+mod track;
+pub mod virtual_server;
+mod vrrp_instance;
+mod vrrp_script;
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+pub use address::{AddressFlags, Broadcast, Prefix, VirtualAddress};
+pub use announce_limits::{AnnounceLimits, Gaps, GarpGroup};
+pub use authentication::{Authentication, Hmac, HmacKey, HmacMode, Password};
+pub use balancing::{
+    Balancing, ConnectionTimeouts, FirewallMarks, Given, SyncDaemon, TableAtStop, TlsClient,
+};
+pub use bfd::BfdInstance;
+pub use dump_options::{DumpOptions, JsonVersion};
+pub use encap::{Encap, Tunnel};
+pub use fence::{FenceAction, FenceNode, Fences};
+pub use firewall_table::FirewallTable;
+pub use global_defs::{ControlGroup, DynamicInterfaces, GlobalDefs};
+pub use message_bus::MessageBus;
+pub use metrics::{MetricNames, Metrics};
+pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
+pub use notify::{Fifo, Mail, MailServer};
+pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};
+pub use process::{Place, ProcessOptions, Scheduling, TimedCommand};
+pub use reload_options::ReloadOptions;
+pub use route::{
+    CongestionControl, MetricValue, NextHop, Placing, Realms, Route, RouteKind, RouteMetric, RouteTable,
+};
+pub use rule::{Rule, RuleAction};
+pub use script::{Account, Command, NotifyScripts};
+use serde::{Deserialize, Serialize};
+pub use snmp::Snmp;
+pub use statics::Statics;
+pub use sync_group::SyncGroup;
+pub use takeover::{
+    Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, VrrpService, VrrpTakeover,
+};
+pub use track::{InitialContent, Linkbeat, ParameterMatch, TrackFile, TrackProcess, Tracked, UpDownDelay};
+pub use virtual_server::{VirtualServer, VirtualServerGroup};
+pub use vrrp_instance::{
+    AnnounceSchedule, ExtraAnnouncements, InitialState, InstanceKey, OldChecksum, Preemption, TrackInterface,
+    TrackScript, Transport, UnicastPeer, UnicastPeers, VrrpInstance,
+};
+pub use vrrp_script::{Test, VrrpScript};
+
+use crate::units::IfName;
+
+/// A whole configuration that can be run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Model {
+    /// `global_defs`, merged over all its blocks.
+    pub global: GlobalDefs,
+    /// `vrrp_script` blocks, in file order; names may repeat, the first of a name is the one referred to.
+    pub scripts: Vec<VrrpScript>,
+    /// `track_file` blocks, in file order; names are unique.
+    pub track_files: Vec<TrackFile>,
+    /// `vrrp_track_process` blocks, in file order; names are unique.
+    pub track_processes: Vec<TrackProcess>,
+    /// `interface_up_down_delays`, no longer than instances may be silent; names are unique.
+    pub link_delays: Vec<UpDownDelay>,
+    /// Interfaces whose state is asked for each second: `linkbeat_interfaces`, and those of instances with
+    /// `linkbeat_use_polling`; names are unique.
+    pub linkbeats: Vec<(IfName, Linkbeat)>,
+    /// `vrrp_garp_interval`, `vrrp_gna_interval`, `garp_group`.
+    pub announce_limits: AnnounceLimits,
+    /// `vrrp_instance` blocks, in file order; names are unique. Whoever runs one shares it.
+    pub instances: Vec<Arc<VrrpInstance>>,
+    /// `vrrp_sync_group` blocks that have members, in file order.
+    pub sync_groups: Vec<SyncGroup>,
+    /// `vrrp_takeover` blocks with their services, in file order; names are unique.
+    pub takeovers: Vec<VrrpTakeover>,
+    /// `static_ipaddress`, `static_routes`, `static_rules`.
+    pub statics: Statics,
+    /// `bfd_instance` blocks, in file order; names are unique.
+    pub bfd_instances: Vec<BfdInstance>,
+    /// The interface or VRF of each session with `neighbor_ip ADDRESS%INTERFACE`, by session name. It is not a field of
+    /// [`BfdInstance`], whose layout the BFD session store fixes.
+    pub bfd_interfaces: BTreeMap<String, IfName>,
+    /// `virtual_server_group` blocks, in file order.
+    pub virtual_server_groups: Vec<VirtualServerGroup>,
+    /// `virtual_server` blocks, in file order.
+    #[serde(with = "virtual_server::placeholder")]
+    pub virtual_servers: Vec<VirtualServer>,
+}
+
+impl Model {
+    /// Lets checks that have succeeded before count from the beginning.
+    pub fn trust(&mut self, proven: &[Test]) {
+        // There may be thousands of both.
+        let proven: HashSet<&Test> = proven.iter().collect();
+        let known = self.scripts.iter_mut().filter(|script| proven.contains(&script.test));
+        known.for_each(|script| script.unproven = false);
+    }
+
+    /// Every interface that instances ask for, once each, in file order.
+    pub fn own_interfaces(&self) -> Vec<OwnInterface> {
+        let mut names = HashSet::new();
+        let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
+        all.filter(|own| names.insert(own.name.clone())).cloned().collect()
+    }
+
+    /// The interfaces for which `promote_secondaries` is set.
+    pub fn promoted(&self) -> impl Iterator<Item = &IfName> {
+        let promoted = self.instances.iter().filter(|instance| instance.promote_secondaries);
+        promoted.filter_map(|instance| instance.interface.as_ref())
+    }
+
+    /// The delays of links; what lies over a link has its delays, unless it is named itself.
+    pub fn all_link_delays(&self) -> Vec<UpDownDelay> {
+        let named = |name: &IfName| self.link_delays.iter().find(|delay| delay.name == *name);
+        let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
+        let of_own = all.filter(|own| named(&own.name).is_none()).filter_map(|own| {
+            named(&own.parent).map(|delay| UpDownDelay { name: own.name.clone(), ..delay.clone() })
+        });
+        self.link_delays.iter().cloned().chain(of_own).collect()
+    }
+}

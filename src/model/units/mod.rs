@@ -1,0 +1,28 @@
+//! Values with their meaning: the numbers of VRRP and of the kernel as types that cannot be confused.
+//!
+//! In: bare integers and words, once, at the edges. Out: types whose every value is valid.
+//! Never here: I/O, clocks (an [`Instant`] is made by the driver), rules about what a value leads to.
+
+pub mod any_bytes;
+mod backoff;
+mod instant;
+mod interface;
+mod interval;
+mod log_limit;
+pub mod ordered;
+mod priority;
+mod stable_hash;
+mod timers;
+mod vrid;
+mod weight;
+
+pub use backoff::Backoff;
+pub use instant::Instant;
+pub use interface::{IfIndex, IfName, MacAddr};
+pub use interval::{AdvertInterval, Centiseconds, Seconds};
+pub use log_limit::{LeftOut, LogLimit};
+pub use priority::{Priority, WirePriority};
+pub use stable_hash::stable_hash;
+pub use timers::{master_down, skew};
+pub use vrid::{Family, Version, Vrid};
+pub use weight::Weight;

@@ -1,0 +1,232 @@
+//! A check with every value settled: when it runs, and what it looks at.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::config::virtual_server::{
+    CONNECT_TIMEOUT, Checker, Connection, DELAY_LOOP, FileCheck, HttpGet, MiscCheck, RealServer, Schedule,
+    Service, Url, VirtualServer,
+};
+use vrrpd_model::config::{Command, Model};
+
+use super::{HttpProbe, Probe, ProbeKind, Target};
+
+/// A check.
+#[derive(Clone, Debug)]
+pub(super) struct CheckPlan {
+    pub(super) rhythm: Rhythm,
+    pub(super) subject: Subject,
+}
+
+/// When a check runs, and when it counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Rhythm {
+    /// Failures that are forgiven.
+    pub(super) retry: u32,
+    pub(super) delay_before_retry: Duration,
+    /// The time over which first runs are spread.
+    pub(super) warmup: Duration,
+    pub(super) delay_loop: Duration,
+    /// It fails until it has passed.
+    pub(super) alpha: bool,
+    pub(super) log_all_failures: bool,
+    /// Failures are ignored until the first success, because keepalived would disable the check.
+    pub(super) unproven: bool,
+}
+
+/// What decides.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Subject {
+    /// Looks, one after the other; each must pass.
+    Looks { probes: Probes, fast_recovery: bool },
+    /// A number in a file, which is multiplied and added to the weight; with 0 it fails unless it is 0.
+    File { path: String, factor: i64, reverse: bool },
+    /// A `bfd_instance`.
+    Session(String),
+}
+
+/// At least one look. Nearly all checks have no more, and there are tens of thousands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Probes {
+    pub(super) first: Arc<Probe>,
+    others: Vec<Arc<Probe>>,
+}
+
+impl Probes {
+    pub(super) fn get(&self, step: usize) -> Option<&Arc<Probe>> {
+        step.checked_sub(1).map_or(Some(&self.first), |other| self.others.get(other))
+    }
+
+    pub(super) fn last(&self) -> &Arc<Probe> {
+        self.others.last().unwrap_or(&self.first)
+    }
+
+    pub(super) fn count(&self) -> usize {
+        1 + self.others.len()
+    }
+}
+
+impl CheckPlan {
+    /// The command of a `MISC_CHECK` that takes effect only after its first success.
+    pub(super) fn unproven_command(&self) -> Option<&Command> {
+        self.subject.program().filter(|_| self.rhythm.unproven).map(|(command, _)| command)
+    }
+}
+
+impl Subject {
+    /// Whether what was found out of one counts for the other. How long a program may take does not matter.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        match (self.program(), other.program()) {
+            (Some(one), Some(other)) => one == other,
+            _ => self == other,
+        }
+    }
+
+    fn program(&self) -> Option<(&Command, bool)> {
+        let Self::Looks { probes, .. } = self else { return None };
+        match &probes.first.kind {
+            ProbeKind::Misc { command, dynamic, .. } => Some((command, *dynamic)),
+            _ => None,
+        }
+    }
+}
+
+/// Where a check comes from.
+pub(super) struct Origin<'m> {
+    pub(super) model: &'m Model,
+    pub(super) server: &'m VirtualServer,
+    pub(super) real: &'m RealServer,
+}
+
+/// What a kind of check does unless the file says something else.
+struct Habit {
+    retry: u32,
+    /// `None` means `delay_loop`.
+    delay_before_retry: Option<Duration>,
+}
+
+const SECOND: Habit = Habit { retry: 1, delay_before_retry: Some(Duration::from_secs(1)) };
+const HTTP: Habit = Habit { retry: 1, delay_before_retry: Some(Duration::from_secs(3)) };
+const DNS: Habit = Habit { retry: 3, delay_before_retry: None };
+const MISC: Habit = Habit { retry: 0, delay_before_retry: Some(Duration::from_secs(1)) };
+
+impl Origin<'_> {
+    /// `None` for a check of a file that nothing names, or of no page.
+    pub(super) fn plan(&self, checker: &Checker) -> Option<CheckPlan> {
+        let one = |schedule, habit, connection, kind| {
+            let first = Arc::new(Probe { target: self.target(connection), kind });
+            let probes = Probes { first, others: Vec::new() };
+            let subject = Subject::Looks { probes, fast_recovery: false };
+            Some(CheckPlan { rhythm: self.rhythm(schedule, &habit), subject })
+        };
+        match checker {
+            Checker::Tcp(check) => one(&check.schedule, SECOND, &check.connection, ProbeKind::Tcp),
+            Checker::Ping(check) => one(&check.schedule, SECOND, &check.connection, ProbeKind::Ping),
+            Checker::Udp(check) => {
+                let (payload, reply) = (check.payload.clone(), check.reply.clone());
+                let (min_reply, max_reply) = (check.min_reply, check.max_reply);
+                let kind = ProbeKind::Udp { payload, reply, min_reply, max_reply };
+                one(&check.schedule, SECOND, &check.connection, kind)
+            }
+            Checker::Dns(check) => {
+                let kind = ProbeKind::Dns { kind: check.kind, name: check.name.clone() };
+                one(&check.schedule, DNS, &check.connection, kind)
+            }
+            Checker::Smtp(check) => {
+                let kind = ProbeKind::Smtp { helo_name: check.helo_name.clone() };
+                one(&check.schedule, SECOND, &check.connection, kind)
+            }
+            Checker::Misc(check) => {
+                let kind = self.misc(check);
+                let mut plan = one(&check.schedule, MISC, &Connection::default(), kind)?;
+                plan.rhythm.unproven = check.unproven;
+                Some(plan)
+            }
+            Checker::Http(check) => self.http(check),
+            Checker::File(check) => {
+                let rhythm = self.rhythm(&Schedule { alpha: Some(false), ..Schedule::default() }, &SECOND);
+                Some(CheckPlan { rhythm, subject: self.file(check)? })
+            }
+            Checker::Bfd(check) => {
+                let rhythm = self.rhythm(&Schedule { alpha: check.alpha, ..Schedule::default() }, &SECOND);
+                Some(CheckPlan { rhythm, subject: Subject::Session(check.bfd_instance.clone()) })
+            }
+        }
+    }
+
+    fn rhythm(&self, schedule: &Schedule, habit: &Habit) -> Rhythm {
+        let (real, server) = (&self.real.defaults, &self.server.defaults);
+        let delay_loop = schedule.delay_loop.or(real.delay_loop).or(server.delay_loop).unwrap_or(DELAY_LOOP);
+        let before_retry = schedule.delay_before_retry.or(real.delay_before_retry);
+        let before_retry = before_retry.or(server.delay_before_retry).or(habit.delay_before_retry);
+        Rhythm {
+            retry: schedule.retry.or(real.retry).or(server.retry).unwrap_or(habit.retry),
+            delay_before_retry: before_retry.filter(|delay| !delay.is_zero()).unwrap_or(delay_loop),
+            warmup: schedule.warmup.or(real.warmup).or(server.warmup).unwrap_or(delay_loop),
+            delay_loop,
+            alpha: schedule.alpha.or(real.alpha).or(server.alpha).unwrap_or(false),
+            log_all_failures: schedule
+                .log_all_failures
+                .unwrap_or(self.model.global.balancing.log_all_failures),
+            unproven: false,
+        }
+    }
+
+    fn target(&self, connection: &Connection) -> Target {
+        let service_port = match self.server.service {
+            Service::Address { port, .. } => port,
+            Service::Fwmark(_) | Service::Group(_) => 0,
+        };
+        let own_port = if self.real.port == 0 { service_port } else { self.real.port };
+        let (real, server) = (&self.real.defaults, &self.server.defaults);
+        let timeout = connection.timeout.or(real.connect_timeout).or(server.connect_timeout);
+        Target {
+            address: connection.address.unwrap_or(self.real.address),
+            port: connection.port.unwrap_or(own_port),
+            source: connection.source,
+            source_port: connection.source_port.unwrap_or(0),
+            interface: connection.interface.clone(),
+            fwmark: connection.fwmark,
+            timeout: timeout.unwrap_or(CONNECT_TIMEOUT),
+        }
+    }
+
+    fn misc(&self, check: &MiscCheck) -> ProbeKind {
+        let timeout = check.timeout.or(self.server.defaults.delay_loop).unwrap_or(DELAY_LOOP);
+        ProbeKind::Misc { command: Box::new(check.command.clone()), timeout, dynamic: check.dynamic }
+    }
+
+    fn http(&self, check: &HttpGet) -> Option<CheckPlan> {
+        let target = self.target(&check.connection);
+        let probe = |url: &Url| {
+            let (real, server) = (&self.real.defaults, &self.server.defaults);
+            let virtualhost = url.virtualhost.as_ref().or(check.virtualhost.as_ref());
+            let (real, server) = (real.virtualhost.as_ref(), server.virtualhost.as_ref());
+            // For SNI, keepalived takes the virtual server's name even if the real server has its own.
+            let sni = virtualhost.or(server).or(real).filter(|_| check.sni);
+            let kind = ProbeKind::Http(Box::new(HttpProbe {
+                tls: check.tls,
+                virtualhost: virtualhost.or(real).or(server).cloned(),
+                protocol: check.protocol,
+                sni: check.sni_name.as_ref().or(sni).cloned(),
+                tls_compliant: url.tls_compliant.unwrap_or(check.tls_compliant),
+                url: url.clone(),
+            }));
+            Arc::new(Probe { target: target.clone(), kind })
+        };
+        let mut all = check.urls.iter().map(probe);
+        let probes = Probes { first: all.next()?, others: all.collect() };
+        let subject = Subject::Looks { probes, fast_recovery: check.fast_recovery };
+        Some(CheckPlan { rhythm: self.rhythm(&check.schedule, &HTTP), subject })
+    }
+
+    fn file(&self, check: &FileCheck) -> Option<Subject> {
+        let file = self.model.track_files.iter().find(|file| file.name == check.track_file)?;
+        let (weight, reverse) = match check.weight {
+            Some(weight) => (i64::from(weight), check.reverse),
+            None => (i64::from(file.weight.get()), file.reverse),
+        };
+        let factor = if reverse { -weight } else { weight };
+        Some(Subject::File { path: file.path.clone(), factor, reverse })
+    }
+}

@@ -1,0 +1,274 @@
+//! The queue of notify scripts, which keeps ten thousand failing real servers from starting ten thousand processes.
+//!
+//! The scripts of one server run in sequence, and a waiting one is replaced by a newer one, so the last state is always
+//! reported. A script that runs longer than [`HookQueue::WAIT_TIMEOUT`] may never exit and no longer delays others.
+
+use std::collections::{HashMap, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::config::Command;
+use vrrpd_model::units::Instant;
+
+/// A notify script to run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hook {
+    /// The server whose state it reports.
+    pub subject: HookSubject,
+    /// Whether it is `quorum_up` or `notify_up`.
+    pub is_up: bool,
+    /// What to run.
+    pub command: Command,
+}
+
+/// Identifies a virtual server, or one of its real servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct HookSubject {
+    pub(super) pool: u32,
+    pub(super) real: Option<(IpAddr, u16)>,
+}
+
+/// Identifies a started script; never reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct HookId(u64);
+
+/// A running script that still delays others.
+#[derive(Debug)]
+struct Awaited {
+    id: HookId,
+    subject: HookSubject,
+    is_up: bool,
+    until: Instant,
+}
+
+/// Decides when each script starts.
+#[derive(Debug, Default)]
+pub struct HookQueue {
+    /// The keys of `waiting`, oldest first.
+    order: VecDeque<HookSubject>,
+    waiting: HashMap<HookSubject, Hook>,
+    /// The number of DOWN scripts in `waiting`.
+    waiting_down: usize,
+    /// Oldest first; at most [`Self::MOST`].
+    awaited: VecDeque<Awaited>,
+    /// Until this time, UP scripts wait for DOWN scripts.
+    down_first_until: Option<Instant>,
+    /// From this time on, scripts no longer wait for each other, because the process is stopping.
+    drain_at: Option<Instant>,
+    running: usize,
+    last: u64,
+}
+
+impl HookQueue {
+    /// Limit for running scripts that are younger than [`Self::WAIT_TIMEOUT`].
+    pub const MOST: usize = 64;
+    /// How long a running script delays others.
+    pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
+    /// Limit for all running scripts.
+    pub const MOST_ENDLESS: usize = 1024;
+    /// How long a reload delays UP scripts in total. A DOWN script may first have to wait for its own predecessor.
+    const DOWN_FIRST_TIMEOUT: Duration = Self::WAIT_TIMEOUT.saturating_mul(2);
+    /// How long scripts still wait for each other at shutdown.
+    const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+    /// Queues a script. Returns the waiting script of the same server that it replaces.
+    pub fn push(&mut self, hook: Hook) -> Option<Hook> {
+        let subject = hook.subject;
+        self.waiting_down += usize::from(!hook.is_up);
+        let replaced = self.waiting.insert(subject, hook);
+        match &replaced {
+            Some(replaced) => self.waiting_down -= usize::from(!replaced.is_up),
+            None => self.order.push_back(subject),
+        }
+        replaced
+    }
+
+    /// Holds UP scripts back until the waiting and running DOWN scripts have exited.
+    pub fn await_down_scripts(&mut self, now: Instant) {
+        self.down_first_until = self.has_down_scripts().then(|| now + Self::DOWN_FIRST_TIMEOUT);
+    }
+
+    fn has_down_scripts(&self) -> bool {
+        self.waiting_down > 0 || self.awaited.iter().any(|script| !script.is_up)
+    }
+
+    /// Begins the shutdown: shortly after `now`, every waiting script may start.
+    pub fn stop(&mut self, now: Instant) {
+        self.drain_at = Some(now + Self::STOP_WAIT_TIMEOUT);
+    }
+
+    /// Takes the next script that may start. The caller must report its exit to [`Self::ended`].
+    pub fn next(&mut self, now: Instant) -> Option<(HookId, Hook)> {
+        self.expire(now);
+        if self.awaited.len() >= Self::MOST || self.running >= Self::MOST_ENDLESS {
+            return None;
+        }
+        let is_down_first = self.down_first_until.is_some();
+        if is_down_first && self.waiting_down == 0 {
+            return None;
+        }
+        let may_start = |subject: &HookSubject| {
+            let is_held = is_down_first && self.waiting[subject].is_up;
+            !is_held && self.awaited.iter().all(|script| script.subject != *subject)
+        };
+        let place = self.order.iter().position(may_start)?;
+        let subject = self.order.remove(place)?;
+        let hook = self.waiting.remove(&subject)?;
+        self.waiting_down -= usize::from(!hook.is_up);
+        self.last += 1;
+        let id = HookId(self.last);
+        self.awaited.push_back(Awaited { id, subject, is_up: hook.is_up, until: now + Self::WAIT_TIMEOUT });
+        self.running += 1;
+        Some((id, hook))
+    }
+
+    fn expire(&mut self, now: Instant) {
+        let drains = self.drain_at.is_some_and(|at| at <= now);
+        self.awaited.retain(|script| !drains && script.until > now);
+        self.down_first_until =
+            self.down_first_until.filter(|until| !drains && *until > now && self.has_down_scripts());
+    }
+
+    /// Records that a script has exited, or could not be started.
+    pub fn ended(&mut self, id: HookId) {
+        self.running = self.running.saturating_sub(1);
+        self.awaited.retain(|script| script.id != id);
+    }
+
+    /// When to call [`Self::next`] again even if no script has exited.
+    pub fn deadline(&self) -> Option<Instant> {
+        let oldest = self.awaited.front().filter(|_| !self.is_empty())?;
+        [Some(oldest.until), self.down_first_until, self.drain_at].into_iter().flatten().min()
+    }
+
+    /// Whether no script is waiting.
+    pub fn is_empty(&self) -> bool {
+        self.order.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hook(pool: u32, word: &str) -> Hook {
+        let command = Command { argv: vec![word.to_owned()], account: None };
+        Hook { subject: HookSubject { pool, real: None }, is_up: word.contains("up"), command }
+    }
+
+    fn start(queue: &mut HookQueue, now: Instant) -> Vec<(HookId, String)> {
+        let next = || queue.next(now).map(|(id, hook)| (id, hook.command.argv[0].clone()));
+        std::iter::from_fn(next).collect()
+    }
+
+    fn words(started: &[(HookId, String)]) -> Vec<&str> {
+        started.iter().map(|(_, word)| &**word).collect()
+    }
+
+    #[test]
+    fn scripts_about_one_server_run_one_after_the_other_and_the_last_word_counts() {
+        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        queue.push(hook(1, "a down"));
+        queue.push(hook(2, "b down"));
+        let first = start(&mut queue, now);
+        assert_eq!(words(&first), ["a down", "b down"]);
+        for word in ["a up", "a down again", "a up again"] {
+            queue.push(hook(1, word));
+        }
+        assert!(start(&mut queue, now).is_empty());
+        queue.ended(first[1].0);
+        assert!(start(&mut queue, now).is_empty(), "that was another one");
+        queue.ended(first[0].0);
+        assert_eq!(words(&start(&mut queue, now)), ["a up again"]);
+        assert!(queue.is_empty());
+    }
+
+    #[test]
+    fn one_that_never_ends_delays_the_next_for_ten_seconds() {
+        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        queue.push(hook(1, "down"));
+        let endless = start(&mut queue, now);
+        assert_eq!(queue.deadline(), None);
+        queue.push(hook(1, "up"));
+        let later = now + HookQueue::WAIT_TIMEOUT;
+        assert_eq!(queue.deadline(), Some(later));
+        assert!(start(&mut queue, later - Duration::from_millis(1)).is_empty());
+        assert_eq!(words(&start(&mut queue, later)), ["up"]);
+        queue.push(hook(1, "down"));
+        queue.ended(endless[0].0);
+        assert!(start(&mut queue, later).is_empty(), "the second one still runs");
+    }
+
+    #[test]
+    fn few_run_at_a_time_however_many_wait() {
+        let (mut queue, mut now, mut told) = (HookQueue::default(), Instant::ZERO, 0);
+        (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
+        let mut running = start(&mut queue, now);
+        while let Some((id, _)) = running.pop() {
+            assert!(running.len() < HookQueue::MOST);
+            told += 1;
+            queue.ended(id);
+            running.extend(start(&mut queue, now));
+        }
+        assert_eq!(told, 10_000);
+        // Not even when none of them ever ends.
+        (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
+        let mut endless = 0;
+        for _ in 0..100 {
+            let started = start(&mut queue, now).len();
+            assert!(started <= HookQueue::MOST);
+            endless += started;
+            now = now + HookQueue::WAIT_TIMEOUT;
+        }
+        assert_eq!(endless, HookQueue::MOST_ENDLESS);
+    }
+
+    #[test]
+    fn up_scripts_of_a_reload_wait_for_down_scripts() {
+        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        queue.push(hook(1, "old down"));
+        let old = start(&mut queue, now);
+        queue.await_down_scripts(now);
+        queue.push(hook(2, "new up"));
+        queue.push(hook(3, "other down"));
+        let other = start(&mut queue, now);
+        assert_eq!(words(&other), ["other down"]);
+        queue.ended(other[0].0);
+        assert!(start(&mut queue, now).is_empty());
+        queue.ended(old[0].0);
+        assert_eq!(words(&start(&mut queue, now)), ["new up"]);
+
+        queue.push(hook(4, "later down"));
+        queue.push(hook(5, "later up"));
+        assert_eq!(words(&start(&mut queue, now)), ["later down", "later up"]);
+    }
+
+    #[test]
+    fn hanging_down_scripts_delay_up_scripts_for_a_bounded_time() {
+        for (count, delay) in [(1, HookQueue::WAIT_TIMEOUT), (3, HookQueue::DOWN_FIRST_TIMEOUT)] {
+            let (mut queue, mut now) = (HookQueue::default(), Instant::ZERO);
+            queue.push(hook(0, "down"));
+            queue.await_down_scripts(now);
+            queue.push(hook(9, "up"));
+            let mut more = 1..count;
+            while !words(&start(&mut queue, now)).contains(&"up") {
+                now = queue.deadline().unwrap();
+                more.next().and_then(|pool| queue.push(hook(pool, "down")));
+            }
+            assert_eq!(now, Instant::ZERO + delay);
+        }
+    }
+
+    #[test]
+    fn every_waiting_script_starts_one_second_after_a_stop() {
+        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        (0..200).for_each(|pool| drop(queue.push(hook(pool, "up"))));
+        assert_eq!(start(&mut queue, now).len(), HookQueue::MOST);
+        (0..200).for_each(|pool| drop(queue.push(hook(pool, "down"))));
+        queue.stop(now);
+        assert!(start(&mut queue, now).is_empty());
+        let later = queue.deadline().unwrap();
+        assert_eq!(later, now + Duration::from_secs(1));
+        assert_eq!(words(&start(&mut queue, later)), ["down"; 200]);
+    }
+}

@@ -1,0 +1,144 @@
+//! Mails in measure: the first ones of a moment leave at once; what comes then is gathered and leaves as one.
+
+use std::collections::HashMap;
+use std::fmt::Write;
+use std::time::Duration;
+
+use vrrpd_model::units::{Backoff, Instant};
+
+use super::Action;
+
+/// Mails of a moment that leave at once: more than a rack has that fails.
+const AT_ONCE: usize = 50;
+/// Lines of a mail about many.
+const MOST_LINES: usize = 500;
+
+/// What was sent lately, and what waits.
+#[derive(Debug)]
+pub(super) struct Mails {
+    sent: usize,
+    /// When the moment is over; what was gathered leaves then.
+    end: Instant,
+    /// The longer it goes on, the longer a moment is.
+    pauses: Backoff,
+    /// Subjects without their last word; in `words` each has that and its body.
+    order: Vec<String>,
+    words: HashMap<String, (String, String)>,
+}
+
+impl Default for Mails {
+    fn default() -> Self {
+        let pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
+        Self { sent: 0, end: Instant::ZERO, pauses, order: Vec::new(), words: HashMap::new() }
+    }
+}
+
+impl Mails {
+    /// Lets a mail leave, or wait for others. Of those that wait the last one about a server counts.
+    pub(super) fn post(&mut self, now: Instant, subject: String, body: String, out: &mut Vec<Action>) {
+        if now >= self.end && self.order.is_empty() {
+            self.sent = 0;
+            self.pauses.reset();
+            self.end = now + self.pauses.next_pause();
+        }
+        if self.sent < AT_ONCE {
+            self.sent += 1;
+            return out.push(Action::Mail { subject, body });
+        }
+        let (about, word) = subject.rsplit_once(" - ").unwrap_or((&subject, ""));
+        if self.words.insert(about.to_owned(), (word.to_owned(), body)).is_none() {
+            self.order.push(about.to_owned());
+        }
+    }
+
+    /// When to call [`Self::due`].
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        (!self.order.is_empty()).then_some(self.end)
+    }
+
+    /// Sends what was gathered, when it is time.
+    pub(super) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self.deadline().is_some_and(|end| end <= now) {
+            self.flush(out);
+            self.end = now + self.pauses.next_pause();
+        }
+    }
+
+    /// Sends what was gathered.
+    pub(super) fn flush(&mut self, out: &mut Vec<Action>) {
+        let order = std::mem::take(&mut self.order);
+        let mut words = std::mem::take(&mut self.words);
+        if let [about] = &order[..] {
+            let (word, body) = words.remove(about).unwrap_or_default();
+            return out.push(Action::Mail { subject: format!("{about} - {word}"), body });
+        }
+        if order.is_empty() {
+            return;
+        }
+        let is = |state: &str| words.values().filter(|(word, _)| word == state).count();
+        let subject = format!("Real and virtual servers - {} UP, {} DOWN", is("UP"), is("DOWN"));
+        let mut body = String::new();
+        for about in order.iter().take(MOST_LINES) {
+            let word = words.get(about).map_or("", |(word, _)| word);
+            // A string takes every line.
+            let _ = write!(body, "{about} - {word}\r\n");
+        }
+        if let more @ 1.. = order.len().saturating_sub(MOST_LINES) {
+            let _ = write!(body, "and {more} more\r\n");
+        }
+        out.push(Action::Mail { subject, body: body.trim_end().to_owned() });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn post(mails: &mut Mails, now: Instant, servers: std::ops::Range<usize>, word: &str) -> Vec<Action> {
+        let mut out = Vec::new();
+        servers.for_each(|server| {
+            mails.post(now, format!("RS {server} - {word}"), "=> so <=".to_owned(), &mut out)
+        });
+        out
+    }
+
+    fn due(mails: &mut Mails, now: Instant) -> Vec<(String, String)> {
+        let mut out = Vec::new();
+        mails.due(now, &mut out);
+        let mail = |action| match action {
+            Action::Mail { subject, body } => (subject, body),
+            other => panic!("{other:?}"),
+        };
+        out.into_iter().map(mail).collect()
+    }
+
+    #[test]
+    fn the_first_leave_at_once_and_the_others_together_with_their_last_word() {
+        let (mut mails, now) = (Mails::default(), Instant::ZERO + Duration::from_secs(1000));
+        assert_eq!(post(&mut mails, now, 0..AT_ONCE, "DOWN").len(), AT_ONCE);
+        assert_eq!(mails.deadline(), None);
+        assert_eq!(post(&mut mails, now, 100..103, "DOWN"), []);
+        assert_eq!(post(&mut mails, now, 101..102, "UP"), []);
+        let end = now + Duration::from_secs(10);
+        assert_eq!(mails.deadline(), Some(end));
+        let body = "RS 100 - DOWN\r\nRS 101 - UP\r\nRS 102 - DOWN".to_owned();
+        assert_eq!(due(&mut mails, end), [("Real and virtual servers - 1 UP, 2 DOWN".to_owned(), body)]);
+        // It goes on, so the next moment is longer; one alone keeps its words.
+        assert_eq!(post(&mut mails, end, 7..8, "UP"), []);
+        let next = end + Duration::from_secs(20);
+        assert_eq!(due(&mut mails, next - Duration::from_secs(1)), []);
+        assert_eq!(due(&mut mails, next), [("RS 7 - UP".to_owned(), "=> so <=".to_owned())]);
+        let calm = next + Duration::from_secs(40);
+        assert_eq!(post(&mut mails, calm, 0..1, "DOWN").len(), 1, "after a quiet moment");
+    }
+
+    #[test]
+    fn a_mail_about_thousands_has_an_end() {
+        let (mut mails, now) = (Mails::default(), Instant::ZERO);
+        post(&mut mails, now, 0..10_000, "DOWN");
+        let sent = due(&mut mails, now + Duration::from_secs(10));
+        assert_eq!(sent[0].0, "Real and virtual servers - 0 UP, 9950 DOWN");
+        assert_eq!(sent[0].1.lines().count(), MOST_LINES + 1);
+        assert!(sent[0].1.ends_with("and 9450 more"));
+    }
+}

@@ -1,0 +1,74 @@
+//! The notifications of one reload, ordered so that every DOWN precedes every UP.
+//!
+//! The scripts of a removed virtual server and of its replacement often act on the same object, such as an anycast
+//! address. If `quorum_down` finished last, it would undo `quorum_up`.
+
+use std::collections::{BTreeMap, HashSet};
+use std::net::IpAddr;
+
+use vrrpd_model::config::Command;
+
+use super::Action;
+use super::pool::{Pool, Real, fifo_line};
+
+/// Scripts, FIFO lines and mails collected during a reload.
+#[derive(Default)]
+pub(super) struct Notifications {
+    down: Vec<Action>,
+    up: Vec<Action>,
+    /// Address and `notify_down` of each removed real server.
+    removed: HashSet<(IpAddr, Command)>,
+    /// Whether each FIFO name of a renumbered virtual server was up before the reload.
+    old_names: BTreeMap<String, bool>,
+    /// Whether each FIFO name of a renumbered virtual server is up after the reload.
+    new_names: BTreeMap<String, bool>,
+}
+
+impl Notifications {
+    /// The list for notifications of this state.
+    pub(super) fn of_state(&mut self, is_up: bool) -> &mut Vec<Action> {
+        if is_up { &mut self.up } else { &mut self.down }
+    }
+
+    /// Records real servers that the reload removes.
+    pub(super) fn record_removed(&mut self, reals: &[Real]) {
+        self.removed.extend(reals.iter().filter_map(down_script));
+    }
+
+    /// Whether `real` takes over from a removed server with the same `notify_down`, whose effect must be undone.
+    pub(super) fn replaces_removed(&self, real: &Real) -> bool {
+        down_script(real).is_some_and(|script| self.removed.contains(&script))
+    }
+
+    /// Records the state of a virtual server whose name is about to change: `[GROUP]:N` depends on its position.
+    pub(super) fn record_old_names(&mut self, pool: &Pool) {
+        self.old_names.extend(pool.fifo_states());
+    }
+
+    /// Records the state of a virtual server whose name has changed.
+    pub(super) fn record_new_names(&mut self, pool: &Pool) {
+        self.new_names.extend(pool.fifo_states());
+    }
+
+    /// Appends everything to `out`.
+    pub(super) fn emit(mut self, out: &mut Vec<Action>) {
+        // A change of name runs no script, but FIFO readers track states by name.
+        for (name, was_up) in &self.old_names {
+            if *was_up && !self.new_names.contains_key(name) {
+                self.down.push(fifo_line(name, false));
+            }
+        }
+        for (name, is_up) in std::mem::take(&mut self.new_names) {
+            if self.old_names.get(&name) != Some(&is_up) {
+                self.of_state(is_up).push(fifo_line(&name, is_up));
+            }
+        }
+        out.append(&mut self.down);
+        out.push(Action::AwaitDownScripts);
+        out.append(&mut self.up);
+    }
+}
+
+fn down_script(real: &Real) -> Option<(IpAddr, Command)> {
+    Some((real.plan.member.address, real.plan.notify_down.as_deref()?.clone()))
+}

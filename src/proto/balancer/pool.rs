@@ -1,0 +1,501 @@
+//! One virtual server with its real servers: who of them gets traffic, and whether they are enough.
+
+use tracing::info;
+use vrrpd_model::config::Command;
+
+use super::check::{Birth, Check};
+use super::history::{History, Seen, Serving};
+use super::plan::{Member, Plan, RealPlan};
+use super::table::Table;
+use super::{Action, Hook, HookSubject, names};
+
+/// Place of the sorry server among those that want something of the table.
+const SORRY: usize = usize::MAX;
+
+/// A virtual server.
+#[derive(Debug)]
+pub(super) struct Pool {
+    /// Identifies it in the script queue, also across reloads. Its name is neither unique nor stable.
+    pub(super) id: u32,
+    /// Its place among the virtual servers.
+    pub(super) place: usize,
+    pub(super) plan: Plan,
+    pub(super) reals: Vec<Real>,
+    /// Enough real servers are alive.
+    pub(super) has_quorum: bool,
+    /// The quorum comes from an existing table, and is not reported until `alpha` checks confirm it.
+    pub(super) is_unconfirmed: bool,
+    /// Its checks rest: none of its addresses is here.
+    pub(super) rests: bool,
+    pub(super) history: History,
+}
+
+/// A real server.
+#[derive(Debug)]
+pub(super) struct Real {
+    pub(super) plan: RealPlan,
+    pub(super) checks: Vec<Check>,
+    pub(super) is_alive: bool,
+    /// The configured one and what checks add.
+    pub(super) weight: u32,
+    /// Scripts know that it is alive or dead, or take it for granted.
+    pub(super) is_known: bool,
+    pub(super) seen: Seen,
+}
+
+/// How the quorum was gained or lost. In numbers: at a start thousands have one, and words come after the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum QuorumChange {
+    Judged(Judgement),
+    /// Nobody knows whether those who are to be told have heard of it.
+    Again {
+        alive: u64,
+    },
+    /// It is given up, for this reason.
+    Ended(&'static str),
+}
+
+/// Whether enough real servers are alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Judgement {
+    is_enough: bool,
+    /// Nobody was told of this virtual server before.
+    is_new: bool,
+    /// What those that are alive weigh.
+    alive: u64,
+    /// What was needed beyond the quorum.
+    more: u64,
+}
+
+impl Real {
+    /// Before anything has been found out, but for what its checks know by their birth.
+    pub(super) fn new(plan: RealPlan, checks: Vec<Check>) -> Self {
+        let seen = Seen::default();
+        let mut real = Self { plan, checks, is_alive: false, weight: 0, is_known: true, seen };
+        real.is_alive = real.passes();
+        real.weight = real.weighs();
+        real.is_known = real.is_alive;
+        real
+    }
+
+    /// Whether every check is well.
+    pub(super) fn passes(&self) -> bool {
+        self.checks.iter().all(|check| check.is_up)
+    }
+
+    fn has_alpha_check(&self) -> bool {
+        self.checks.iter().any(|check| check.plan.rhythm.alpha)
+    }
+
+    /// Whether it is reported if it is up when it is added. With `alpha`, scripts assume that it starts down.
+    pub(super) fn reports_arrival(&self) -> bool {
+        self.is_alive && self.is_known && (self.plan.tells_arrival || self.has_alpha_check())
+    }
+
+    /// Whether all its checks have passed, and that has not been reported yet.
+    pub(super) fn is_up_report_due(&self) -> bool {
+        !self.is_known && self.is_alive && self.checks.iter().all(|check| check.is_judged)
+    }
+
+    pub(super) fn weighs(&self) -> u32 {
+        if self.plan.is_drained() {
+            return 0;
+        }
+        let configured = self.plan.weight();
+        let more: i64 = self.checks.iter().map(|check| check.adds_to(configured)).sum();
+        u32::try_from((i64::from(configured) + more).clamp(0, i32::MAX.into())).unwrap_or(0)
+    }
+
+    fn name(&self) -> String {
+        self.plan.member.name()
+    }
+
+    /// How it is to people who watch.
+    pub(super) fn serving(&self) -> Serving {
+        match (self.is_alive, self.plan.is_drained()) {
+            (true, true) => Serving::Drained,
+            (true, false) => Serving::Up,
+            (false, _) => Serving::Down,
+        }
+    }
+
+    /// What says that it is up or down: the first check that fails, or the last one that found something.
+    pub(super) fn why(&self) -> String {
+        let failed = self.checks.iter().find(|check| !check.is_up);
+        let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|look| look.ended));
+        let check = failed.or_else(last);
+        check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().sentence())
+    }
+
+    /// How checks of a later configuration begin.
+    pub(super) fn birth_of_more(&self) -> Birth {
+        if self.is_alive { Birth::Trusted } else { Birth::Fallen }
+    }
+}
+
+impl Pool {
+    /// A virtual server whose quorum has not been evaluated yet.
+    pub(super) fn new(id: u32, place: usize, plan: Plan, reals: Vec<Real>) -> Self {
+        let history = History::default();
+        Self { id, place, plan, reals, has_quorum: false, is_unconfirmed: false, rests: false, history }
+    }
+
+    /// The sorry server takes the place of all others.
+    pub(super) fn is_sorry(&self) -> bool {
+        !self.has_quorum && self.plan.sorry.is_some()
+    }
+
+    /// What people call one of its real servers.
+    pub(super) fn name_of(&self, place: usize) -> String {
+        let member = &self.reals[place].plan.member;
+        names::title_of_member(&self.plan.key, member.address, member.port)
+    }
+
+    /// What a real server should have in the table: a weight, or no place at all.
+    pub(super) fn due_to(&self, real: &Real) -> Option<u32> {
+        let gets = (real.is_alive && !self.is_sorry()).then_some(real.weight);
+        // Without a place in the table it would lose its connections.
+        let stays = real.plan.member.inhibit || (real.is_alive && real.plan.is_drained());
+        gets.or(stays.then_some(0))
+    }
+
+    pub(super) fn due_to_sorry(&self, sorry: &Member) -> Option<u32> {
+        self.is_sorry().then_some(sorry.weight).or(sorry.inhibit.then_some(0))
+    }
+
+    /// Wants for one real server what is due to it.
+    pub(super) fn ask(&self, place: usize, table: &mut Table) {
+        let real = &self.reals[place];
+        self.want(place, &real.plan.member, self.due_to(real), table);
+    }
+
+    fn want(&self, place: usize, member: &Member, weight: Option<u32>, table: &mut Table) {
+        let settings = weight.map(|weight| member.settings(weight));
+        for service in &self.plan.services {
+            table.want((self.place, place), service, member.within(service), settings);
+        }
+    }
+
+    /// Wants for everybody what is due to him.
+    pub(super) fn ask_all(&self, table: &mut Table) {
+        for service in &self.plan.services {
+            table.make_room(service, self.reals.len());
+            table.look_after((self.place, SORRY), service, Some(self.plan.settings.clone()));
+        }
+        self.ask_members(table);
+    }
+
+    fn ask_members(&self, table: &mut Table) {
+        (0..self.reals.len()).for_each(|place| self.ask(place, table));
+        if let Some(sorry) = &self.plan.sorry {
+            self.want(SORRY, sorry, self.due_to_sorry(sorry), table);
+        }
+    }
+
+    /// Wants nothing any more.
+    pub(super) fn withdraw(&self, table: &mut Table) {
+        self.plan.sorry.iter().for_each(|sorry| self.want(SORRY, sorry, None, table));
+        for (place, real) in self.reals.iter().enumerate() {
+            self.want(place, &real.plan.member, None, table);
+        }
+        for service in &self.plan.services {
+            table.look_after((self.place, SORRY), service, None);
+        }
+    }
+
+    /// Gives a real server the weight that its checks say now.
+    pub(super) fn reweigh(&mut self, place: usize, table: &mut Table, out: &mut Vec<Action>) {
+        if self.note_weight(place) {
+            self.ask(place, table);
+            settle(table, out);
+        }
+    }
+
+    /// Answers whether the weight of a real server changed.
+    pub(super) fn note_weight(&mut self, place: usize) -> bool {
+        let weight = self.reals[place].weighs();
+        let is_active = self.reals[place].is_alive && !self.is_sorry();
+        let real = &mut self.reals[place];
+        let before = std::mem::replace(&mut real.weight, weight);
+        if before != weight {
+            let active = if is_active { "active" } else { "inactive" };
+            let (name, own) = (real.name(), &self.plan.name);
+            info!("Changing weight from {before} to {weight} for {active} service {name} of VS {own}");
+        }
+        before != weight
+    }
+
+    /// Puts a real server into the pool or takes it out, as its checks say now, and tells so. Answers whether it did.
+    pub(super) fn turn(&mut self, place: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
+        let turns = self.note_life(place);
+        if turns {
+            self.ask(place, table);
+            settle(table, out);
+            self.tell(place, out);
+        }
+        turns
+    }
+
+    /// Answers whether a real server is alive or dead since now.
+    pub(super) fn note_life(&mut self, place: usize) -> bool {
+        let real = &mut self.reals[place];
+        let is_alive = real.passes();
+        if real.is_alive == is_alive {
+            return false;
+        }
+        real.is_alive = is_alive;
+        let words = match (is_alive, real.plan.member.inhibit) {
+            (true, false) => ["Adding", "to"],
+            (true, true) => ["Enabling", "of"],
+            (false, false) => ["Removing", "from"],
+            (false, true) => ["Disabling", "of"],
+        };
+        info!("{} service {} {} VS {}", words[0], real.name(), words[1], self.plan.name);
+        true
+    }
+
+    /// Reports the state of a real server to its script and the FIFOs.
+    pub(super) fn tell(&mut self, place: usize, out: &mut Vec<Action>) {
+        self.reals[place].is_known = true;
+        let Real { plan, is_alive, .. } = &self.reals[place];
+        let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
+        let subject = HookSubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
+        run(subject, *is_alive, script.as_deref(), out);
+        out.push(fifo_line(&self.fifo_name_of(&self.reals[place]), *is_alive));
+    }
+
+    /// Reports a new real server that is up, if `rs_init_notifies` or `alpha` requires it.
+    pub(super) fn tell_arrival(&mut self, place: usize, out: &mut Vec<Action>) {
+        if self.reals[place].reports_arrival() {
+            self.tell(place, out);
+        }
+    }
+
+    fn fifo_name(&self) -> String {
+        format!("VS {}", self.plan.name)
+    }
+
+    fn fifo_name_of(&self, real: &Real) -> String {
+        format!("RS {} {}", real.name(), self.plan.name)
+    }
+
+    /// The FIFO names of the virtual server and its reported real servers, and whether each is up.
+    pub(super) fn fifo_states(&self) -> impl Iterator<Item = (String, bool)> {
+        let reals = self.reals.iter().filter(|real| real.is_known);
+        let reals = reals.map(|real| (self.fifo_name_of(real), real.is_alive));
+        reals.chain([(self.fifo_name(), self.has_quorum)])
+    }
+
+    /// Mails how a real server is, with what one of its checks found.
+    pub(super) fn mail(&self, place: usize, body: String, out: &mut Vec<Action>) {
+        let real = &self.reals[place];
+        if real.plan.mails {
+            let word = if real.is_alive { "UP" } else { "DOWN" };
+            let subject = format!("Realserver {} of virtual server {} - {word}", real.name(), self.plan.name);
+            out.push(Action::Mail { subject, body });
+        }
+    }
+
+    /// What all that are alive get together.
+    pub(super) fn alive(&self) -> u64 {
+        self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
+    }
+
+    /// Evaluates the quorum. Logs and returns a change that must be reported.
+    pub(super) fn assess(&mut self) -> Option<QuorumChange> {
+        let judgement = self.judgement(false);
+        let change = if judgement.is_enough != self.has_quorum {
+            self.has_quorum = judgement.is_enough;
+            QuorumChange::Judged(judgement)
+        } else if self.is_unconfirmed && self.has_confirmed_quorum() {
+            self.initial_change()
+        } else {
+            return None;
+        };
+        self.is_unconfirmed = false;
+        self.log_quorum(change);
+        Some(change)
+    }
+
+    /// Evaluates the quorum of a new virtual server, and returns what must be logged and reported. `had_quorum` is the
+    /// previous state of its kernel services, which decides within the hysteresis.
+    pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
+        self.has_quorum = had_quorum;
+        self.has_quorum = self.judgement(false).is_enough;
+        // Scripts assume that a virtual server starts down, but keepalived reports an active sorry server.
+        (self.has_quorum || had_quorum || self.plan.sorry.is_some()).then(|| self.initial_change())
+    }
+
+    /// Like [`Self::begin_quorum`] for a daemon that starts over an existing table. Real servers with `alpha` keep their
+    /// traffic, but are neither reported up nor counted towards `quorum_up` until they pass their checks.
+    pub(super) fn begin_over_table(&mut self, has_sorry: bool) -> Option<QuorumChange> {
+        for real in &mut self.reals {
+            real.is_known = real.is_alive && !real.has_alpha_check();
+        }
+        let change = self.begin_quorum(!has_sorry);
+        self.is_unconfirmed = self.has_quorum && !self.has_confirmed_quorum();
+        change.filter(|_| !self.is_unconfirmed)
+    }
+
+    fn has_confirmed_quorum(&self) -> bool {
+        let confirmed = self.reals.iter().filter(|real| real.is_alive && real.is_known);
+        let weight: u64 = confirmed.map(|real| u64::from(real.weight)).sum();
+        weight > 0 && weight >= self.plan.quorum.saturating_sub(self.plan.hysteresis)
+    }
+
+    fn initial_change(&self) -> QuorumChange {
+        let judgement = self.judgement(true);
+        if judgement.is_enough == self.has_quorum {
+            QuorumChange::Judged(judgement)
+        } else {
+            QuorumChange::Again { alive: judgement.alive }
+        }
+    }
+
+    /// Compares the weight that is up with the threshold for the current state, or for a start if `is_new`.
+    fn judgement(&self, is_new: bool) -> Judgement {
+        let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
+        // The upper threshold is capped at the total weight, so that it can be reached.
+        let all: u64 = self.reals.iter().map(|real| u64::from(real.weight)).sum();
+        let more = hysteresis.min(all.saturating_sub(quorum));
+        let needed =
+            if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + more };
+        Judgement { is_enough: alive > 0 && alive >= needed, is_new, alive, more }
+    }
+
+    pub(super) fn log_quorum(&self, change: QuorumChange) {
+        let QuorumChange::Judged(judgement) = change else { return };
+        let name = &self.plan.name;
+        let Judgement { is_enough, is_new, alive, .. } = judgement;
+        if is_enough {
+            info!("Gained quorum {} for VS {name}", self.needed(judgement));
+        } else {
+            let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
+            let (word, sum) = self.missed(judgement);
+            info!("{word} {quorum}-{hysteresis}={sum} > {alive} for VS {name}");
+        }
+        // The sorry server comes or goes.
+        if !is_enough || !is_new {
+            self.note_sorry();
+        }
+    }
+
+    fn needed(&self, Judgement { alive, more, .. }: Judgement) -> String {
+        let quorum = self.plan.quorum;
+        format!("{quorum}+{more}={} <= {alive}", quorum + more)
+    }
+
+    /// What keepalived calls it, and the sum that it writes.
+    fn missed(&self, Judgement { is_new, .. }: Judgement) -> (&'static str, u64) {
+        let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
+        if is_new {
+            // It adds at a start, whatever it writes.
+            ("Starting with quorum down", quorum + hysteresis)
+        } else {
+            ("Lost quorum", quorum.saturating_sub(hysteresis))
+        }
+    }
+
+    /// For the mail.
+    fn words(&self, change: QuorumChange) -> String {
+        let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
+        match change {
+            QuorumChange::Judged(judgement) if judgement.is_enough => {
+                let up = if judgement.is_new { "Starting with quorum up" } else { "Gained quorum" };
+                format!("{up} {}", self.needed(judgement))
+            }
+            QuorumChange::Judged(judgement) => {
+                // keepalived's mails have the signs of a quorum that is gained.
+                let (word, sum) = self.missed(judgement);
+                format!("{word} {quorum}+{hysteresis}={sum} <= {}", judgement.alive)
+            }
+            QuorumChange::Again { alive } => format!("Quorum {quorum}-{hysteresis} <= {alive}"),
+            QuorumChange::Ended(word) => word.to_owned(),
+        }
+    }
+
+    /// Goes on where a predecessor ended, who had the sorry server in the table or not. Without one, the table does not
+    /// show on which side of the hysteresis he was: then everybody is told again.
+    pub(super) fn resume(&mut self, has_sorry: bool) -> Option<QuorumChange> {
+        if self.plan.sorry.is_some() {
+            self.has_quorum = !has_sorry;
+            return self.assess();
+        }
+        let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
+        self.has_quorum = alive > 0 && alive >= quorum.saturating_sub(hysteresis);
+        let again = self.has_quorum && alive < quorum + hysteresis;
+        again.then_some(QuorumChange::Again { alive })
+    }
+
+    fn note_sorry(&self) {
+        let Some(sorry) = &self.plan.sorry else { return };
+        let words = match (self.has_quorum, sorry.inhibit) {
+            (true, true) => ["Disabling", "from", "Adding alive servers to"],
+            (true, false) => ["Removing", "from", "Adding alive servers to"],
+            (false, true) => ["Enabling", "to", "Removing alive servers from"],
+            (false, false) => ["Adding", "to", "Removing alive servers from"],
+        };
+        let name = &self.plan.name;
+        info!("{} sorry server {} {} VS {name}", words[0], sorry.name(), words[1]);
+        info!("{} the pool for VS {name}", words[2]);
+    }
+
+    /// Everybody hears of a quorum that was gained or lost.
+    pub(super) fn tell_quorum(&self, change: QuorumChange, out: &mut Vec<Action>) {
+        let (script, word) =
+            if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
+        let name = &self.plan.name;
+        run(HookSubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
+        out.push(fifo_line(&self.fifo_name(), self.has_quorum));
+        if self.plan.mails {
+            let subject = format!("Virtualserver {name} - {word}");
+            out.push(Action::Mail { subject, body: format!("=> {} <=", self.words(change)) });
+        }
+    }
+
+    /// Looks whether enough are alive, and lets the sorry server come or go.
+    pub(super) fn keep_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
+        if let Some(change) = self.assess() {
+            if self.plan.sorry.is_some() {
+                self.ask_members(table);
+                settle(table, out);
+            }
+            self.tell_quorum(change, out);
+        }
+    }
+
+    /// Gives everything up. Scripts hear of it after a removal from the file, and at a stop with `omega`.
+    pub(super) fn end(&mut self, word: &'static str, tells: bool, out: &mut Vec<Action>) {
+        for place in 0..self.reals.len() {
+            self.end_real(place, word, tells, out);
+        }
+        if tells && std::mem::replace(&mut self.has_quorum, false) {
+            self.tell_quorum(QuorumChange::Ended(word), out);
+        }
+    }
+
+    /// The same for one real server.
+    pub(super) fn end_real(&mut self, place: usize, word: &str, tells: bool, out: &mut Vec<Action>) {
+        let real = &mut self.reals[place];
+        let inhibited = if !real.is_alive && real.plan.member.inhibit { "(inhibited) " } else { "" };
+        info!("{word} {inhibited}service {} from VS {}", real.name(), self.plan.name);
+        if std::mem::replace(&mut real.is_alive, false) && tells {
+            self.tell(place, out);
+            self.mail(place, format!("=> {word} <="), out);
+        }
+    }
+}
+
+/// Passes on what the table needs.
+pub(super) fn settle(table: &mut Table, out: &mut Vec<Action>) {
+    table.settle(&mut |change| out.push(Action::Change(change)));
+}
+
+/// The FIFO line that reports the state of the server called `name`.
+pub(super) fn fifo_line(name: &str, is_up: bool) -> Action {
+    Action::Tell(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
+}
+
+fn run(subject: HookSubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
+    out.extend(script.cloned().map(|command| Action::Run(Hook { subject, is_up, command })));
+}

@@ -1,0 +1,226 @@
+//! What the log and mails say of a check, in keepalived's words.
+
+use tracing::{info, warn};
+use vrrpd_model::config::Command;
+
+use super::check::{Check, News};
+use super::check_plan::Subject;
+use super::{HttpProbe, Probe, ProbeKind};
+
+/// Whom a check is about.
+#[derive(Clone, Copy)]
+pub(super) struct Names<'n> {
+    pub(super) real: &'n str,
+    pub(super) server: &'n str,
+}
+
+/// Logs what a check found, when it is news or every failure is to be told.
+pub(super) fn log(names: Names<'_>, check: &Check, news: &News) {
+    let all = check.plan.rhythm.log_all_failures;
+    let probe = match &check.plan.subject {
+        Subject::Looks { probes, .. } => &probes.first,
+        Subject::File { .. } => return,
+        Subject::Session(session) => {
+            let word = match news {
+                News::Passed { was_up: false, .. } => "UP",
+                News::Failed { .. } => "DOWN",
+                _ => return,
+            };
+            return info!("BFD check of [{session}] RS({}) is {word}", names.real);
+        }
+    };
+    match news {
+        News::Half(passed) if !check.is_up => log_page(names, passed),
+        News::Passed { was_up, is_first } if *is_first || !was_up => {
+            if let (false, Subject::Looks { probes, .. }) = (was_up, &check.plan.subject) {
+                log_page(names, probes.last());
+            }
+            log_success(names, probe);
+        }
+        News::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
+            if all && *was_up && has_word_for_try(probe) {
+                log_try(names, check, probe, why);
+            }
+            log_reason(names, probe, why);
+            // keepalived logs the configured count for a program, even if its first run decided.
+            let retries = if check.is_program() { check.plan.rhythm.retry } else { *retries };
+            log_failure(names, probe, why, retries);
+        }
+        News::Forgiven(why) if all => {
+            log_try(names, check, probe, why);
+            log_reason(names, probe, why);
+        }
+        News::Ignored { why, is_first: true } => {
+            let Names { real, server } = names;
+            warn!(
+                "MISC_CHECK for [{real} VS {server}] failed ({why}); it takes effect only after its first success"
+            );
+        }
+        News::Half(_)
+        | News::Passed { .. }
+        | News::Forgiven(_)
+        | News::Ignored { .. }
+        | News::Failed { .. } => {}
+        News::Unknown { again: true, .. } if !all => {}
+        News::Unknown { why, .. } => info!("{} for {}: {why}. Rescheduling.", kind(probe), names.real),
+    }
+}
+
+fn log_page(names: Names<'_>, probe: &Probe) {
+    if let ProbeKind::Http(page) = &probe.kind {
+        let HttpProbe { url, .. } = &**page;
+        let what = match (&url.regex, &url.digest) {
+            (Some(_), _) => "Regex match",
+            (None, Some(_)) => "MD5 digest",
+            (None, None) => "HTTP status code",
+        };
+        info!("{what} success to {} url({})", names.real, url.path);
+    }
+}
+
+fn log_success(names: Names<'_>, probe: &Probe) {
+    let Names { real, server } = names;
+    match &probe.kind {
+        ProbeKind::Tcp => info!("TCP connection to {real} success."),
+        ProbeKind::Ping => info!("ICMP connection to {real} success."),
+        ProbeKind::Udp { .. } => info!("UDP connection to {real} success."),
+        ProbeKind::Dns { .. } => {}
+        ProbeKind::Smtp { .. } => info!("Remote SMTP server {real} succeed on service."),
+        ProbeKind::Http(_) => info!("Remote Web server {real} succeed on service."),
+        ProbeKind::Misc { command, .. } => {
+            info!("Misc check for [{real} VS {server}] by [{}] succeeded.", command.argv[0]);
+        }
+    }
+}
+
+fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
+    let Names { real, server } = names;
+    let after = if retries > 0 { format!(" after {retries} retries") } else { String::new() };
+    match &probe.kind {
+        ProbeKind::Ping if retries > 0 => {
+            info!("ICMP CHECK on service {real} of {server} failed{after}.");
+        }
+        ProbeKind::Ping => info!("ICMP CHECK on service {real} failed."),
+        ProbeKind::Tcp | ProbeKind::Udp { .. } | ProbeKind::Http(_) => {
+            info!("{} on service {real} failed{after}.", kind(probe));
+        }
+        ProbeKind::Dns { .. } => info!("DNS_CHECK ({real}) {why}{after}"),
+        ProbeKind::Smtp { .. } => {
+            let target = &probe.target;
+            info!("SMTP_CHECK {why}, server [{}]:{}", target.address, target.port);
+        }
+        ProbeKind::Misc { command, .. } => {
+            let how = match retries {
+                0 => " with retry disabled".to_owned(),
+                _ => format!(" after {}", count_of_retries(retries)),
+            };
+            log_program_failure(names, command, why, &how);
+        }
+    }
+}
+
+/// Logs a failed run of a `MISC_CHECK`. `retries` describes its retries and follows the verb directly.
+fn log_program_failure(Names { real, server }: Names<'_>, command: &Command, why: &str, retries: &str) {
+    let path = &command.argv[0];
+    if why.starts_with("exited") || why.starts_with("killed") {
+        info!("Misc check for [{real} VS {server}] by [{path}] failed{retries} ({why}).");
+    } else {
+        info!("Misc check for [{real} VS {server}] by [{path}] timed out{retries}.");
+    }
+}
+
+fn count_of_retries(count: u32) -> String {
+    if count == 1 { "1 retry".to_owned() } else { format!("{count} retries") }
+}
+
+/// keepalived's lines for these say nothing of the reason.
+fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
+    let silent =
+        matches!(probe.kind, ProbeKind::Tcp | ProbeKind::Ping | ProbeKind::Udp { .. } | ProbeKind::Http(_));
+    if silent {
+        info!("{} does not serve VS {} as it should: {why}", names.real, names.server);
+    }
+}
+
+/// Whether one failure is told in other words than the last one of several.
+fn has_word_for_try(probe: &Probe) -> bool {
+    !matches!(probe.kind, ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } | ProbeKind::Misc { .. })
+}
+
+/// One failure, whether it counts or not.
+fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
+    let Names { real, server } = names;
+    match &probe.kind {
+        ProbeKind::Tcp => info!("TCP connection to {real} failed."),
+        ProbeKind::Ping => info!("ICMP connection to {real} of {server} failed."),
+        ProbeKind::Udp { .. } => info!("UDP connection to {real} failed."),
+        ProbeKind::Http(_) => info!("{why}, server {real}."),
+        ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } => log_failure(names, probe, why, 0),
+        ProbeKind::Misc { command, .. } => {
+            let limit = check.plan.rhythm.retry;
+            let how = match check.failures {
+                0 | 1 => format!(", will do {}", count_of_retries(limit)),
+                failures => format!(" on retry {}/{limit}", failures - 1),
+            };
+            log_program_failure(names, command, why, &how);
+        }
+    }
+}
+
+/// The only line of the mail about a check that has passed, or failed for the reason `why`.
+pub(super) fn mail(check: &Check, why: Option<&str>) -> String {
+    let probe = match &check.plan.subject {
+        Subject::Looks { probes, .. } => &probes.first,
+        Subject::File { path, .. } => return format!("=> FILE CHECK of {path} <="),
+        Subject::Session(session) => {
+            let word = if why.is_none() { "succeed" } else { "failed" };
+            return format!("=> BFD CHECK {session} {word} on service <=");
+        }
+    };
+    let short = match &probe.kind {
+        ProbeKind::Tcp => "TCP CHECK",
+        ProbeKind::Ping => "ICMP CHECK",
+        ProbeKind::Udp { .. } => "UDP CHECK",
+        ProbeKind::Dns { .. } => "DNS_CHECK:",
+        ProbeKind::Smtp { .. } | ProbeKind::Http(_) => "CHECK",
+        ProbeKind::Misc { .. } => "MISC CHECK",
+    };
+    match (why, &probe.kind) {
+        (None, ProbeKind::Misc { .. }) => "=> MISC CHECK succeeded on service <=".to_owned(),
+        (None, _) => format!("=> {short} succeed on service <="),
+        (Some(_), ProbeKind::Http(_)) => "=> CHECK failed on service : HTTP/SSL request failed <=".to_owned(),
+        (Some(why), ProbeKind::Smtp { .. }) => {
+            let (what, target) = (smtp_failure(why), &probe.target);
+            format!("=> CHECK failed on service : {what} server [{}]:{} <=", target.address, target.port)
+        }
+        (Some(_), _) => format!("=> {short} failed on service <="),
+    }
+}
+
+/// keepalived's word for what a look at a mail server said.
+fn smtp_failure(why: &str) -> &'static str {
+    if why.contains(" after the connection, ") {
+        "Bad greeting banner from"
+    } else if why.contains(" after HELO, ") {
+        "Bad HELO response from"
+    } else if why.starts_with("closed the connection") {
+        "Read failure from"
+    } else if why.starts_with("no greeting in ") || why.starts_with("no answer to ") {
+        "Read timeout from"
+    } else {
+        "Could not connect to"
+    }
+}
+
+fn kind(probe: &Probe) -> &'static str {
+    match &probe.kind {
+        ProbeKind::Tcp => "TCP_CHECK",
+        ProbeKind::Ping => "PING_CHECK",
+        ProbeKind::Udp { .. } => "UDP_CHECK",
+        ProbeKind::Dns { .. } => "DNS_CHECK",
+        ProbeKind::Smtp { .. } => "SMTP_CHECK",
+        ProbeKind::Http(page) if page.tls => "SSL_CHECK",
+        ProbeKind::Http(_) => "HTTP_CHECK",
+        ProbeKind::Misc { .. } => "MISC_CHECK",
+    }
+}

@@ -1,0 +1,162 @@
+//! Explains why packets from a configured neighbor were dropped, in the log and for `vrrpd why`.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tracing::warn;
+use vrrpd_model::config::BfdInstance;
+use vrrpd_model::units::{Instant, LogLimit};
+
+use super::packet::{Fault, MULTIHOP_PORT, SINGLE_HOP_PORT, State};
+use super::session::Session;
+use super::sessions::Arrival;
+
+/// Minimum time between two log lines about the same session and reason.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// Limit for the log lines of all sessions together, per second.
+const LINES_PER_SECOND: u32 = 20;
+
+/// Why a packet was dropped, and what the operator can do about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DropReason {
+    /// The packet violates RFC 5880 in the given way.
+    #[error("it is malformed ({0}); check the neighbor's BFD implementation")]
+    Malformed(&'static str),
+    /// The TTL or hop limit is lower than the configuration allows.
+    #[error(
+        "its TTL (hop limit) is {received}, below the minimum of {minimum}; \
+         make the neighbor send with TTL 255, or set `max_hops` to at least {max_hops}"
+    )]
+    Ttl {
+        /// The TTL of the packet.
+        received: u8,
+        /// The lowest TTL that the session accepts.
+        minimum: u8,
+        /// The lowest `max_hops` that would accept the packet.
+        max_hops: u8,
+    },
+    /// The Authentication Present bit is set.
+    #[error(
+        "it uses BFD authentication, which vrrpd does not support; disable authentication on the neighbor"
+    )]
+    Authentication,
+    /// The packet arrived on this port, and the session uses the other one.
+    #[error("it was sent to port {0}; configure `multihop` at both ends or at neither")]
+    Port(u16),
+    /// The packet was sent to this address, which is not the session's `source_ip`.
+    #[error("it was sent to {0}, not to `source_ip`; change `source_ip` or the neighbor's peer address")]
+    Destination(IpAddr),
+    /// The packet arrived outside the session's scope.
+    #[error("it arrived on another interface or in another VRF; check `neighbor_ip ADDRESS%INTERFACE`")]
+    Interface,
+    /// The session is up with a neighbor that sends from another address.
+    #[error("the session is up with another source address; make the neighbor send from one address only")]
+    Source,
+    /// Your Discriminator does not identify the session.
+    #[error(
+        "it is addressed to an unknown discriminator, which is normal shortly after a restart; \
+         if it persists, check that the neighbor receives our packets"
+    )]
+    Discriminator,
+}
+
+impl DropReason {
+    /// The reason for a packet that has the addresses and port of `session` and was dropped for `fault`.
+    pub(super) fn new(fault: Fault, session: &BfdInstance, arrival: &Arrival) -> Self {
+        match fault {
+            Fault::Length => Self::Malformed("invalid length"),
+            Fault::Version => Self::Malformed("the version is not 1"),
+            Fault::Multiplier => Self::Malformed("Detect Mult is 0"),
+            Fault::Multipoint => Self::Malformed("the Multipoint bit is set"),
+            Fault::NoSender => Self::Malformed("My Discriminator is 0"),
+            Fault::NoReceiver => Self::Malformed("Your Discriminator is 0 in state Init or Up"),
+            Fault::PollAndFinal => Self::Malformed("both Poll and Final are set"),
+            Fault::NoSession => Self::Discriminator,
+            Fault::Authenticated => Self::Authentication,
+            Fault::TooFar => Self::Ttl {
+                received: arrival.ttl,
+                minimum: session.least_ttl,
+                max_hops: session.max_hops.saturating_add(session.least_ttl.saturating_sub(arrival.ttl)),
+            },
+        }
+    }
+
+    /// The reason for a packet that arrived on the wrong port.
+    pub(super) fn port(arrival: &Arrival) -> Self {
+        Self::Port(if arrival.multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT })
+    }
+
+    /// The reason code in JSON output.
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::Malformed(_) => "malformed",
+            Self::Ttl { .. } => "ttl",
+            Self::Authentication => "authentication",
+            Self::Port(_) => "wrong_port",
+            Self::Destination(_) => "wrong_destination",
+            Self::Interface => "wrong_interface",
+            Self::Source => "wrong_source",
+            Self::Discriminator => "unknown_discriminator",
+        }
+    }
+}
+
+/// A dropped packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("dropped a BFD packet from {from}: {reason}")]
+pub struct Dropped {
+    /// When the packet arrived.
+    pub at: Instant,
+    /// The source address of the packet.
+    pub from: IpAddr,
+    /// Why the packet was dropped.
+    pub reason: DropReason,
+}
+
+/// The last dropped packet of each session that is not up and has accepted no packet since.
+#[derive(Debug)]
+pub(super) struct Drops {
+    /// By the index of the session.
+    last: BTreeMap<usize, Dropped>,
+    changed: bool,
+    log_limit: LogLimit<(u32, &'static str)>,
+}
+
+impl Default for Drops {
+    fn default() -> Self {
+        let log_limit = LogLimit::new(LOG_INTERVAL).at_most(LINES_PER_SECOND, Duration::from_secs(1));
+        Self { last: BTreeMap::new(), changed: false, log_limit }
+    }
+}
+
+impl Drops {
+    pub(super) fn record(&mut self, index: usize, session: &Session, dropped: Dropped) {
+        let kind = (session.discriminator(), dropped.reason.code());
+        if let Some(suppressed) = self.log_limit.admit(dropped.at, &kind) {
+            warn!("({}) {dropped}{suppressed}", session.config().name);
+        }
+        // A stray packet explains nothing about a session that works.
+        if session.state() != State::Up {
+            self.last.insert(index, dropped);
+            self.changed = true;
+        }
+    }
+
+    pub(super) fn clear(&mut self, index: usize) {
+        self.changed |= self.last.remove(&index).is_some();
+    }
+
+    pub(super) fn clear_all(&mut self) {
+        self.last.clear();
+        self.changed = true;
+    }
+
+    pub(super) fn get(&self, index: usize) -> Option<&Dropped> {
+        self.last.get(&index)
+    }
+
+    pub(super) fn take_changed(&mut self) -> bool {
+        std::mem::take(&mut self.changed)
+    }
+}

@@ -1,0 +1,33 @@
+//! The VRF and interface that a session is confined to.
+
+use std::net::IpAddr;
+
+use vrrpd_model::config::BfdInstance;
+use vrrpd_model::units::IfIndex;
+
+/// Where a session runs, or where a packet arrived. The default is any interface in the daemon's own routing domain.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Scope {
+    /// `None` is the daemon's own routing domain: the default VRF, or the one given to `ip vrf exec`.
+    pub vrf: Option<IfIndex>,
+    /// `None` if any interface will do, or if the kernel did not report the interface of a packet.
+    pub interface: Option<IfIndex>,
+}
+
+impl Scope {
+    /// Whether a session with this scope may receive a packet that arrived in `arrival`.
+    pub(super) fn contains(self, arrival: Self) -> bool {
+        self.vrf == arrival.vrf
+            && self.interface.zip(arrival.interface).is_none_or(|(own, other)| own == other)
+    }
+}
+
+/// Whether `address` is an IPv6 link-local address, which is only meaningful together with an interface.
+pub fn is_link_local(address: IpAddr) -> bool {
+    matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())
+}
+
+/// Whether the neighbor or source address of a session is link-local.
+pub fn needs_interface(session: &BfdInstance) -> bool {
+    is_link_local(session.neighbor) || session.source.is_some_and(is_link_local)
+}

@@ -1,0 +1,351 @@
+//! All sessions of this node: which of them a packet is for, and which is due next.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::config::BfdInstance;
+use vrrpd_model::units::{IfIndex, Instant};
+
+use super::drops::{DropReason, Dropped, Drops};
+use super::packet::{Fault, Packet, State};
+use super::scope::{Scope, needs_interface};
+use super::session::{Action, Session};
+
+/// How a packet came in.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    /// Whose it is, as far as one can tell.
+    pub source: IpAddr,
+    /// Our address.
+    pub destination: IpAddr,
+    /// What is left of its TTL or hop limit.
+    pub ttl: u8,
+    /// On the port of sessions over several hops.
+    pub multihop: bool,
+    /// The VRF and interface that received the packet.
+    pub scope: Scope,
+}
+
+/// The path to a session's neighbor. It is not in the session store, so a new process determines it again.
+#[derive(Clone, Copy, Debug)]
+struct Path {
+    /// `None` while the configured interface does not exist.
+    scope: Option<Scope>,
+    /// The source address of the last accepted packet.
+    source: Option<IpAddr>,
+    /// For a link-local session, the interface of the last accepted packet.
+    interface: Option<IfIndex>,
+}
+
+impl Default for Path {
+    fn default() -> Self {
+        Self { scope: Some(Scope::default()), source: None, interface: None }
+    }
+}
+
+/// How far ahead is looked for packets that may leave with those that are due.
+const SOON: Duration = Duration::from_millis(1);
+
+/// An action of the session at this place in the file.
+pub type Ordered = (usize, Action);
+
+/// The sessions, in file order.
+#[derive(Debug, Default)]
+pub struct Sessions {
+    all: Vec<Session>,
+    /// Those of each.
+    deadlines: Vec<Instant>,
+    /// The same in order.
+    next: BTreeSet<(Instant, usize)>,
+    /// The path of each session.
+    paths: Vec<Path>,
+    by_discriminator: HashMap<u32, usize>,
+    by_neighbor: HashMap<IpAddr, Vec<usize>>,
+    discarded: BTreeMap<Fault, u64>,
+    drops: Drops,
+    /// Something that a successor has to know.
+    changed: bool,
+    /// Room for what one session orders; empty between two of them.
+    actions: Vec<Action>,
+    /// When this process should have looked at the clock again.
+    awaited: Option<Instant>,
+}
+
+impl Sessions {
+    /// Runs these blocks from now on. Sessions that are there already, and those of `past`, go on: their neighbour notices
+    /// nothing. `chance` is a source of random numbers.
+    pub fn reload(
+        &mut self,
+        now: Instant,
+        blocks: Vec<BfdInstance>,
+        past: Vec<Session>,
+        mut chance: impl FnMut() -> u64,
+    ) {
+        let paths: HashMap<u32, Path> =
+            self.all.iter().map(Session::discriminator).zip(self.paths.drain(..)).collect();
+        let known = past.into_iter().map(|mut session| {
+            session.resume(now);
+            session
+        });
+        let known = std::mem::take(&mut self.all).into_iter().chain(known);
+        let mut known: HashMap<String, Session> =
+            known.map(|session| (session.config().name.clone(), session)).collect();
+        let mut taken: HashSet<u32> = known.values().map(Session::discriminator).collect();
+        for block in blocks {
+            let same = known.remove(&block.name).filter(|known| is_same(known.config(), &block));
+            let session = match same {
+                Some(mut known) if *known.config() != block => {
+                    known.reload(block);
+                    known
+                }
+                Some(known) => known,
+                None => {
+                    let numbers = std::iter::repeat_with(|| (chance() >> 32) as u32);
+                    let mine = numbers.into_iter().find(|number| *number != 0 && taken.insert(*number));
+                    Session::new(block, mine.unwrap_or(1), chance())
+                }
+            };
+            self.paths.push(paths.get(&session.discriminator()).copied().unwrap_or_default());
+            self.all.push(session);
+        }
+        self.arrange();
+    }
+
+    /// Those that these blocks do not have: their neighbours are told.
+    pub fn end_others(&mut self, now: Instant, blocks: &[BfdInstance], out: &mut Vec<Ordered>) {
+        let mut actions = Vec::new();
+        for (place, session) in self.all.iter_mut().enumerate() {
+            if !blocks
+                .iter()
+                .any(|block| block.name == session.config().name && is_same(session.config(), block))
+            {
+                session.end(now, &mut actions);
+                out.extend(actions.drain(..).map(|action| (place, action)));
+            }
+        }
+    }
+
+    fn arrange(&mut self) {
+        self.drops.clear_all();
+        self.deadlines = self.all.iter().map(Session::deadline).collect();
+        self.next = self.deadlines.iter().copied().enumerate().map(|(place, at)| (at, place)).collect();
+        self.by_discriminator =
+            self.all.iter().enumerate().map(|(place, session)| (session.discriminator(), place)).collect();
+        self.by_neighbor.clear();
+        for (place, session) in self.all.iter().enumerate() {
+            self.by_neighbor.entry(session.config().neighbor).or_default().push(place);
+        }
+    }
+
+    /// All of them, in file order.
+    pub fn all(&self) -> &[Session] {
+        &self.all
+    }
+
+    /// Packets that were no session's, by what was wrong with them.
+    pub fn discarded(&self) -> &BTreeMap<Fault, u64> {
+        &self.discarded
+    }
+
+    /// The last packet that the session at `index` dropped while it was not up, unless it has accepted one since.
+    pub fn last_dropped(&self, index: usize) -> Option<&Dropped> {
+        self.drops.get(index)
+    }
+
+    /// Whether [`Self::last_dropped`] has changed for any session since the last call.
+    pub fn take_drops_changed(&mut self) -> bool {
+        self.drops.take_changed()
+    }
+
+    /// Confines the session at `index` to `scope`. With `None` it accepts no packets.
+    pub fn set_scope(&mut self, index: usize, scope: Option<Scope>) {
+        let path = &mut self.paths[index];
+        path.scope = scope;
+        if self.all[index].heard().is_none() {
+            // The interface of a lost neighbor may have been deleted.
+            path.interface = None;
+        }
+    }
+
+    /// The scope of the session at `index`. A link-local session without an interface uses the one its neighbor sends to.
+    pub fn scope(&self, index: usize) -> Option<Scope> {
+        let path = &self.paths[index];
+        path.scope.map(|scope| Scope { interface: scope.interface.or(path.interface), ..scope })
+    }
+
+    /// When something is due; [`Instant::MAX`] for never.
+    pub fn deadline(&self) -> Instant {
+        self.next.first().map_or(Instant::MAX, |(at, _)| *at)
+    }
+
+    /// Whether [`Self::due`] would find a neighbour silent for too long.
+    pub fn loses_some(&self, now: Instant) -> bool {
+        self.next.iter().take_while(|(at, _)| *at <= now).any(|(_, place)| self.all[*place].is_silent(now))
+    }
+
+    /// Time has passed; every packet that has arrived until now was told before. Whoever waits does so until
+    /// [`Self::deadline`] and calls this.
+    ///
+    /// Answers for how long this process could not run, if neighbours may have been silent by right meanwhile.
+    pub fn due(&mut self, now: Instant, out: &mut Vec<Ordered>) -> Option<Duration> {
+        let late = self.awaited.map_or(Duration::ZERO, |awaited| now.since(awaited));
+        let excused = late > SOON && self.excuse(now, late);
+        self.turn_all(now, out);
+        self.awaited = Some(now.max(self.deadline()));
+        excused.then_some(late)
+    }
+
+    /// Time in which this process could not run says nothing of a neighbour. Often the whole machine stood still, as a
+    /// virtual one does that has used up its share, and neighbours on the same host with it.
+    fn excuse(&mut self, now: Instant, late: Duration) -> bool {
+        let mut any = false;
+        for place in 0..self.all.len() {
+            if self.all[place].excuse(now, late) {
+                self.schedule(place);
+                any = true;
+            }
+        }
+        any
+    }
+
+    fn turn_all(&mut self, now: Instant, out: &mut Vec<Ordered>) {
+        if self.deadline() > now {
+            return;
+        }
+        let soon = (now + SOON, usize::MAX);
+        let places: Vec<usize> = self.next.range(..=soon).map(|(_, place)| *place).collect();
+        for place in places {
+            self.turn(place, out, |session, actions| session.due(now, actions));
+        }
+    }
+
+    /// Processes a received packet. A dropped packet is counted and changes no session; if it is from a configured
+    /// neighbor, the reason is logged.
+    pub fn hear(&mut self, now: Instant, arrival: &Arrival, bytes: &[u8], out: &mut Vec<Ordered>) {
+        match self.accept(arrival, bytes) {
+            Ok((index, packet)) => {
+                self.turn(index, out, |session, actions| session.hear(now, &packet, actions));
+                let path = &mut self.paths[index];
+                path.source = Some(arrival.source);
+                path.interface =
+                    arrival.scope.interface.filter(|_| needs_interface(self.all[index].config()));
+                self.drops.clear(index);
+            }
+            Err((fault, index)) => {
+                *self.discarded.entry(fault).or_default() += 1;
+                if let Some((index, reason)) = self.explain(fault, index, arrival) {
+                    self.drops.record(
+                        index,
+                        &self.all[index],
+                        Dropped { at: now, from: arrival.source, reason },
+                    );
+                }
+            }
+        }
+    }
+
+    /// Validates a packet and finds its session. An error includes the session if the packet's header identifies one.
+    fn accept(&self, arrival: &Arrival, bytes: &[u8]) -> Result<(usize, Packet), (Fault, Option<usize>)> {
+        let (packet, is_authenticated) = Packet::decode(bytes).map_err(|fault| (fault, None))?;
+        let index = if packet.yours == 0 {
+            self.of_neighbor(arrival)
+        } else {
+            self.by_discriminator.get(&packet.yours).copied()
+        };
+        let index = index.ok_or((Fault::NoSession, None))?;
+        let fault = if packet.yours != 0 && self.path_mismatch(index, arrival).is_some() {
+            Fault::NoSession
+        } else if arrival.ttl < self.all[index].config().least_ttl {
+            Fault::TooFar
+        } else if is_authenticated {
+            Fault::Authenticated
+        } else {
+            return Ok((index, packet));
+        };
+        Err((fault, Some(index)))
+    }
+
+    /// The session that a dropped packet was meant for and why it was dropped, or `None` for an unknown sender.
+    fn explain(&self, fault: Fault, index: Option<usize>, arrival: &Arrival) -> Option<(usize, DropReason)> {
+        let (index, mismatch) = match index.or_else(|| self.of_neighbor(arrival)) {
+            Some(index) if fault == Fault::NoSession => (index, self.path_mismatch(index, arrival)),
+            Some(index) => (index, None),
+            None => {
+                let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
+                let index = candidates.min_by_key(|index| self.all[*index].state() == State::Up)?;
+                (index, self.address_mismatch(index, arrival))
+            }
+        };
+        Some((index, mismatch.unwrap_or_else(|| DropReason::new(fault, self.all[index].config(), arrival))))
+    }
+
+    /// Finds a session by the packet's addresses. One that is bound to the receiving interface takes precedence.
+    fn of_neighbor(&self, arrival: &Arrival) -> Option<usize> {
+        let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
+        candidates
+            .filter(|index| self.address_mismatch(*index, arrival).is_none())
+            .min_by_key(|index| self.paths[*index].scope.and_then(|scope| scope.interface).is_none())
+    }
+
+    /// Checks a packet that is matched by its source address.
+    fn address_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
+        let is_misaddressed = self.all[index].config().source.is_some_and(|own| own != arrival.destination);
+        self.socket_mismatch(index, arrival)
+            .or(is_misaddressed.then_some(DropReason::Destination(arrival.destination)))
+    }
+
+    /// Checks a packet that is matched by its discriminator. The neighbor may send from any of its addresses, but may not
+    /// change the address while the session is up.
+    fn path_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
+        let has_moved = self.all[index].state() == State::Up
+            && self.paths[index].source.is_some_and(|source| source != arrival.source);
+        self.socket_mismatch(index, arrival).or(has_moved.then_some(DropReason::Source))
+    }
+
+    /// Checks the port, VRF and interface that received a packet.
+    fn socket_mismatch(&self, index: usize, arrival: &Arrival) -> Option<DropReason> {
+        let session = &self.all[index];
+        // While the session is up, a host with the same link-local address on another link must not take it over.
+        let scope = if session.state() == State::Up { self.scope(index) } else { self.paths[index].scope };
+        if !scope.is_some_and(|scope| scope.contains(arrival.scope)) {
+            return Some(DropReason::Interface);
+        }
+        (session.config().multihop != arrival.multihop).then(|| DropReason::port(arrival))
+    }
+
+    /// Whether a successor would have to know more than at the last call.
+    pub fn take_changed(&mut self) -> bool {
+        std::mem::take(&mut self.changed)
+    }
+
+    /// Something happens to one session: what it orders, what a successor has to know, when it is due next.
+    fn turn(
+        &mut self,
+        place: usize,
+        out: &mut Vec<Ordered>,
+        happens: impl FnOnce(&mut Session, &mut Vec<Action>),
+    ) {
+        let (session, mut actions) = (&mut self.all[place], std::mem::take(&mut self.actions));
+        let before = session.essence();
+        happens(session, &mut actions);
+        self.changed |= before != session.essence();
+        out.extend(actions.drain(..).map(|action| (place, action)));
+        self.actions = actions;
+        self.schedule(place);
+    }
+
+    fn schedule(&mut self, place: usize) {
+        let (deadline, known) = (self.all[place].deadline(), self.deadlines[place]);
+        if deadline != known {
+            self.next.remove(&(known, place));
+            self.next.insert((deadline, place));
+            self.deadlines[place] = deadline;
+        }
+    }
+}
+
+/// Whether both are about the same path, whatever its name.
+fn is_same(one: &BfdInstance, two: &BfdInstance) -> bool {
+    (one.neighbor, one.source, one.multihop) == (two.neighbor, two.source, two.multihop)
+}

@@ -1,0 +1,627 @@
+//! Sessions: every state and packet, bad packets, and two ends on a path that loses, delays and is cut.
+
+use std::collections::VecDeque;
+use std::net::{IpAddr, Ipv4Addr};
+use std::num::NonZeroU8;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use vrrpd_model::config::BfdInstance;
+use vrrpd_model::units::{IfIndex, Instant, Weight};
+
+use super::packet::{Diagnostic, Fault, Packet, State};
+use super::scope::Scope;
+use super::session::{Action, Session};
+use super::sessions::{Arrival, Sessions};
+
+const MS: Duration = Duration::from_millis(1);
+
+fn block(name: &str, neighbor: u8) -> BfdInstance {
+    BfdInstance {
+        name: name.to_owned(),
+        neighbor: Ipv4Addr::new(10, 0, 0, neighbor).into(),
+        source: None,
+        min_rx: 10 * MS,
+        min_tx: 10 * MS,
+        idle_tx: 1000 * MS,
+        multiplier: NonZeroU8::new(3).unwrap(),
+        passive: false,
+        ttl: NonZeroU8::MAX,
+        max_hops: 0,
+        least_ttl: 255,
+        multihop: false,
+        weight: Weight::default(),
+        reverse: false,
+        for_vrrp: true,
+        for_checkers: true,
+    }
+}
+
+/// One that has just begun.
+pub(crate) fn session(name: &str) -> Session {
+    Session::new(block(name, 2), 7, 1)
+}
+
+fn at(milliseconds: u64) -> Instant {
+    Instant::ZERO + Duration::from_millis(milliseconds)
+}
+
+fn packet(state: State) -> Packet {
+    Packet {
+        diagnostic: Diagnostic::None,
+        state,
+        poll: false,
+        is_final: false,
+        demand: false,
+        multiplier: 3,
+        mine: 9,
+        yours: 7,
+        desired_tx: 10 * MS,
+        required_rx: 10 * MS,
+    }
+}
+
+fn hear(session: &mut Session, now: Instant, packet: &Packet) -> Vec<Action> {
+    let mut out = Vec::new();
+    session.hear(now, packet, &mut out);
+    out
+}
+
+fn due(session: &mut Session, now: Instant) -> Vec<Action> {
+    let mut out = Vec::new();
+    session.due(now, &mut out);
+    out
+}
+
+/// One that is in this state.
+fn in_state(state: State) -> Session {
+    let mut session = session("a");
+    let heard: &[State] = match state {
+        State::AdminDown | State::Down => &[],
+        State::Init => &[State::Down],
+        State::Up => &[State::Down, State::Up],
+    };
+    heard.iter().for_each(|state| drop(hear(&mut session, at(0), &packet(*state))));
+    assert_eq!(session.state(), state);
+    session
+}
+
+#[test]
+fn every_state_answers_every_packet_as_the_rfc_says() {
+    use State::{AdminDown, Down, Init, Up};
+    // What is heard, and what Down, Init and Up become by it (RFC 5880 §6.8.6).
+    for (heard, want) in [
+        (AdminDown, [Down, Down, Down]),
+        (Down, [Init, Init, Down]),
+        (Init, [Up, Up, Up]),
+        (Up, [Down, Up, Up]),
+    ] {
+        for (before, after) in [Down, Init, Up].into_iter().zip(want) {
+            let mut session = in_state(before);
+            let said = hear(&mut session, at(1), &packet(heard));
+            assert_eq!(session.state(), after, "{before} hears {heard}");
+            let tells_neighbor =
+                said.iter().any(|action| matches!(action, Action::Send(sent) if sent.state == after));
+            assert_eq!(tells_neighbor, before != after, "{before} hears {heard}: {said:?}");
+            let left = before != Down && after == Down;
+            assert_eq!(session.diagnostic() == Diagnostic::NeighborDown, left, "{before} hears {heard}");
+        }
+    }
+}
+
+#[test]
+fn silence_ends_every_state_after_the_detection_time_and_not_before() {
+    for state in [State::Init, State::Up] {
+        let mut session = in_state(state);
+        assert_eq!(session.detection(), 30 * MS);
+        due(&mut session, at(29));
+        assert_eq!(session.state(), state);
+        let said = due(&mut session, at(30));
+        assert_eq!((session.state(), session.diagnostic()), (State::Down, Diagnostic::Expired));
+        assert_eq!(said.contains(&Action::Tell(false)), state == State::Up, "{said:?}");
+        assert_eq!(
+            session.peer().discriminator,
+            0,
+            "a neighbour that begins anew is not taken for the old one"
+        );
+    }
+}
+
+#[test]
+fn a_neighbor_out_of_service_is_no_failure_of_the_path_but_its_silence_is() {
+    let mut session = in_state(State::Up);
+    for time in [1, 20, 40] {
+        let said = hear(&mut session, at(time), &packet(State::AdminDown));
+        assert!(!said.iter().any(|action| matches!(action, Action::Tell(_))), "{said:?}");
+        assert_eq!(session.state(), State::Down);
+    }
+    let mut silent = session.clone();
+    due(&mut silent, at(69));
+    assert!(silent.is_believed_up());
+    assert!(due(&mut silent, at(70)).contains(&Action::Tell(false)));
+    // One that comes back is believed, but not for ever.
+    for time in (50..5000).step_by(10) {
+        let said = hear(&mut session, at(time), &packet(State::Down));
+        assert!(!said.contains(&Action::Tell(false)));
+        if due(&mut session, at(time)).contains(&Action::Tell(false)) {
+            assert_eq!(time, 50 + 4000);
+            return;
+        }
+    }
+    panic!("it never came up and is believed to be");
+}
+
+#[test]
+fn who_is_not_to_be_disturbed_is_not() {
+    let sends = |session: &mut Session| {
+        let mut count = 0;
+        for now in 2..200 {
+            // It goes on speaking.
+            let heard = Packet { state: session.peer().state, ..packet(State::Up) };
+            let heard =
+                Packet { demand: session.peer().demand, required_rx: session.peer().required_rx, ..heard };
+            hear(session, at(now), &heard);
+            count += due(session, at(now)).len();
+        }
+        count
+    };
+    let mut session = in_state(State::Up);
+    hear(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
+    assert!((19..=28).contains(&sends(&mut session.clone())));
+    hear(&mut session, at(1), &Packet { demand: true, ..packet(State::Up) });
+    assert_eq!(sends(&mut session.clone()), 0, "the neighbour wants no periodic packets");
+    let asked = hear(&mut session, at(2), &Packet { demand: true, poll: true, ..packet(State::Up) });
+    assert!(matches!(asked[..], [Action::Send(Packet { is_final: true, .. })]), "{asked:?}");
+    hear(&mut session, at(1), &Packet { required_rx: Duration::ZERO, ..packet(State::Up) });
+    assert_eq!(sends(&mut session), 0, "the neighbour can receive nothing");
+
+    let mut passive = Session::new(BfdInstance { passive: true, ..block("a", 2) }, 7, 1);
+    assert_eq!(passive.deadline(), Instant::MAX, "it waits for its neighbour");
+    assert!(!hear(&mut passive, at(5), &Packet { yours: 0, ..packet(State::Down) }).is_empty());
+    due(&mut passive, at(5000));
+    assert_eq!(passive.deadline(), Instant::MAX, "its neighbour is gone");
+}
+
+#[test]
+fn a_slower_interval_counts_when_the_neighbor_knows_of_it() {
+    let mut session = in_state(State::Up);
+    hear(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
+    assert!(!session.polls());
+    session.reload(BfdInstance { min_tx: 50 * MS, min_rx: 5 * MS, ..block("a", 2) });
+    assert_eq!((session.tx_interval(), session.rx_interval()), (10 * MS, 10 * MS));
+    assert!(session.polls());
+    hear(&mut session, at(2), &Packet { is_final: true, ..packet(State::Up) });
+    assert_eq!(session.tx_interval(), 50 * MS);
+    assert!(!session.polls());
+    // A faster one counts at once.
+    session.reload(BfdInstance { min_tx: 20 * MS, min_rx: 100 * MS, ..block("a", 2) });
+    assert_eq!((session.tx_interval(), session.rx_interval()), (20 * MS, 100 * MS));
+    assert_eq!(session.detection(), 300 * MS);
+}
+
+#[test]
+fn a_neighbor_that_has_not_heard_our_answer_may_keep_to_its_longer_interval() {
+    let mut session = session("a");
+    let slow = Packet { desired_tx: 1000 * MS, ..packet(State::Down) };
+    hear(&mut session, at(0), &slow);
+    hear(&mut session, at(1), &Packet { poll: true, ..packet(State::Up) });
+    assert_eq!((session.state(), session.detection()), (State::Up, 3000 * MS));
+    hear(&mut session, at(2), &packet(State::Up));
+    assert_eq!(session.detection(), 30 * MS);
+}
+
+#[test]
+fn bytes_are_those_of_keepalived_and_frr() {
+    let ms = |interval: u32| interval * MS;
+    for (interval, mine, yours, captured) in [
+        // keepalived 2.4.3 with min_tx and min_rx 100, multiplier 3, at the moment when it came up.
+        (100, 0xf7e8_35e2, 0xf511_8447, "20e00318 f7e835e2 f5118447 000186a0 000186a0 00000000"),
+        // The same of FRR 8.4 with 200; it answers echoes, which we do not.
+        (200, 0x5474_cbde, 0x993d_3378, "20e00318 5474cbde 993d3378 00030d40 00030d40 0000c350"),
+    ] {
+        let words = captured.split(' ').map(|word| u32::from_str_radix(word, 16).unwrap().to_be_bytes());
+        let captured: Vec<u8> = words.flatten().collect();
+        let (packet, is_authenticated) = Packet::decode(&captured).unwrap();
+        assert!(!is_authenticated);
+        let (desired_tx, required_rx) = (ms(interval), ms(interval));
+        let want = Packet { poll: true, mine, yours, desired_tx, required_rx, ..self::packet(State::Up) };
+        assert_eq!(packet, want);
+        let (sent, echoes) = (packet.encode(), captured.len() - 4);
+        assert_eq!((&sent[..echoes], &sent[echoes..]), (&captured[..echoes], &[0; 4][..]));
+    }
+}
+
+fn arrival(source: u8) -> Arrival {
+    let address = |last| IpAddr::from(Ipv4Addr::new(10, 0, 0, last));
+    Arrival {
+        source: address(source),
+        destination: address(1),
+        ttl: 255,
+        multihop: false,
+        scope: Scope::default(),
+    }
+}
+
+fn two_sessions() -> Sessions {
+    sessions_of(vec![block("a", 2), block("b", 3)])
+}
+
+/// New sessions, the first with the discriminator 1.
+fn sessions_of(blocks: Vec<BfdInstance>) -> Sessions {
+    let (mut sessions, mut chance) = (Sessions::default(), 0_u64);
+    sessions.reload(at(0), blocks, Vec::new(), || {
+        chance += 1 << 32;
+        chance
+    });
+    sessions
+}
+
+/// Both sessions up, the first with the discriminator 1.
+fn two_up() -> Sessions {
+    let mut sessions = two_sessions();
+    for (place, neighbor) in [2, 3].into_iter().enumerate() {
+        let yours = sessions.all()[place].discriminator();
+        for state in [State::Down, State::Up] {
+            let bytes = Packet { yours, ..packet(state) }.encode();
+            sessions.hear(at(0), &arrival(neighbor), &bytes, &mut Vec::new());
+        }
+    }
+    assert!(sessions.all().iter().all(|session| session.state() == State::Up));
+    sessions
+}
+
+#[test]
+fn every_wrong_field_is_counted_and_changes_nothing() {
+    let mut sessions = two_up();
+    let good = Packet { yours: sessions.all()[0].discriminator(), ..packet(State::Down) }.encode();
+    let with = |place: usize, byte: u8| {
+        let mut bytes = good.to_vec();
+        bytes[place] = byte;
+        bytes
+    };
+    let no_sender = [&good[..4], &[0; 4], &good[8..]].concat();
+    let nobody = [&good[..8], &[0xff; 4], &good[12..]].concat();
+    let init_to_nobody = [&[0x20, 0x80], &good[2..8], &[0; 4], &good[12..]].concat();
+    let wrong = [
+        (Fault::Length, vec![]),
+        (Fault::Length, good[..23].to_vec()),
+        (Fault::Length, with(3, 23)),
+        (Fault::Length, with(3, 25)),
+        (Fault::Version, with(0, 0)),
+        (Fault::Version, with(0, 0x40)),
+        (Fault::Multiplier, with(2, 0)),
+        (Fault::Multipoint, with(1, 0x41)),
+        (Fault::NoSender, no_sender),
+        (Fault::NoReceiver, init_to_nobody),
+        (Fault::PollAndFinal, with(1, 0x70)),
+        (Fault::NoSession, nobody),
+        (Fault::Authenticated, with(1, 0x44)),
+    ];
+    let before: Vec<Session> = sessions.all().to_vec();
+    for (fault, bytes) in &wrong {
+        let (mut out, count) = (Vec::new(), sessions.discarded().get(fault).copied().unwrap_or(0));
+        sessions.hear(at(5), &arrival(2), bytes, &mut out);
+        assert_eq!((out, sessions.discarded().get(fault)), (vec![], Some(&(count + 1))), "{bytes:02x?}");
+    }
+    sessions.hear(at(5), &Arrival { ttl: 254, ..arrival(2) }, &good, &mut Vec::new());
+    assert_eq!(sessions.discarded()[&Fault::TooFar], 1);
+    let for_nobody = Packet { yours: 0, ..packet(State::Down) }.encode();
+    sessions.hear(at(5), &arrival(4), &for_nobody, &mut Vec::new());
+    sessions.hear(at(5), &Arrival { multihop: true, ..arrival(2) }, &for_nobody, &mut Vec::new());
+    assert_eq!(sessions.discarded()[&Fault::NoSession], 3);
+    assert_eq!(sessions.all(), before);
+    sessions.hear(at(5), &arrival(2), &good, &mut Vec::new());
+    assert_eq!(sessions.all()[0].state(), State::Down, "the right one counts");
+}
+
+#[test]
+fn padding_and_unassigned_diagnostics_are_ignored() {
+    let expected = Ok((packet(State::Up), false));
+    let plain = packet(State::Up).encode();
+    for (length, size) in [(24, 25), (24, 1400), (32, 32), (255, 256)] {
+        let mut bytes = plain.to_vec();
+        bytes[3] = length;
+        bytes.resize(size, 0xff);
+        assert_eq!(Packet::decode(&bytes), expected, "Length {length} in {size} bytes");
+    }
+    for diagnostic in 9..32 {
+        let mut bytes = plain;
+        bytes[0] |= diagnostic;
+        assert_eq!(Packet::decode(&bytes), expected, "diagnostic {diagnostic}");
+    }
+}
+
+/// The first packet of a neighbor that does not know our discriminator yet.
+fn first_packet() -> [u8; 24] {
+    Packet { yours: 0, ..packet(State::Down) }.encode()
+}
+
+fn receive(sessions: &mut Sessions, arrival: Arrival, bytes: &[u8]) {
+    sessions.hear(at(1), &arrival, bytes, &mut Vec::new());
+}
+
+fn drop_code(sessions: &Sessions, index: usize) -> Option<&'static str> {
+    sessions.last_dropped(index).map(|dropped| dropped.reason.code())
+}
+
+#[test]
+fn a_dropped_packet_is_attributed_to_the_neighbors_session_until_one_is_accepted() {
+    let good = arrival(3);
+    let with_source = BfdInstance { source: Some(good.destination), ..block("b", 3) };
+    let mut sessions = sessions_of(vec![block("a", 2), with_source]);
+    let first = first_packet();
+    let mut authenticated = first;
+    authenticated[1] |= 0x04;
+    let stale = Packet { yours: 99, ..packet(State::Up) }.encode();
+    let addressed = Packet { yours: sessions.all()[1].discriminator(), ..packet(State::Down) }.encode();
+    let in_vrf = Scope { vrf: IfIndex::new(5), interface: None };
+    let cases: [(&str, Arrival, &[u8]); 9] = [
+        ("ttl", Arrival { ttl: 64, ..good }, &first),
+        ("ttl", Arrival { ttl: 64, ..arrival(8) }, &addressed),
+        ("authentication", good, &authenticated),
+        ("malformed", good, &first[..20]),
+        ("unknown_discriminator", good, &stale),
+        ("wrong_port", Arrival { multihop: true, ..good }, &first),
+        ("wrong_port", Arrival { multihop: true, ..good }, &addressed),
+        ("wrong_destination", Arrival { destination: arrival(9).source, ..good }, &first),
+        ("wrong_interface", Arrival { scope: in_vrf, ..good }, &first),
+    ];
+    for (code, arrival, bytes) in cases {
+        receive(&mut sessions, arrival, bytes);
+        assert_eq!([drop_code(&sessions, 0), drop_code(&sessions, 1)], [None, Some(code)]);
+        assert!(sessions.take_drops_changed());
+        receive(&mut sessions, good, &first);
+        assert_eq!(drop_code(&sessions, 1), None, "{code}");
+        assert!(sessions.take_drops_changed());
+    }
+    receive(&mut sessions, Arrival { ttl: 1, ..arrival(7) }, &first);
+    assert!(!sessions.take_drops_changed(), "10.0.0.7 is not a configured neighbor");
+}
+
+#[test]
+fn a_stray_packet_is_not_reported_as_a_problem_of_a_session_that_is_up() {
+    let mut sessions = two_up();
+    receive(&mut sessions, Arrival { ttl: 3, ..arrival(2) }, &first_packet());
+    assert_eq!((sessions.discarded()[&Fault::TooFar], drop_code(&sessions, 0)), (1, None));
+}
+
+#[test]
+fn a_low_ttl_is_reported_with_the_max_hops_that_would_accept_it() {
+    let mut sessions = sessions_of(vec![BfdInstance { max_hops: 5, least_ttl: 250, ..block("a", 2) }]);
+    receive(&mut sessions, Arrival { ttl: 62, ..arrival(2) }, &first_packet());
+    let text = sessions.last_dropped(0).unwrap().to_string();
+    assert!(text.contains("is 62, below the minimum of 250") && text.ends_with("at least 193"), "{text}");
+}
+
+fn states(sessions: &Sessions) -> Vec<State> {
+    sessions.all().iter().map(Session::state).collect()
+}
+
+#[test]
+fn sessions_with_the_same_neighbor_address_are_separated_by_interface_and_vrf() {
+    let scope = |vrf, interface| Scope { vrf: IfIndex::new(vrf), interface: IfIndex::new(interface) };
+    // The scope of each session, and where its neighbor's packets arrive.
+    let paths = [(scope(0, 0), scope(0, 2)), (scope(0, 3), scope(0, 3)), (scope(9, 0), scope(9, 4))];
+    for (receiver, (_, arrives_in)) in paths.into_iter().enumerate() {
+        let mut sessions = sessions_of(["any", "port", "vrf", "missing"].map(|name| block(name, 2)).into());
+        for (index, (scope, _)) in paths.into_iter().enumerate() {
+            sessions.set_scope(index, Some(scope));
+        }
+        sessions.set_scope(3, None);
+        let arrival = Arrival { scope: arrives_in, ..arrival(2) };
+        receive(&mut sessions, arrival, &first_packet());
+        let yours = sessions.all()[3].discriminator();
+        receive(&mut sessions, arrival, &Packet { yours, ..packet(State::Init) }.encode());
+        let mut expected = [State::Down; 4];
+        expected[receiver] = State::Init;
+        assert_eq!(states(&sessions), expected);
+    }
+}
+
+#[test]
+fn a_link_local_session_stays_on_the_interface_where_it_came_up() {
+    let neighbor: IpAddr = "fe80::2".parse().unwrap();
+    let blocks = vec![BfdInstance { neighbor, ..block("a", 2) }];
+    let mut sessions = sessions_of(blocks.clone());
+    let on = |index| Scope { vrf: None, interface: IfIndex::new(index) };
+    let from = |index| Arrival { source: neighbor, scope: on(index), ..arrival(2) };
+    receive(&mut sessions, from(3), &Packet { yours: 1, ..packet(State::Init) }.encode());
+    sessions.reload(at(1), blocks, Vec::new(), || 0);
+    receive(&mut sessions, from(4), &first_packet());
+    assert_eq!((states(&sessions), sessions.scope(0)), (vec![State::Up], Some(on(3))));
+
+    sessions.due(at(10_000), &mut Vec::new());
+    receive(&mut sessions, from(4), &first_packet());
+    assert_eq!((states(&sessions), sessions.scope(0)), (vec![State::Init], Some(on(4))));
+}
+
+#[test]
+fn a_successor_goes_on_where_a_process_died() {
+    let sessions = two_up();
+    let past = sessions.all().to_vec();
+    let mut next = Sessions::default();
+    next.reload(at(500), vec![block("b", 3), block("c", 4)], past.clone(), || 77 << 32);
+    let (kept, new) = (&next.all()[0], &next.all()[1]);
+    assert_eq!((kept.discriminator(), kept.state()), (past[1].discriminator(), State::Up));
+    assert_eq!((new.discriminator(), new.state()), (77, State::Down));
+    let mut out = Vec::new();
+    next.due(at(500), &mut out);
+    assert!(out.iter().all(|(_, action)| matches!(action, Action::Send(_))), "{out:?}");
+    assert_eq!(out.len(), 2, "neighbours hear of it at once");
+}
+
+#[test]
+fn time_in_which_this_process_could_not_run_is_not_the_neighbors_silence() {
+    let lost_at = |stands_still: std::ops::Range<u64>| {
+        let mut sessions = two_up();
+        (0..200).filter(|now| !stands_still.contains(now)).find(|now| {
+            let mut out = Vec::new();
+            let stood_still = sessions.due(at(*now), &mut out);
+            assert_eq!(stood_still.is_some(), *now == stands_still.end && !stands_still.is_empty());
+            out.iter().any(|(_, action)| *action == Action::Tell(false))
+        })
+    };
+    assert_eq!(lost_at(0..0), Some(30));
+    assert_eq!(lost_at(12..62), Some(30 + 45), "it should have looked at 17 ms");
+}
+
+/// Two ends with a path between them.
+struct Path {
+    ends: [Session; 2],
+    now: Instant,
+    /// Packets on their way, with when they arrive and where.
+    under_way: VecDeque<(Instant, usize, Packet)>,
+    told: [Vec<(Instant, bool)>; 2],
+    delay: Duration,
+    /// Whether packets to this end arrive.
+    carries: [bool; 2],
+    /// One of so many is lost.
+    loses: u64,
+    sent: u64,
+}
+
+impl Path {
+    fn new(seed: u64) -> Self {
+        Self {
+            ends: [Session::new(block("a", 2), 1, seed), Session::new(block("b", 1), 2, seed + 1)],
+            now: at(0),
+            under_way: VecDeque::new(),
+            told: [vec![], vec![]],
+            delay: 2 * MS,
+            carries: [true; 2],
+            loses: u64::MAX,
+            sent: seed % 7,
+        }
+    }
+
+    fn run(&mut self, time: Duration) {
+        let until = self.now + time;
+        loop {
+            let arrives = self.under_way.front().map_or(Instant::MAX, |(at, ..)| *at);
+            let next = self.ends.iter().map(Session::deadline).fold(arrives, Instant::min).max(self.now);
+            if next > until {
+                self.now = until;
+                return;
+            }
+            self.now = next;
+            let mut out = Vec::new();
+            while let Some((at, end, packet)) = self.under_way.front().copied()
+                && at <= next
+            {
+                self.under_way.pop_front();
+                self.ends[end].hear(next, &packet, &mut out);
+                self.perform(end, &mut out);
+            }
+            for end in 0..2 {
+                self.ends[end].due(next, &mut out);
+                self.perform(end, &mut out);
+            }
+        }
+    }
+
+    fn perform(&mut self, end: usize, out: &mut Vec<Action>) {
+        for action in out.drain(..) {
+            match action {
+                Action::Tell(up) => self.told[end].push((self.now, up)),
+                Action::Send(packet) => {
+                    // What is on the wire is what is heard.
+                    let packet = Packet::decode(&packet.encode()).unwrap().0;
+                    self.sent += 1;
+                    if self.carries[1 - end] && !self.sent.is_multiple_of(self.loses) {
+                        self.under_way.push_back((self.now + self.delay, 1 - end, packet));
+                    }
+                }
+            }
+        }
+    }
+
+    fn are_up(&self) -> bool {
+        self.ends.iter().all(|end| end.state() == State::Up && end.is_believed_up())
+    }
+}
+
+proptest! {
+    #[test]
+    fn both_ends_meet_and_see_a_cut_of_either_direction_in_time(
+        seed in any::<u32>(),
+        delay in 0_u64..8,
+        cut in 0_usize..2,
+    ) {
+        let mut path = Path::new(seed.into());
+        path.delay = Duration::from_millis(delay);
+        path.run(5000 * MS);
+        prop_assert!(path.are_up());
+        path.told = [vec![], vec![]];
+        path.carries[cut] = false;
+        let began = path.now;
+        path.run(10_000 * MS);
+        for (end, told) in path.told.iter().enumerate() {
+            let late = if end == cut { Duration::ZERO } else { path.delay };
+            prop_assert_eq!(told.len(), 1, "{:?}", told);
+            prop_assert!(!told[0].1);
+            prop_assert!(told[0].0.since(began) <= 30 * MS + path.delay + late, "{:?}", told);
+        }
+        path.carries[cut] = true;
+        path.run(5000 * MS);
+        prop_assert!(path.are_up());
+    }
+
+    #[test]
+    fn lost_packets_that_are_few_end_no_session(seed in any::<u32>(), loses in 4_u64..50) {
+        let mut path = Path::new(seed.into());
+        path.loses = loses;
+        path.run(20_000 * MS);
+        prop_assert!(path.are_up());
+        prop_assert_eq!((path.told[0].len(), path.told[1].len()), (1, 1));
+    }
+
+    #[test]
+    fn an_end_that_begins_anew_is_noticed_and_followed(seed in any::<u32>(), away in 0_u64..100) {
+        let mut path = Path::new(seed.into());
+        path.run(5000 * MS);
+        path.ends[1] = Session::new(block("b", 1), 3, 5);
+        path.carries = [false; 2];
+        path.run(Duration::from_millis(away));
+        path.carries = [true; 2];
+        path.run(5000 * MS);
+        prop_assert!(path.ends.iter().all(|end| end.state() == State::Up));
+        prop_assert_eq!(path.told[0].iter().map(|(_, up)| *up).collect::<Vec<_>>(), [true, false, true]);
+    }
+
+    #[test]
+    fn no_bytes_cause_a_panic_and_none_but_a_packet_a_change(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
+        let mut sessions = two_up();
+        let before: Vec<Session> = sessions.all().to_vec();
+        sessions.hear(at(3), &arrival(2), &bytes, &mut Vec::new());
+        if Packet::decode(&bytes).is_err() {
+            prop_assert_eq!(sessions.all(), &before[..]);
+        }
+    }
+
+    #[test]
+    fn a_neighbor_that_changes_its_mind_about_everything_is_survived(
+        heard in prop::collection::vec((0_u8..4, any::<[u8; 4]>(), 0_u64..40, any::<[bool; 3]>()), 1..200),
+    ) {
+        let (mut session, mut now) = (session("a"), at(0));
+        for (state, [multiplier, tx, rx, mine], pause, [poll, is_final, demand]) in heard {
+            now = now + Duration::from_millis(pause);
+            due(&mut session, now);
+            let packet = Packet {
+                poll,
+                is_final: is_final && !poll,
+                demand,
+                multiplier: multiplier.max(1),
+                mine: u32::from(mine) + 1,
+                desired_tx: Duration::from_millis(tx.into()) * 1000,
+                required_rx: Duration::from_millis(rx.into()),
+                ..packet([State::AdminDown, State::Down, State::Init, State::Up][usize::from(state)])
+            };
+            let said = hear(&mut session, now, &packet);
+            prop_assert!(said.len() <= 2, "{:?}", said);
+            prop_assert!(session.state() != State::Up || session.is_believed_up());
+        }
+        // Then it is gone.
+        due(&mut session, now + Duration::from_secs(100_000));
+        prop_assert!(!session.is_believed_up());
+    }
+}

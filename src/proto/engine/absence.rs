@@ -1,0 +1,152 @@
+//! What follows when the clocks say that this machine did not run for a while: somebody else may have served meanwhile.
+//!
+//! A suspended machine knows it when it wakes. A virtual one that was paused by its host does not, until somebody sets its
+//! wall clock; that an administrator sets a clock looks the same, and must cost no more than a few announcements.
+
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::units::{Instant, LogLimit};
+
+use super::Action;
+use super::engine::Engine;
+use crate::vrrp::{State, StepDown};
+
+/// Clocks that are slewed quickly move by a tenth of the time between two looks at them, which is 2 s at the most.
+const NO_SLEW: Duration = Duration::from_millis(500);
+
+/// One line about clocks that are set in this time.
+const REMINDER: Duration = Duration::from_secs(60);
+
+pub(super) fn lines() -> LogLimit<()> {
+    LogLimit::new(REMINDER)
+}
+
+impl Engine {
+    /// A master that was away for longer than its peers wait listens before it speaks.
+    pub(super) fn slept(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
+        // Not for the wall clock alone.
+        self.unix_at_zero += time;
+        if !self.is_running() {
+            return;
+        }
+        warn!("this machine was suspended for {:.1} s", time.as_secs_f64());
+        self.leases_slept(time);
+        self.end_leases(now, out);
+        for slot in self.masters() {
+            let how = StepDown::Silent;
+            self.order_member(now, slot, how, out, |instance, orders| instance.slept(now, time, orders));
+        }
+    }
+
+    pub(super) fn held_up(&mut self, now: Instant, time: Duration) {
+        for slot in 0..self.routers.len() {
+            if self.routers[slot].instance.was_held_up(now, time) {
+                self.reschedule(slot);
+            }
+        }
+    }
+
+    pub(super) fn set_clock(&mut self, now: Instant, unix_at_zero: Duration, out: &mut Vec<Action>) {
+        let before = std::mem::replace(&mut self.unix_at_zero, unix_at_zero);
+        self.routers.iter_mut().for_each(|router| router.instance.set_clock(unix_at_zero));
+        let jump = unix_at_zero.abs_diff(before);
+        if before.is_zero() || jump < NO_SLEW || !self.is_running() {
+            return;
+        }
+        let first = out.len();
+        for slot in self.masters() {
+            self.order_alone(slot, out, |instance, orders| instance.may_have_been_away(now, jump, orders));
+        }
+        if out.len() > first
+            && let Some(left_out) = self.clock_lines.admit(now, &())
+        {
+            info!(
+                "the wall clock was set by {:.1} s: this machine may have been paused; announcing our addresses \
+                 again{left_out}",
+                jump.as_secs_f64()
+            );
+        }
+    }
+
+    fn masters(&self) -> Vec<usize> {
+        let is_master = |slot: &usize| self.routers[*slot].instance.state() == State::Master;
+        (0..self.routers.len()).filter(is_master).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::config::VrrpInstance;
+    use vrrpd_model::units::{AdvertInterval, Centiseconds, IfIndex, IfName, MacAddr, Priority};
+
+    use super::super::engine::tests::multicast;
+    use super::super::{Event, engine::tests::started};
+    use super::*;
+    use crate::track::Link;
+    use crate::vrrp;
+
+    const UNIX: Duration = Duration::from_secs(1_700_000_000);
+
+    /// Masters on a link with an Ethernet address: else there is nothing to announce.
+    fn masters<const N: usize>(instances: [VrrpInstance; N]) -> Engine {
+        let mut engine = started(instances);
+        let eth0 = Link::plain(IfIndex::new(2).unwrap(), IfName::new("eth0").unwrap());
+        let eth0 = Link { mac: Some(MacAddr([2, 0, 0, 0, 0, 1])), ..eth0 };
+        engine.handle(Instant::ZERO + Duration::from_secs(1_000), Event::Link(eth0), &mut Vec::new());
+        engine
+    }
+
+    /// Orders that follow at once when the wall clock is set, so long after the start: announcements and nothing else.
+    fn announced(engine: &mut Engine, milliseconds: u64, unix_at_zero: Duration) -> usize {
+        let (now, mut out) = (Instant::ZERO + Duration::from_millis(1_000_000 + milliseconds), Vec::new());
+        engine.handle(now, Event::Clock(unix_at_zero), &mut out);
+        let is_announcement =
+            |action: &Action| matches!(action, Action::Vrrp(_, vrrp::Action::Announce { .. }));
+        assert!(out.iter().all(is_announcement), "{out:?}");
+        out.len()
+    }
+
+    #[test]
+    fn a_backup_does_not_take_the_time_in_which_it_could_not_run_for_the_silence_of_its_master() {
+        // Intervals in centiseconds, how late it woke up, and how much longer it listens then; in milliseconds.
+        for (interval, late, more) in
+            [(1, 35, 20), (1, 0, 0), (10, 35, 200), (10, 4, 0), (100, 35, 0), (100, 1_500, 2_000)]
+        {
+            let advert_interval = AdvertInterval::V3(Centiseconds::new(interval).unwrap());
+            let priority = Priority::clamped(100);
+            let backup = VrrpInstance { advert_interval, priority, ..multicast(51, &["10.0.0.100"]) };
+            let mut engine = started([backup]);
+            let late = Duration::from_millis(late);
+            let now = engine.deadline().unwrap() + late;
+            for _ in 0..2 {
+                engine.handle(now, Event::HeldUp(late), &mut Vec::new());
+                let longer = engine.deadline().unwrap().since(now);
+                assert_eq!(longer, Duration::from_millis(more), "{interval} {late:?}");
+            }
+            let ends = now + Duration::from_millis(more);
+            engine.handle(ends + late, Event::HeldUp(late), &mut Vec::new());
+            assert_eq!(engine.deadline().unwrap().max(now), ends, "only once");
+        }
+    }
+
+    #[test]
+    fn a_clock_that_is_set_costs_an_announcement_and_nothing_else() {
+        let mut engine = masters([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
+        assert_eq!(announced(&mut engine, 1, UNIX), 0, "it was not known before");
+        assert_eq!(announced(&mut engine, 2, UNIX + Duration::from_millis(200)), 0, "slewed");
+        assert_eq!(announced(&mut engine, 3, UNIX + Duration::from_secs(2)), 0, "no peer would have noticed");
+        assert_eq!(announced(&mut engine, 4, UNIX + Duration::from_secs(3_600)), 2);
+        assert_eq!(announced(&mut engine, 900, UNIX), 2, "back again");
+    }
+
+    #[test]
+    fn a_clock_that_is_set_again_and_again_is_answered_ever_more_seldom() {
+        let mut engine = masters([multicast(51, &["10.0.0.100"])]);
+        announced(&mut engine, 1, UNIX);
+        let to_and_fro = |n: u64| UNIX + Duration::from_secs(60 * (n % 2));
+        let times: Vec<u64> =
+            (1..900).filter(|n| announced(&mut engine, 1 + n, to_and_fro(*n)) > 0).collect();
+        assert!((1..5).contains(&times.len()), "{times:?}");
+    }
+}

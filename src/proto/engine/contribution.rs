@@ -1,0 +1,74 @@
+//! What moves the priority of an instance away from the one of the configuration, for people who ask.
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::Weight;
+
+use super::assess::{Facts, Tracks, added};
+use crate::track::{Effect, Verdict, effect_of_file};
+
+/// What something tracked adds to a priority.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contribution {
+    /// What is tracked.
+    pub tracked: Tracked,
+    /// Never 0.
+    pub weight: i64,
+}
+
+/// Something that an instance tracks, by its name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Tracked {
+    /// `track_interface`.
+    Interface(String),
+    /// `track_script`.
+    Script(String),
+    /// `track_file`.
+    File(String),
+    /// `track_process`.
+    Process(String),
+    /// `track_bfd`.
+    Bfd(String),
+}
+
+/// Why the priority is not the one of the configuration.
+pub(super) fn contributions(
+    settings: &VrrpInstance,
+    tracks: &Tracks,
+    facts: &Facts<'_>,
+) -> Vec<Contribution> {
+    let weighed = |good, weight: Weight, reverse| {
+        if weight.is_fault() { 0 } else { added(good, weight, reverse) }
+    };
+    let interfaces = settings.track_interfaces.iter().map(|tracked| {
+        let up = facts.interfaces.named(&tracked.name).is_some_and(|link| link.up);
+        (Tracked::Interface(tracked.name.to_string()), weighed(up, tracked.weight, tracked.reverse))
+    });
+    let scripts = tracks.scripts.iter().map(|script| {
+        let weight = match (facts.verdict)(script.check) {
+            Verdict::Up => weighed(true, script.weight, script.reverse),
+            Verdict::Down => weighed(false, script.weight, script.reverse),
+            Verdict::Unknown | Verdict::Unproven => 0,
+        };
+        (Tracked::Script(script.name.clone()), weight)
+    });
+    let files = tracks.files.iter().map(|file| {
+        let weight = match effect_of_file((facts.number)(&file.path), file.weight, file.reverse) {
+            Effect::Adds(weight) => weight,
+            Effect::Fault => 0,
+        };
+        (Tracked::File(file.name.clone()), weight)
+    });
+    let processes = tracks.processes.iter().map(|process| {
+        let met = (facts.is_met)(process.quorum);
+        (Tracked::Process(process.name.clone()), weighed(met, process.weight, process.reverse))
+    });
+    let sessions = settings.track_bfds.iter().map(|session| {
+        let up = (facts.is_connected)(&session.name);
+        (Tracked::Bfd(session.name.clone()), weighed(up, session.weight, session.reverse))
+    });
+    let all = interfaces.chain(scripts).chain(files).chain(processes).chain(sessions);
+    let counting = all.filter(|(_, weight)| *weight != 0);
+    counting.map(|(tracked, weight)| Contribution { tracked, weight }).collect()
+}

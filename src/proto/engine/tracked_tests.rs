@@ -1,0 +1,212 @@
+//! What tracked files, processes and slow links do to the members of a group.
+
+use std::net::IpAddr;
+
+use vrrpd_model::config::VirtualServer;
+use vrrpd_model::config::virtual_server::Service;
+
+use super::*;
+use crate::bfd::News;
+use crate::engine::{Balanced, Unserved};
+
+fn tracked(name: &str, weight: i16, reverse: bool) -> Tracked {
+    Tracked { name: name.into(), weight: Weight::new(weight).unwrap(), reverse }
+}
+
+fn priorities(host: &Host) -> Vec<u8> {
+    host.engine.instances().map(|instance| instance.priority().get()).collect()
+}
+
+#[test]
+fn a_number_in_a_file_moves_a_priority_and_may_be_a_fault() {
+    let mut model = Model { instances: members(&[100, 100]), ..Model::default() };
+    let (name, path) = ("f".to_owned(), "/run/number".to_owned());
+    model.track_files.push(TrackFile { name, weight: Weight::FAULT, reverse: false, path, initial: None });
+    Arc::make_mut(&mut model.instances[0]).track_files.push(tracked("f", 2, false));
+    Arc::make_mut(&mut model.instances[1]).track_files.push(tracked("f", 0, false));
+    let mut host = Host::started(model);
+    let mut tell = |value| host.tell(1, Event::File { path: "/run/number".into(), value });
+    assert_eq!(tell(10), ["V2 FAULT"]);
+    assert_eq!(tell(0), ["V2 BACKUP"]);
+    assert_eq!(tell(-127), ["V1 FAULT", "V2 FAULT"]);
+    assert_eq!(tell(-126), ["V1 BACKUP"]);
+    assert_eq!(priorities(&host), [1, 100]);
+    host.tell(1, Event::File { path: "/run/number".into(), value: 1_000 });
+    assert_eq!(priorities(&host), [254, 100]);
+}
+
+#[test]
+fn who_holds_the_address_of_a_virtual_server_that_the_kernel_refuses_is_in_fault() {
+    let without = Model { instances: members(&[100, 100]), ..Model::default() };
+    let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
+    let mut host =
+        Host::started(Model { virtual_servers: vec![VirtualServer::of(service)], ..without.clone() });
+    let unserved = Unserved { reason: "no scheduler".into(), addresses: Some(vec![ip("10.0.2.100")]) };
+    assert_eq!(host.tell(1, Event::Balanced(Balanced::Except(unserved.clone()))), ["V2 FAULT"]);
+    assert_eq!(host.tell(2, Event::Balanced(Balanced::All)), ["V2 BACKUP"]);
+    // When the last virtual server is gone, so is who would say that all are served.
+    assert_eq!(host.tell(3, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
+    assert_eq!(host.tell(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
+}
+
+#[test]
+fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault() {
+    let addresses = [ip("10.0.1.100"), ip("10.0.2.100")];
+    let virtual_servers =
+        Vec::from(addresses.map(|address| VirtualServer::of(Service::Address { address, port: 80 })));
+    let losing = |lost: &[IpAddr]| {
+        Event::Balanced(Balanced::Except(Unserved {
+            reason: "no scheduler".into(),
+            addresses: Some(lost.to_vec()),
+        }))
+    };
+    let both = addresses.map(|address| VirtualAddress::plain(Prefix::host(address))).into();
+    let single = Model {
+        instances: vec![VrrpInstance { addresses: both, ..member(1, 100) }.into()],
+        ..Model::default()
+    };
+    for model in [single, grouped(members(&[100, 100]))] {
+        let mut host = Host::started(Model { virtual_servers: virtual_servers.clone(), ..model });
+        assert_eq!(host.tell(1, losing(&addresses[..1])), [""; 0]);
+        assert!(host.tell(2, losing(&addresses)).contains(&"V1 FAULT".to_owned()));
+    }
+}
+
+#[test]
+fn an_owner_claims_the_address_of_a_virtual_server_only_when_the_kernel_has_taken_that() {
+    let begun = |past: &[Past]| {
+        let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
+        let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
+        let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
+        host.tell(0, Event::Balanced(Balanced::NotYet));
+        let said = host.tell(0, Event::Start(past));
+        (host, said.into_iter().filter(|word| word.contains("says")).collect::<Vec<_>>())
+    };
+    let (mut host, said) = begun(&[]);
+    assert_eq!(said, ["V1 says 255"]);
+    assert_eq!(host.tell(1, Event::Balanced(Balanced::All))[0], "V2 says 255");
+    let unserved = Unserved { reason: "no IPVS".into(), addresses: None };
+    assert_eq!(begun(&[]).0.tell(1, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
+    // The table of a daemon that was killed is still there.
+    let (key, memory) = (member(2, 255).key(), Default::default());
+    let past = Past { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
+    assert_eq!(begun(&[past]).1, ["V2 says 255", "V1 says 255"]);
+}
+
+#[test]
+fn a_quorum_of_processes_counts_at_once_and_then_after_its_delays() {
+    let block = TrackProcess {
+        name: "p".into(),
+        weight: Weight::FAULT,
+        reverse: false,
+        process: "nginx".into(),
+        parameters: Vec::new(),
+        parameter_match: None,
+        full_command: false,
+        quorum: 2,
+        quorum_max: None,
+        terminate_delay: Duration::from_secs(2),
+        fork_delay: Duration::ZERO,
+    };
+    let mut model = Model { instances: members(&[100, 100]), ..Model::default() };
+    model.track_processes.push(block.clone());
+    Arc::make_mut(&mut model.instances[0]).track_processes.push(tracked("p", 0, false));
+    Arc::make_mut(&mut model.instances[1]).track_processes.push(tracked("p", -20, false));
+    let counted = |count| Event::Processes { of: Arc::new(block.clone()), count };
+    let mut host = Host::started(model.clone());
+    assert_eq!(host.states(), [State::Fault, State::Backup], "uncounted is unmet");
+    assert_eq!(host.tell(1, counted(2)), ["V1 BACKUP"]);
+    assert_eq!(priorities(&host), [100, 100]);
+    assert_eq!(host.tell(1_000, counted(1)), Vec::<String>::new());
+    host.run_until(2_999);
+    assert_eq!(host.states(), ALL_BACKUP);
+    host.run_until(3_000);
+    assert_eq!(host.states(), [State::Fault, State::Backup]);
+    assert_eq!(priorities(&host), [100, 80]);
+    // A reload that asks for others: counted before it is carried out, so that nothing flaps.
+    let fewer = TrackProcess { quorum: 1, ..block };
+    let ahead = Event::Processes { of: Arc::new(fewer.clone()), count: 1 };
+    assert_eq!(host.tell(3_100, ahead), Vec::<String>::new());
+    model.track_processes = vec![fewer];
+    assert_eq!(host.tell(3_100, Event::Reload(Box::new(model))), ["V1 BACKUP"]);
+    assert_eq!(priorities(&host), [100, 100]);
+}
+
+#[test]
+fn a_link_with_a_delay_is_down_when_it_has_been_down_for_so_long() {
+    let name = IfName::new("eth1").unwrap();
+    let (down, up) = (Duration::from_millis(500), Duration::from_secs(1));
+    let link_delays = vec![UpDownDelay { name, down, up }];
+    let model = Model { instances: members(&[150, 150]), link_delays, ..Model::default() };
+    let mut host = Host::started(model);
+    host.run_until(3_900);
+    assert_eq!(host.states(), ALL_MASTER);
+    assert_eq!(host.tell(4_000, Event::Link(link(1, false))), Vec::<String>::new());
+    host.tell(4_400, Event::Link(link(1, true)));
+    assert_eq!(host.tell(5_000, Event::Link(link(1, false))), Vec::<String>::new());
+    host.run_until(5_499);
+    assert_eq!(host.states(), ALL_MASTER);
+    host.run_until(5_500);
+    assert_eq!(host.states(), [State::Fault, State::Master]);
+    host.tell(6_000, Event::Link(link(1, true)));
+    host.run_until(6_999);
+    assert_eq!(host.states(), [State::Fault, State::Master]);
+    host.run_until(7_000);
+    assert_eq!(host.states(), [State::Backup, State::Master]);
+}
+
+/// What is told of the session `b`.
+fn session(up: bool) -> Event<'static> {
+    Event::Bfd(News { name: "b".to_owned(), up, sent: at(0) })
+}
+
+/// V1 and V2 track the session `b` with these weights.
+fn with_session(weights: [(i16, bool); 2]) -> Model {
+    let mut instances = members(&[100, 100]);
+    for (instance, (weight, reverse)) in instances.iter_mut().zip(weights) {
+        Arc::make_mut(instance).track_bfds.push(tracked("b", weight, reverse));
+    }
+    let session = crate::bfd::tests::session("b").config().clone();
+    Model { instances, bfd_instances: vec![session], ..Model::default() }
+}
+
+#[test]
+fn a_session_counts_at_once_and_as_down_before_it_is_told() {
+    let mut host = Host::started(with_session([(0, false), (0, true)]));
+    assert_eq!(host.states(), [State::Fault, State::Backup]);
+    assert_eq!(host.tell(1, session(false)), Vec::<String>::new());
+    assert_eq!(host.tell(2, session(true)), ["V1 BACKUP", "V2 FAULT"]);
+    assert_eq!(host.tell(3, session(true)), Vec::<String>::new());
+    let faults = host.engine.instances().flat_map(|instance| instance.faults().to_vec());
+    assert_eq!(faults.map(|fault| fault.to_string()).collect::<Vec<_>>(), ["BFD session b is up"]);
+    assert_eq!(host.tell(4, session(false)), ["V1 FAULT", "V2 BACKUP"]);
+}
+
+#[test]
+fn a_session_moves_a_priority_by_its_weight() {
+    let each = [(20, false), (-20, false), (20, true), (-20, true)];
+    for (weight, [down, up]) in each.into_iter().zip([[100, 120], [80, 100], [100, 80], [120, 100]]) {
+        let mut host = Host::started(with_session([weight, (0, true)]));
+        assert_eq!(priorities(&host)[0], down, "{weight:?}");
+        host.tell(1, session(true));
+        assert_eq!(priorities(&host)[0], up, "{weight:?}");
+    }
+}
+
+#[test]
+fn a_session_that_was_told_keeps_its_state_over_a_start_and_a_reload() {
+    let mut model = with_session([(0, false), (20, false)]);
+    let mut host = Host::gathering(model.clone());
+    host.tell(0, session(true));
+    host.tell(0, Event::Start(&[]));
+    assert_eq!((host.states(), priorities(&host)), (ALL_BACKUP.into(), vec![100, 120]));
+    Arc::make_mut(&mut model.instances[0]).priority = Priority::new(90).unwrap();
+    assert_eq!(host.tell(1, Event::Reload(Box::new(model.clone()))), Vec::<String>::new());
+    assert_eq!(priorities(&host), [90, 120]);
+    // One that was away for a while is another one.
+    let sessions = std::mem::take(&mut model.bfd_instances);
+    host.tell(2, Event::Reload(Box::new(model.clone())));
+    model.bfd_instances = sessions;
+    host.tell(3, Event::Reload(Box::new(model)));
+    assert_eq!(priorities(&host), [90, 100]);
+}

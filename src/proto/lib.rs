@@ -1,0 +1,13 @@
+//! The protocols and policies of vrrpd as state machines: VRRP, BFD, tracking, takeover and load balancing.
+//!
+//! A state machine takes the current time and an event, and returns actions for its caller to execute. This crate opens no
+//! socket or file, reads no clock and starts no thread, so the simulator runs the same code as the daemon.
+
+pub mod balancer;
+pub mod bfd;
+pub mod engine;
+pub mod notify;
+pub mod packet;
+pub mod takeover;
+pub mod track;
+pub mod vrrp;

@@ -1,0 +1,151 @@
+//! Who says that an address is at his link-layer address: ARP messages and neighbour advertisements of others.
+
+use std::net::IpAddr;
+
+use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
+use vrrpd_model::units::MacAddr;
+
+/// An address, and where somebody says that it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Claim {
+    /// The address.
+    pub address: IpAddr,
+    /// Link-layer address of whoever claims it.
+    pub mac: MacAddr,
+}
+
+/// The form of the message that carried a [`Claim`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClaimKind {
+    /// A gratuitous ARP request, or an unsolicited neighbour advertisement with the Override flag.
+    Announcement,
+    /// A gratuitous ARP reply, or an unsolicited neighbour advertisement without the Override flag. vrrpd sends these
+    /// when its last service has started.
+    Ready,
+    /// Ordinary address resolution, which a proxy may have answered.
+    Other,
+}
+
+/// A claim and the form in which it was received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReceivedClaim {
+    /// The address and its link-layer address.
+    pub claim: Claim,
+    /// The form of the message.
+    pub kind: ClaimKind,
+}
+
+impl ReceivedClaim {
+    /// Parses an ARP message; `None` where [`claim_by_arp`] returns `None`.
+    pub fn from_arp(message: &[u8]) -> Option<Self> {
+        let claim = claim_by_arp(message)?;
+        let is_gratuitous = message.get(14..18) == message.get(24..28);
+        let kind = match message.get(6..8) {
+            Some([0, 1]) if is_gratuitous => ClaimKind::Announcement,
+            Some([0, 2]) if is_gratuitous => ClaimKind::Ready,
+            _ => ClaimKind::Other,
+        };
+        Some(Self { claim, kind })
+    }
+
+    /// Parses a neighbour advertisement; `None` where [`claim_by_na`] returns `None`.
+    pub fn from_na(message: &[u8]) -> Option<Self> {
+        let claim = claim_by_na(message)?;
+        let kind = match message.get(4)? & (NeighborAdvertFlags::Solicited | NeighborAdvertFlags::Override) {
+            NeighborAdvertFlags::Override => ClaimKind::Announcement,
+            0 => ClaimKind::Ready,
+            _ => ClaimKind::Other,
+        };
+        Some(Self { claim, kind })
+    }
+}
+
+/// What an ARP message says of its sender; hosts learn it from requests and replies alike (RFC 826).
+///
+/// `None` for a link that is no Ethernet, for another protocol than IPv4, and for a message that is cut short.
+pub fn claim_by_arp(message: &[u8]) -> Option<Claim> {
+    /// Ethernet and IPv4, with addresses of 6 and 4 bytes.
+    const KINDS: [u8; 6] = [0, 1, 8, 0, 6, 4];
+    let (kinds, rest) = message.split_first_chunk()?;
+    let (_operation, rest) = rest.split_first_chunk::<2>()?;
+    let (mac, rest) = rest.split_first_chunk()?;
+    let (address, _target) = rest.split_first_chunk::<4>()?;
+    (*kinds == KINDS).then_some(Claim { address: (*address).into(), mac: MacAddr(*mac) })
+}
+
+/// What a neighbour advertisement, an ICMPv6 message, says of its target (RFC 4861 §4.4).
+///
+/// `None` for another message, and for one without a link-layer address: it changes nobody's cache.
+pub fn claim_by_na(message: &[u8]) -> Option<Claim> {
+    const ADVERTISEMENT: u8 = 136;
+    let (header, rest) = message.split_first_chunk::<8>()?;
+    let (target, options) = rest.split_first_chunk::<16>()?;
+    let mac = target_link_layer_address(options)?;
+    (header[0] == ADVERTISEMENT).then_some(Claim { address: IpAddr::from(*target), mac })
+}
+
+fn target_link_layer_address(mut options: &[u8]) -> Option<MacAddr> {
+    const IT: u8 = 2;
+    loop {
+        let [kind, eights, ..] = *options else { return None };
+        // A length of 0 would never end.
+        let (option, rest) = options.split_at_checked(usize::from(eights).max(1) * 8)?;
+        if kind == IT && eights == 1 {
+            return option.last_chunk().copied().map(MacAddr);
+        }
+        options = rest;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::packet::neighbour::{gratuitous_arp, readiness_arp, readiness_na, unsolicited_na};
+
+    const MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
+
+    #[test]
+    fn what_is_announced_is_understood() {
+        let address = Ipv4Addr::new(10, 0, 0, 100);
+        let claim = Claim { address: address.into(), mac: MAC };
+        assert_eq!(claim_by_arp(&gratuitous_arp(MAC, address)[14..]), Some(claim));
+        let address = "2001:db8::100".parse().unwrap();
+        let claim = Claim { address: IpAddr::V6(address), mac: MAC };
+        assert_eq!(claim_by_na(&unsolicited_na(MAC, address, true)[54..]), Some(claim));
+    }
+
+    #[test]
+    fn announcements_readiness_and_address_resolution_are_distinguished() {
+        let (v4, v6) = (Ipv4Addr::new(10, 0, 0, 100), "2001:db8::100".parse().unwrap());
+        let mut reply = readiness_arp(MAC, v4);
+        reply[41] = 1;
+        let arp = [gratuitous_arp(MAC, v4), readiness_arp(MAC, v4), reply];
+        let mut solicited = readiness_na(MAC, v6, true);
+        solicited[58] |= NeighborAdvertFlags::Solicited;
+        let na = [unsolicited_na(MAC, v6, true), readiness_na(MAC, v6, true), solicited];
+        let expected = [ClaimKind::Announcement, ClaimKind::Ready, ClaimKind::Other];
+        assert_eq!(arp.map(|frame| ReceivedClaim::from_arp(&frame[14..]).unwrap().kind), expected);
+        assert_eq!(na.map(|frame| ReceivedClaim::from_na(&frame[54..]).unwrap().kind), expected);
+    }
+
+    #[test]
+    fn the_link_layer_address_is_found_behind_other_options() {
+        let mut message = unsolicited_na(MAC, "fe80::1".parse().unwrap(), false)[54..].to_vec();
+        // A nonce (RFC 3971 §5.3.2) of one unit.
+        message.splice(24..24, [14, 1, 0, 0, 0, 0, 0, 0]);
+        assert_eq!(claim_by_na(&message).map(|claim| claim.mac), Some(MAC));
+        message.truncate(32);
+        assert_eq!(claim_by_na(&message), None);
+    }
+
+    proptest! {
+        #[test]
+        fn no_bytes_make_it_panic_or_go_on_for_ever(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
+            let _ = (ReceivedClaim::from_arp(&bytes), ReceivedClaim::from_na(&bytes));
+        }
+    }
+}

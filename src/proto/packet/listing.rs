@@ -1,0 +1,63 @@
+//! The addresses that an advert lists, as they stand in the packet.
+
+use std::fmt::Write as _;
+use std::net::IpAddr;
+
+use vrrpd_model::units::Family;
+
+/// Addresses of one family, in the sender's order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Listing<'a> {
+    family: Family,
+    bytes: &'a [u8],
+}
+
+impl<'a> Listing<'a> {
+    /// Addresses written one after the other; a last one that is not whole does not count.
+    pub(super) fn new(family: Family, bytes: &'a [u8]) -> Self {
+        Self { family, bytes }
+    }
+
+    /// How many there are.
+    pub fn count(&self) -> usize {
+        self.bytes.len() / self.family.address_len()
+    }
+
+    /// Each of them.
+    pub fn iter(&self) -> impl Iterator<Item = IpAddr> + use<'a> {
+        let Self { family, bytes } = *self;
+        bytes.chunks_exact(family.address_len()).filter_map(move |bytes| match family {
+            Family::V4 => <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from),
+            Family::V6 => <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from),
+        })
+    }
+}
+
+/// Addresses for a log line: the first few, and how many more there are.
+pub fn in_words(mut addresses: impl Iterator<Item = IpAddr>) -> String {
+    const SHOWN: usize = 8;
+    let mut words = String::new();
+    for address in addresses.by_ref().take(SHOWN) {
+        let comma = if words.is_empty() { "" } else { ", " };
+        let _infallible = write!(words, "{comma}{address}");
+    }
+    match addresses.count() {
+        0 if words.is_empty() => "none".to_owned(),
+        0 => words,
+        more => format!("{words} and {more} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_list_takes_no_more_than_a_line() {
+        let list = |count: u8| (0..count).map(|last| IpAddr::from([10, 0, 0, last]));
+        assert_eq!(in_words(list(0)), "none");
+        assert_eq!(in_words(list(2)), "10.0.0.0, 10.0.0.1");
+        assert!(in_words(list(8)).ends_with(", 10.0.0.7"));
+        assert!(in_words(list(255)).ends_with(", 10.0.0.7 and 247 more"));
+    }
+}

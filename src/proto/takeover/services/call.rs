@@ -1,0 +1,154 @@
+//! One call of a service's agent: its timeout, and what its exit status means.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::config::{Agent, VrrpService};
+use vrrpd_model::units::Instant;
+
+use super::{CallId, CallResult, CallTimeout, Failure, FailureCause, How, Order, Task};
+use crate::track::Outcome;
+
+const OCF_SUCCESS: i32 = 0;
+const OCF_ERR_ARGS: i32 = 2;
+const OCF_ERR_INSTALLED: i32 = 5;
+const OCF_ERR_CONFIGURED: i32 = 6;
+const OCF_NOT_RUNNING: i32 = 7;
+const OCF_DEGRADED: i32 = 190;
+
+/// Delay before a postponed call is attempted again.
+const RELAUNCH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A call in progress.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    id: CallId,
+    task: Task,
+    since: Instant,
+    timeout: CallTimeout,
+    /// Set while the host lacks the resources to start the agent.
+    relaunch_at: Option<Instant>,
+    is_cancelled: bool,
+}
+
+/// What a finished call says about its service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Success,
+    /// A probe found the service cleanly stopped.
+    NotRunning,
+    Failed(Failure),
+    /// The service cannot run on this node, so a restart would not help. OCF calls this a hard or fatal error.
+    FailedHard(Failure),
+    /// The agent ended, but its exit status is lost.
+    Unknown,
+    Cancelled,
+}
+
+impl Call {
+    pub(super) fn new(id: CallId, task: Task, since: Instant, service: &VrrpService) -> Self {
+        let timeout = CallTimeout::new(since + task.timeout(service));
+        Self { id, task, since, timeout, relaunch_at: None, is_cancelled: false }
+    }
+
+    pub(super) fn id(&self) -> CallId {
+        self.id
+    }
+
+    pub(super) fn task(&self) -> Task {
+        self.task
+    }
+
+    pub(super) fn since(&self) -> Instant {
+        self.since
+    }
+
+    /// Whether no agent process exists for this call yet.
+    pub(super) fn is_postponed(&self) -> bool {
+        self.relaunch_at.is_some()
+    }
+
+    /// When to call [`Self::poll`].
+    pub(super) fn deadline(&self) -> Instant {
+        self.relaunch_at.unwrap_or(self.timeout.until())
+    }
+
+    /// Kills a monitor whose result is no longer needed. It changes nothing, so it has nothing to clean up.
+    pub(super) fn cancel_monitor(&mut self, now: Instant, out: &mut Vec<Order>) {
+        if self.task == Task::Monitor && !self.timeout.has_ended() {
+            self.is_cancelled = true;
+            self.timeout.end(now, How::ByForce, |how| out.push(Order::End(self.id, how)));
+        }
+    }
+
+    /// Enforces the timeout and relaunches a postponed call. Returns a verdict when the call is abandoned.
+    pub(super) fn poll(
+        &mut self,
+        now: Instant,
+        service: &Arc<VrrpService>,
+        is_active: bool,
+        out: &mut Vec<Order>,
+    ) -> Option<Verdict> {
+        let Some(relaunch_at) = self.relaunch_at else {
+            let is_abandoned = self.timeout.is_over(now, |how| out.push(Order::End(self.id, how)));
+            return is_abandoned.then(|| self.interrupted(now, None));
+        };
+        if now < relaunch_at {
+            return None;
+        }
+        // A shutdown or a FAULT waits for these calls, so they cannot be postponed without a limit.
+        if (self.task == Task::Stop || !is_active) && now.since(self.since) >= self.task.timeout(service) {
+            return Some(Verdict::Failed(self.failure(now, FailureCause::NotStarted, None)));
+        }
+        self.relaunch_at = None;
+        self.timeout = CallTimeout::new(now + self.task.timeout(service));
+        out.push(Order::Call(self.id, service.clone(), self.task));
+        None
+    }
+
+    /// Interprets the result of the agent. Returns `None` if the call was postponed and is still in progress.
+    pub(super) fn finish(&mut self, now: Instant, agent: &Agent, result: CallResult) -> Option<Verdict> {
+        Some(match result {
+            CallResult::Ended(_, reason) if self.timeout.has_ended() => self.interrupted(now, reason),
+            _ if self.timeout.has_ended() => self.interrupted(now, None),
+            CallResult::Ended(Outcome::Exited(status), reason) => self.exited(now, agent, status, reason),
+            CallResult::Ended(Outcome::Killed(signal), reason) => {
+                Verdict::Failed(self.failure(now, FailureCause::Signal(signal), reason))
+            }
+            CallResult::Ended(Outcome::NotStarted | Outcome::Refused, reason) => {
+                Verdict::Failed(self.failure(now, FailureCause::NotStarted, reason))
+            }
+            CallResult::Unknown => Verdict::Unknown,
+            CallResult::Postponed => {
+                self.relaunch_at = Some(now + RELAUNCH_INTERVAL);
+                return None;
+            }
+        })
+    }
+
+    fn exited(&self, now: Instant, agent: &Agent, status: i32, reason: Option<String>) -> Verdict {
+        let failure = self.failure(now, FailureCause::ExitStatus(status), reason);
+        match (self.task, agent, status) {
+            (_, _, OCF_SUCCESS) | (Task::Monitor | Task::Probe, _, OCF_DEGRADED) => Verdict::Success,
+            // Like Pacemaker, a probe takes these errors for "not running": what the agent misses is often provided by a
+            // service earlier in the list. Other programs exit with 2 for an action that they do not know.
+            (Task::Probe, _, OCF_NOT_RUNNING | OCF_ERR_INSTALLED)
+            | (Task::Probe, Agent::Ocf { .. }, OCF_ERR_ARGS) => Verdict::NotRunning,
+            (_, _, OCF_ERR_ARGS..=OCF_ERR_CONFIGURED) => Verdict::FailedHard(failure),
+            _ => Verdict::Failed(failure),
+        }
+    }
+
+    /// The verdict on an agent that was sent a signal, whatever its exit status.
+    fn interrupted(&self, now: Instant, reason: Option<String>) -> Verdict {
+        if self.is_cancelled {
+            Verdict::Cancelled
+        } else {
+            Verdict::Failed(self.failure(now, FailureCause::Timeout, reason))
+        }
+    }
+
+    fn failure(&self, at: Instant, cause: FailureCause, exit_reason: Option<String>) -> Failure {
+        Failure { task: self.task, cause, exit_reason, at }
+    }
+}

@@ -1,0 +1,102 @@
+//! The failures of a takeover on this node: `fail_limit`, and the penalties after it has given up.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
+
+use super::backoff::Backoff;
+
+/// Recent monitor failures, and what follows from too many.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Failures {
+    /// Time and service name of each failure that counts toward `fail_limit`.
+    recent: VecDeque<(Instant, String)>,
+    /// The services are being stopped so that another node can take over.
+    is_giving_up: bool,
+    /// The node advertises the lowest priority until then.
+    unfit_until: Option<Instant>,
+    /// The node stays out of the election until then, so that a service that starts nowhere is not retried in a tight loop.
+    abstains_until: Option<Instant>,
+    backoff: Backoff,
+}
+
+impl Failures {
+    /// Records a failure, and returns whether there have been `limit` of them within `time`.
+    pub(super) fn add(&mut self, now: Instant, service: &str, limit: u32, time: Duration) -> bool {
+        self.recent.push_back((now, service.to_owned()));
+        self.recent.retain(|(at, _)| now.since(*at) < time);
+        self.recent.len() >= limit as usize
+    }
+
+    pub(super) fn begin_giving_up(&mut self) {
+        self.recent.clear();
+        self.is_giving_up = true;
+    }
+
+    /// The services have stopped. Returns how long the node stays out of the election.
+    pub(super) fn finish_giving_up(&mut self, now: Instant, time: Duration) -> Duration {
+        let until = self.backoff.record_failure(now);
+        self.is_giving_up = false;
+        self.unfit_until = Some(now + time);
+        self.abstains_until = Some(until);
+        until.since(now)
+    }
+
+    pub(super) fn reset_backoff(&mut self) {
+        self.backoff.reset();
+    }
+
+    pub(super) fn forget_service(&mut self, service: &str) {
+        self.recent.retain(|(_, name)| name != service);
+    }
+
+    pub(super) fn lift_penalties(&mut self) {
+        *self = Self { recent: std::mem::take(&mut self.recent), ..Self::default() };
+    }
+
+    /// Ends the penalties whose time is over. Returns whether the normal priority has just been restored.
+    pub(super) fn expire(&mut self, now: Instant) -> bool {
+        self.abstains_until.take_if(|until| *until <= now);
+        self.unfit_until.take_if(|until| *until <= now).is_some()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.unfit_until, self.abstains_until])
+    }
+
+    pub(super) fn is_giving_up(&self) -> bool {
+        self.is_giving_up
+    }
+
+    pub(super) fn unfit_until(&self) -> Option<Instant> {
+        self.unfit_until
+    }
+
+    pub(super) fn abstains_until(&self) -> Option<Instant> {
+        self.abstains_until
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_third_failure_in_time_is_one_too_many() {
+        let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+        let time = Duration::from_secs(600);
+        for (failures, want) in [
+            (&[0, 1, 2][..], true),
+            (&[0, 300, 599], true),
+            (&[0, 300, 600], false),
+            (&[0, 300, 600, 800], true),
+            (&[0], false),
+        ] {
+            let mut seen = Failures::default();
+            let last = failures.iter().fold(None, |_, second| Some(seen.add(at(*second), "db", 3, time)));
+            assert_eq!(last, Some(want), "{failures:?}");
+        }
+    }
+}

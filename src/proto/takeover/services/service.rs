@@ -1,0 +1,453 @@
+//! One service: its condition, its failures, and the agent call in progress.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tracing::{error, info, warn};
+use vrrpd_model::config::{OnFail, VrrpService};
+use vrrpd_model::units::Instant;
+
+use super::backoff::Backoff;
+use super::call::{Call, Verdict};
+use super::{CallId, CallResult, Failure, Order, ServiceState, ServiceStatus, Task};
+
+/// What is known of a service on this node. Stored in the state file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Condition {
+    /// It must be probed: an earlier run of the daemon may have left it in any state.
+    #[default]
+    Unknown,
+    /// It is not running.
+    Stopped,
+    /// It was started or found running, and no monitor has failed since.
+    Running,
+    /// It failed, started only in part, or is to be restarted. It must be stopped before it can start.
+    Broken,
+    /// Its stop failed, so it may still be running.
+    Unclean,
+}
+
+/// The failures of one service, which a successor process inherits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ServiceFailures {
+    count: u32,
+    last: Option<Failure>,
+    /// The service has not run since its last failed start or monitor.
+    is_failed: bool,
+    backoff: Backoff,
+}
+
+/// What the result of a call means for the whole takeover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    None,
+    Stopped,
+    MonitorPassed,
+    /// The failure counts toward `fail_limit`.
+    MonitorFailed,
+    /// A start failed, or a monitor reported a hard error.
+    CannotRun,
+    StopFailed,
+}
+
+/// The progress of the next attempt after a failed stop, or after a failure with `on_fail retry`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Retry {
+    /// A probe is due then. It comes first because the cause may have gone away.
+    ProbeAt(Instant),
+    /// The stop of an unclean service is due.
+    Stop,
+}
+
+/// A service of a takeover.
+#[derive(Clone, Debug)]
+pub(super) struct Service {
+    settings: Arc<VrrpService>,
+    condition: Condition,
+    call: Option<Call>,
+    monitor_at: Option<Instant>,
+    retry: Option<Retry>,
+    /// It must be stopped once, even if a start or probe in progress finds it running.
+    needs_restart: bool,
+    /// It counts as running because of a probe, not because of a start.
+    is_found_running: bool,
+    /// It counts as stopped only so that it gets started: its agent may have no `monitor` to tell.
+    is_assumed_stopped: bool,
+    is_managed: bool,
+    failures: ServiceFailures,
+}
+
+impl Service {
+    pub(super) fn new(settings: Arc<VrrpService>, condition: Condition) -> Self {
+        Self {
+            settings,
+            condition,
+            call: None,
+            monitor_at: None,
+            retry: (condition == Condition::Unclean).then_some(Retry::ProbeAt(Instant::ZERO)),
+            needs_restart: false,
+            is_found_running: false,
+            is_assumed_stopped: false,
+            is_managed: true,
+            failures: ServiceFailures::default(),
+        }
+    }
+
+    pub(super) fn settings(&self) -> &Arc<VrrpService> {
+        &self.settings
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.settings.name
+    }
+
+    /// Applies new timeouts, a new interval or a new `on_fail`.
+    pub(super) fn reconfigure(&mut self, settings: Arc<VrrpService>) {
+        self.settings = settings;
+        self.monitor_at = None;
+    }
+
+    pub(super) fn condition(&self) -> Condition {
+        self.condition
+    }
+
+    /// The condition for a successor process, which cannot know how a start or stop in progress will end.
+    pub(super) fn saved_condition(&self) -> Condition {
+        match self.call.as_ref().map(Call::task) {
+            Some(Task::Start | Task::Stop) if !self.is_unclean() => Condition::Unknown,
+            _ if self.is_assumed_stopped => Condition::Unknown,
+            _ => self.condition,
+        }
+    }
+
+    pub(super) fn call(&self) -> Option<&Call> {
+        self.call.as_ref()
+    }
+
+    /// The call in progress, unless it is a recurring monitor. A takeover has one such call at a time.
+    pub(super) fn exclusive_call(&self) -> Option<&Call> {
+        self.call.as_ref().filter(|call| call.task() != Task::Monitor)
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.condition == Condition::Running
+    }
+
+    pub(super) fn is_unclean(&self) -> bool {
+        self.condition == Condition::Unclean
+    }
+
+    pub(super) fn is_managed(&self) -> bool {
+        self.is_managed
+    }
+
+    pub(super) fn is_failed(&self) -> bool {
+        self.failures.is_failed
+    }
+
+    /// Whether it has failed and is recovered in place, without affecting the VIP or other services.
+    pub(super) fn is_retrying(&self) -> bool {
+        self.failures.is_failed && self.settings.on_fail == OnFail::Retry
+    }
+
+    /// Whether a probe or a stop is outstanding before the node is free of this service.
+    pub(super) fn needs_stop(&self) -> bool {
+        match self.condition {
+            Condition::Unknown | Condition::Running | Condition::Broken => true,
+            Condition::Unclean => self.retry == Some(Retry::Stop),
+            Condition::Stopped => self.is_assumed_stopped,
+        }
+    }
+
+    /// Whether its stop has failed and no new attempt is in progress.
+    pub(super) fn is_stuck(&self) -> bool {
+        self.is_unclean() && !self.needs_stop() && self.call.is_none()
+    }
+
+    /// Whether it is running, might be, or is being started.
+    pub(super) fn may_run(&self) -> bool {
+        self.condition != Condition::Stopped || self.is_assumed_stopped || self.call.is_some()
+    }
+
+    /// When the next retry is due. An inactive node retries only failed stops.
+    pub(super) fn retry_at(&self, is_active: bool) -> Option<Instant> {
+        let Some(Retry::ProbeAt(at)) = self.retry else { return None };
+        let applies = if is_active { self.is_managed } else { self.is_unclean() };
+        applies.then_some(at)
+    }
+
+    pub(super) fn is_unknown(&self) -> bool {
+        self.condition == Condition::Unknown
+    }
+
+    /// The next action that recovers a retrying service in place, if one is due.
+    pub(super) fn recovery_task(&self) -> Option<Task> {
+        if !self.is_retrying() || !self.is_managed || matches!(self.retry, Some(Retry::ProbeAt(_))) {
+            return None;
+        }
+        Some(if self.needs_stop() { Task::Stop } else { Task::Start })
+    }
+
+    /// When [`Self::poll`] or [`Self::monitor_if_due`] has something to do.
+    pub(super) fn deadline(&self, is_active: bool) -> Option<Instant> {
+        let monitor_at = self.monitor_at.filter(|_| is_active && self.is_monitored());
+        self.call.as_ref().map(Call::deadline).or(monitor_at)
+    }
+
+    fn is_monitored(&self) -> bool {
+        self.is_running() && self.is_managed && !self.settings.interval.is_zero()
+    }
+
+    /// Calls the agent. A monitor in progress is cancelled instead, and the caller tries again when it has ended.
+    pub(super) fn begin(&mut self, now: Instant, task: Task, next_id: &mut u32, out: &mut Vec<Order>) {
+        self.call.take_if(|call| call.is_postponed());
+        if let Some(call) = &mut self.call {
+            return call.cancel_monitor(now, out);
+        }
+        let id = CallId::fresh(next_id);
+        self.adopt(id, task, now);
+        out.push(Order::Call(id, self.settings.clone(), task));
+    }
+
+    /// Waits for an agent that has been running since `since`.
+    pub(super) fn adopt(&mut self, id: CallId, task: Task, since: Instant) {
+        self.monitor_at = None;
+        self.call = Some(Call::new(id, task, since, &self.settings));
+    }
+
+    pub(super) fn monitor_if_due(&mut self, now: Instant, next_id: &mut u32, out: &mut Vec<Order>) {
+        if !self.is_monitored() || self.call.is_some() {
+            return;
+        }
+        if *self.monitor_at.get_or_insert(now + self.settings.interval) <= now {
+            self.begin(now, Task::Monitor, next_id, out);
+        }
+    }
+
+    /// Prepares for the node becoming active or inactive.
+    pub(super) fn change_direction(&mut self, now: Instant, is_active: bool) {
+        self.call.take_if(|call| call.is_postponed() && matches!(call.task(), Task::Start | Task::Monitor));
+        if self.is_unclean() {
+            self.retry = Some(if is_active { Retry::ProbeAt(now) } else { Retry::Stop });
+        } else if !is_active && !self.is_managed && self.condition == Condition::Stopped {
+            // The operator may have started it.
+            self.condition = Condition::Unknown;
+        } else if self.is_retrying() && self.condition == Condition::Stopped {
+            // The next takeover starts it in its place in the list again.
+            self.failures.is_failed = false;
+        }
+    }
+
+    /// Has the service stopped and started again, without counting a failure.
+    pub(super) fn mark_for_restart(&mut self) {
+        self.needs_restart = self.may_run();
+        if self.is_running() {
+            self.condition = Condition::Broken;
+        }
+    }
+
+    /// Discards the result of a probe that found the service running.
+    pub(super) fn probe_again(&mut self) {
+        if self.is_found_running && self.is_running() {
+            self.set_condition(Condition::Unknown);
+        }
+    }
+
+    pub(super) fn set_managed(&mut self, is_managed: bool) {
+        if is_managed && !self.is_managed && matches!(self.condition, Condition::Running | Condition::Stopped)
+        {
+            // The operator may have started or stopped it meanwhile.
+            self.condition = Condition::Unknown;
+        }
+        self.is_managed = is_managed;
+    }
+
+    /// Ends the backoff of a pending retry.
+    pub(super) fn retry_now(&mut self, now: Instant) {
+        if let Some(Retry::ProbeAt(at)) = &mut self.retry {
+            *at = now;
+        }
+    }
+
+    /// Forgets all failures and checks the service again.
+    pub(super) fn clean_up(&mut self, now: Instant) {
+        // Without this flag, the recovery of a retrying service would take the VIP down.
+        let is_failed = self.is_retrying() && self.may_run();
+        self.failures = ServiceFailures { is_failed, ..ServiceFailures::default() };
+        self.retry_now(now);
+        match self.condition {
+            Condition::Stopped if self.is_managed && self.call.is_none() => {
+                self.condition = Condition::Unknown
+            }
+            Condition::Running => self.monitor_at = Some(now),
+            _ => {}
+        }
+    }
+
+    /// A stopped service no longer shows as failed. Its failure count stays.
+    pub(super) fn expire_failure(&mut self) {
+        self.failures.is_failed &= self.may_run();
+    }
+
+    pub(super) fn failures(&self) -> &ServiceFailures {
+        &self.failures
+    }
+
+    pub(super) fn restore_failures(&mut self, failures: ServiceFailures) {
+        self.failures = failures;
+        if self.is_retrying() && self.condition == Condition::Broken {
+            self.retry = Some(Retry::ProbeAt(Instant::ZERO));
+        }
+    }
+
+    pub(super) fn status(&self, is_active: bool) -> ServiceStatus {
+        let state = match (self.condition, self.call.as_ref().map(Call::task)) {
+            (Condition::Unclean, _) => ServiceState::StopFailed,
+            _ if is_active && self.is_retrying() => ServiceState::Retrying,
+            (_, Some(Task::Start)) => ServiceState::Starting,
+            (_, Some(Task::Stop)) => ServiceState::Stopping,
+            _ if self.failures.is_failed => ServiceState::Failed,
+            (Condition::Unknown, _) => ServiceState::Unknown,
+            (Condition::Stopped, _) => ServiceState::Stopped,
+            (Condition::Running | Condition::Broken, _) => ServiceState::Running,
+        };
+        ServiceStatus {
+            name: self.settings.name.clone(),
+            state,
+            is_managed: self.is_managed,
+            is_failed: self.failures.is_failed,
+            failure_count: self.failures.count,
+            last_failure: self.failures.last.clone(),
+            retry_at: self.retry_at(is_active),
+        }
+    }
+
+    /// Enforces the timeout of the call in progress.
+    pub(super) fn poll(&mut self, now: Instant, context: Context<'_>, out: &mut Vec<Order>) -> Effect {
+        let verdict =
+            self.call.as_mut().and_then(|call| call.poll(now, &self.settings, context.is_active, out));
+        verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
+    }
+
+    /// Takes the result of the call in progress.
+    pub(super) fn finish(&mut self, now: Instant, context: Context<'_>, result: CallResult) -> Effect {
+        let verdict = self.call.as_mut().and_then(|call| call.finish(now, &self.settings.agent, result));
+        verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
+    }
+
+    fn apply(&mut self, now: Instant, context: Context<'_>, verdict: Verdict) -> Effect {
+        let Some(call) = self.call.take() else { return Effect::None };
+        let (takeover, name) = (context.takeover, &self.settings.name);
+        match (call.task(), verdict) {
+            (_, Verdict::Cancelled) | (Task::Monitor, Verdict::Unknown) => {}
+            // The operator has taken control, or the service is about to be stopped or probed anyway.
+            (Task::Monitor, _) if !self.is_monitored() => {}
+            (Task::Probe, verdict) => return self.apply_probe(context, verdict),
+            (_, Verdict::Unknown | Verdict::NotRunning) => self.set_condition(Condition::Unknown),
+            (Task::Start, Verdict::Success) => {
+                info!("({takeover}) service {name} runs");
+                self.set_condition(Condition::Running);
+            }
+            (Task::Stop, Verdict::Success) => {
+                info!("({takeover}) service {name} has stopped");
+                self.set_condition(Condition::Stopped);
+                return Effect::Stopped;
+            }
+            (Task::Monitor, Verdict::Success) => {
+                self.failures.backoff.reset();
+                return Effect::MonitorPassed;
+            }
+            (Task::Stop, Verdict::Failed(failure) | Verdict::FailedHard(failure)) => {
+                error!("({takeover}) service {name} does not stop: it may still run here ({failure})");
+                self.record(failure);
+                self.condition = Condition::Unclean;
+                self.needs_restart = false;
+                self.is_assumed_stopped = false;
+                self.retry = Some(Retry::ProbeAt(self.failures.backoff.record_failure(now)));
+                self.failures.is_failed |= context.is_active && self.settings.on_fail == OnFail::Retry;
+                return if self.is_retrying() { Effect::None } else { Effect::StopFailed };
+            }
+            (Task::Start, Verdict::Failed(failure) | Verdict::FailedHard(failure)) => {
+                error!("({takeover}) service {name} does not start ({failure})");
+                return self.fail(now, failure, Effect::CannotRun);
+            }
+            (Task::Monitor, Verdict::FailedHard(failure)) => {
+                error!("({takeover}) service {name} has failed and cannot run on this node ({failure})");
+                return self.fail(now, failure, Effect::CannotRun);
+            }
+            (Task::Monitor, Verdict::Failed(failure)) => {
+                warn!("({takeover}) service {name} has failed ({failure})");
+                return self.fail(now, failure, Effect::MonitorFailed);
+            }
+        }
+        Effect::None
+    }
+
+    fn apply_probe(&mut self, context: Context<'_>, verdict: Verdict) -> Effect {
+        let (takeover, name) = (context.takeover, &self.settings.name);
+        // With `interval 0` the agent need not implement `monitor`: it may fail, or succeed whatever the state.
+        let has_monitor = !self.settings.interval.is_zero();
+        match verdict {
+            Verdict::NotRunning => {
+                self.set_condition(Condition::Stopped);
+                return Effect::Stopped;
+            }
+            Verdict::Success if has_monitor && (context.is_active || !self.is_unclean()) => {
+                info!("({takeover}) service {name} is already running");
+                self.set_condition(Condition::Running);
+                self.is_found_running = true;
+            }
+            _ if self.is_unclean() => self.retry = Some(Retry::Stop),
+            // `start` is idempotent.
+            _ if !has_monitor && context.is_active => {
+                self.set_condition(Condition::Stopped);
+                self.is_assumed_stopped = true;
+            }
+            Verdict::Failed(failure) | Verdict::FailedHard(failure) if has_monitor => {
+                warn!("({takeover}) the probe of service {name} failed, so it will be stopped ({failure})");
+                self.record(failure);
+                self.set_condition(Condition::Broken);
+                self.failures.is_failed |= context.is_active;
+            }
+            _ => self.set_condition(Condition::Broken),
+        }
+        Effect::None
+    }
+
+    fn set_condition(&mut self, condition: Condition) {
+        self.needs_restart &= condition != Condition::Stopped;
+        let condition =
+            if condition == Condition::Running && self.needs_restart { Condition::Broken } else { condition };
+        self.condition = condition;
+        self.is_found_running = false;
+        self.is_assumed_stopped = false;
+        self.retry = None;
+        self.failures.is_failed &= condition != Condition::Running;
+    }
+
+    /// Records a failed start or monitor. With `on_fail retry` it has no effect on the takeover.
+    fn fail(&mut self, now: Instant, failure: Failure, effect: Effect) -> Effect {
+        self.record(failure);
+        self.set_condition(Condition::Broken);
+        self.failures.is_failed = true;
+        if !self.is_retrying() {
+            return effect;
+        }
+        self.retry = Some(Retry::ProbeAt(self.failures.backoff.record_failure(now)));
+        Effect::None
+    }
+
+    fn record(&mut self, failure: Failure) {
+        self.failures.count = self.failures.count.saturating_add(1);
+        self.failures.last = Some(failure);
+    }
+}
+
+/// What a service needs to know of its takeover to interpret a result.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Context<'a> {
+    /// Name of the takeover, for log messages.
+    pub(super) takeover: &'a str,
+    /// Whether the services are to run on this node.
+    pub(super) is_active: bool,
+}

@@ -1,0 +1,91 @@
+//! What operators see of a service: its state and its failures.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
+
+use super::Task;
+
+/// One service on this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceStatus {
+    /// Name of the `vrrp_service` block.
+    pub name: String,
+    /// The current state; for an unmanaged service, the last known one.
+    pub state: ServiceState,
+    /// False while an operator has suspended monitoring and recovery.
+    pub is_managed: bool,
+    /// Whether a start or monitor has failed and the service has not run since.
+    pub is_failed: bool,
+    /// Failed agent calls since the daemon started or since the last cleanup.
+    pub failure_count: u32,
+    /// The most recent of those failures.
+    pub last_failure: Option<Failure>,
+    /// When a failed stop, or a service with `on_fail retry`, is attempted again.
+    pub retry_at: Option<Instant>,
+}
+
+/// The state of a service on this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ServiceState {
+    /// Not probed yet.
+    Unknown,
+    /// Not running.
+    Stopped,
+    /// The agent's `start` action is in progress.
+    Starting,
+    /// Running.
+    Running,
+    /// The agent's `stop` action is in progress.
+    Stopping,
+    /// Failed and not restarted since.
+    Failed,
+    /// Failed, and being retried with backoff while the VIP stays (`on_fail retry`).
+    Retrying,
+    /// The `stop` action failed, so the service may still be running.
+    StopFailed,
+}
+
+/// A failed agent call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    /// The action that failed.
+    pub task: Task,
+    /// How it failed.
+    pub cause: FailureCause,
+    /// The agent's own explanation, from its standard error.
+    pub exit_reason: Option<String>,
+    /// When the call ended.
+    pub at: Instant,
+}
+
+/// How an agent call failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FailureCause {
+    /// The agent exited with this status.
+    ExitStatus(i32),
+    /// The agent was killed by this signal.
+    Signal(i32),
+    /// The agent exceeded its timeout.
+    Timeout,
+    /// The agent could not be executed.
+    NotStarted,
+}
+
+/// For example "start exited with status 1: the disk is missing".
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let task = self.task;
+        match self.cause {
+            FailureCause::ExitStatus(status) => write!(f, "{task} exited with status {status}")?,
+            FailureCause::Signal(signal) => write!(f, "{task} was killed by signal {signal}")?,
+            FailureCause::Timeout => write!(f, "{task} timed out")?,
+            FailureCause::NotStarted => write!(f, "{task} could not be executed")?,
+        }
+        match &self.exit_reason {
+            Some(reason) => write!(f, ": {reason}"),
+            None => Ok(()),
+        }
+    }
+}

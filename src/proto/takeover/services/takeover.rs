@@ -1,0 +1,602 @@
+//! The ordered services of one takeover: each runs only while all services before it do.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tracing::{error, info, warn};
+use vrrpd_model::config::{VrrpService, VrrpTakeover};
+use vrrpd_model::units::Instant;
+
+use super::failures::Failures;
+use super::service::{Context, Effect, Service, ServiceFailures};
+use super::{CallId, CallResult, Condition, Order, Pending, RunningCall, ServiceStatus, Task};
+
+/// The state that a takeover works toward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Aim {
+    /// The node is MASTER: run all services.
+    Serve,
+    /// The node is MASTER, but start nothing yet: another node may still run the services or be about to start them.
+    Hold,
+    /// Stop all services in reverse order while the node still advertises. A failed stop blocks the move.
+    Move,
+    /// Like [`Self::Move`], but continue after a failed stop.
+    Leave,
+    /// The node is not MASTER and its VIPs are gone: stop all services.
+    Rest,
+}
+
+/// Why an operator's command for a service is rejected.
+#[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
+pub enum ServiceError {
+    /// The takeover has no service of that name.
+    #[error("no such service")]
+    Unknown,
+    /// The service is not running here, or the node is giving it up.
+    #[error("the service is not active on this node")]
+    NotActive,
+    /// The restart would have to stop this unmanaged service.
+    #[error("service {0} is unmanaged")]
+    Unmanaged(String),
+}
+
+/// The failures and penalties of a takeover, for a successor process.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailureRecord {
+    takeover: Failures,
+    services: Vec<(String, ServiceFailures)>,
+}
+
+/// The services of an instance or a sync group.
+#[derive(Clone, Debug)]
+pub struct Takeover {
+    settings: VrrpTakeover,
+    services: Vec<Service>,
+    /// Services that a reload removed or changed, and that may still run.
+    former: Vec<Former>,
+    /// [`VrrpService::number`] of each former service whose stop failed. It stays until a cleanup, or until the same service
+    /// is configured again and found stopped.
+    left_running: Vec<u64>,
+    /// The VIPs are assigned, if the node is MASTER.
+    is_open: bool,
+    failures: Failures,
+    aim: Aim,
+    /// [`Self::is_active`] when the services were last told of it.
+    was_active: bool,
+}
+
+#[derive(Clone, Debug)]
+struct Former {
+    service: Service,
+    /// It was listed before `address`.
+    is_above: bool,
+}
+
+impl Takeover {
+    /// `known` returns the condition in which a predecessor process left the service of that name.
+    pub fn new(settings: VrrpTakeover, is_open: bool, known: impl Fn(&str) -> Condition) -> Self {
+        let service = |service: &Arc<VrrpService>| Service::new(service.clone(), known(&service.name));
+        Self {
+            services: settings.services().map(service).collect(),
+            settings,
+            former: Vec::new(),
+            left_running: Vec::new(),
+            is_open,
+            failures: Failures::default(),
+            aim: Aim::Rest,
+            was_active: false,
+        }
+    }
+
+    /// Its part of the configuration.
+    pub fn settings(&self) -> &VrrpTakeover {
+        &self.settings
+    }
+
+    /// Applies a reload. An unchanged service keeps running. A removed or changed one is stopped, and the services after it
+    /// are restarted.
+    pub fn reconfigure(&mut self, settings: VrrpTakeover) {
+        if settings == self.settings {
+            return;
+        }
+        let unmanaged: Vec<String> = self.unmanaged().map(str::to_owned).collect();
+        let mut kept = Vec::new();
+        let mut restarts = false;
+        for (index, mut old) in std::mem::take(&mut self.services).into_iter().enumerate() {
+            if settings.services().any(|new| new.is_same(old.settings())) {
+                if restarts {
+                    old.mark_for_restart();
+                }
+                kept.push(old);
+            } else {
+                restarts |= old.may_run();
+                self.former.push(Former { service: old, is_above: index < self.settings.above.len() });
+            }
+        }
+        for new in settings.services() {
+            let mut service = match kept.iter().position(|old| new.is_same(old.settings())) {
+                Some(index) => kept.swap_remove(index),
+                None => Service::new(new.clone(), Condition::Unknown),
+            };
+            service.reconfigure(new.clone());
+            service.set_managed(!unmanaged.contains(&new.name));
+            self.services.push(service);
+        }
+        self.settings = settings;
+    }
+
+    /// Whether the VIPs may be assigned.
+    pub fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    /// Whether the VIPs are assigned and every service is running.
+    pub fn is_complete(&self) -> bool {
+        self.is_open
+            && self.is_active()
+            && self.former.is_empty()
+            && self.services.iter().all(Service::is_running)
+    }
+
+    /// Whether nothing is left to stop, so that the node may release its mastership.
+    pub fn is_at_rest(&self) -> bool {
+        let is_idle = |service: &Service| {
+            // The retries of a failed stop may never end.
+            (self.aim == Aim::Rest && service.is_unclean())
+                || (!service.needs_stop() && service.call().is_none())
+        };
+        (!self.is_open || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
+    }
+
+    /// Whether the daemon may exit: it is at rest, and no agent is running, not even for a retry.
+    pub fn is_idle(&self) -> bool {
+        self.is_at_rest() && !self.is_busy()
+    }
+
+    /// Whether no service can be running here, not even after a failed stop.
+    pub fn is_clean(&self) -> bool {
+        self.is_at_rest() && !self.is_littered()
+    }
+
+    /// Whether a service may still run here because its stop failed.
+    pub fn is_littered(&self) -> bool {
+        !self.left_running.is_empty() || self.all().any(Service::is_unclean)
+    }
+
+    /// Whether a failed stop keeps the node from handing over.
+    pub fn is_blocked(&self) -> bool {
+        !self.ignores_failed_stops() && self.services.iter().any(Service::is_stuck)
+    }
+
+    /// Whether the node goes on leaving after a failed stop: it has no choice, or its successor will fence it.
+    fn ignores_failed_stops(&self) -> bool {
+        match self.aim {
+            Aim::Leave | Aim::Rest => true,
+            Aim::Move => false,
+            Aim::Serve | Aim::Hold => self.gives_up() && self.settings.fence.is_some(),
+        }
+    }
+
+    /// The numbers of former services that may still run, for a successor process. Release 788821e cannot stop them, so the
+    /// list includes those whose stop is in progress.
+    pub fn left_running(&self) -> impl Iterator<Item = u64> {
+        let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
+        self.left_running.iter().copied().chain(former.map(|service| service.settings().number()))
+    }
+
+    /// Takes over [`Self::left_running`] from a predecessor process.
+    pub fn assume_left_running(&mut self, services: Vec<u64>) {
+        self.left_running = services;
+    }
+
+    fn is_empty(&self) -> bool {
+        self.services.is_empty() && self.former.is_empty()
+    }
+
+    /// Whether all services are being stopped because of their failures.
+    pub fn gives_up(&self) -> bool {
+        self.failures.is_giving_up()
+    }
+
+    /// The services have stopped, and the node releases its mastership.
+    pub fn finish_giving_up(&mut self, now: Instant) {
+        let delay = self.failures.finish_giving_up(now, self.settings.fail_time);
+        info!("({}) waiting {} s before trying the services here again", self.settings.name, delay.as_secs());
+    }
+
+    /// Until when the node advertises the lowest priority because its services failed.
+    pub fn unfit_until(&self) -> Option<Instant> {
+        self.failures.unfit_until()
+    }
+
+    /// Until when the node stays out of the election because its services failed.
+    pub fn backoff_until(&self) -> Option<Instant> {
+        self.failures.abstains_until()
+    }
+
+    /// Whether the node must not become MASTER: it is backing off, or it could not start an unmanaged service.
+    pub fn abstains(&self) -> bool {
+        self.backoff_until().is_some() || self.unmanaged().next().is_some()
+    }
+
+    fn unmanaged(&self) -> impl Iterator<Item = &str> {
+        self.services.iter().filter(|service| !service.is_managed()).map(Service::name)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Service> {
+        self.former.iter().map(|former| &former.service).chain(&self.services)
+    }
+
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Service> {
+        self.former.iter_mut().map(|former| &mut former.service).chain(&mut self.services)
+    }
+
+    /// The probe, start or stop that the takeover is waiting for.
+    pub fn pending(&self) -> Option<Pending> {
+        self.all().find_map(|service| {
+            let call = service.exclusive_call()?;
+            let service = service.name().to_owned();
+            Some(Pending { service, task: call.task(), since: call.since(), until: call.deadline() })
+        })
+    }
+
+    /// The start or stop in progress, for a successor process.
+    pub fn running_call(&self) -> Option<RunningCall> {
+        self.all().find_map(|service| {
+            let call =
+                service.exclusive_call().filter(|call| call.task() != Task::Probe && !call.is_postponed())?;
+            let service = service.settings().clone();
+            Some(RunningCall { id: call.id(), service, task: call.task(), since: call.since() })
+        })
+    }
+
+    /// Waits for a call that a predecessor process began. Its result must be passed to [`Self::ended`] under `call.id`.
+    pub fn adopt(&mut self, call: RunningCall) {
+        let RunningCall { id, service: settings, task, since } = call;
+        if let Some(service) = self.all_mut().find(|known| known.settings().is_same(&settings)) {
+            return service.adopt(id, task, since);
+        }
+        let mut service = Service::new(settings, Condition::Unknown);
+        service.adopt(id, task, since);
+        self.former.push(Former { service, is_above: false });
+    }
+
+    /// The former services that may still run, and whether each was listed before `address`, for a successor process.
+    pub fn former_services(&self) -> impl Iterator<Item = (&Arc<VrrpService>, bool)> {
+        let running = self.former.iter().filter(|former| former.service.may_run());
+        running.map(|former| (former.service.settings(), former.is_above))
+    }
+
+    /// Takes over one of [`Self::former_services`] from a predecessor process. It is probed, and stopped if it runs.
+    pub fn add_former(&mut self, settings: Arc<VrrpService>, is_above: bool) {
+        self.former.push(Former { service: Service::new(settings, Condition::Unknown), is_above });
+    }
+
+    /// The condition of each service, for a successor process.
+    pub fn conditions(&self) -> impl Iterator<Item = (&str, Condition)> {
+        self.services.iter().map(|service| {
+            // What the probe of a changed service found may be its former self, which is about to be stopped.
+            let has_former = self.former.iter().any(|former| former.service.name() == service.name());
+            let is_doubtful = has_former && service.is_running();
+            (service.name(), if is_doubtful { Condition::Unknown } else { service.saved_condition() })
+        })
+    }
+
+    /// The failures and penalties, for a successor process.
+    pub fn failure_record(&self) -> FailureRecord {
+        let services = self.services.iter().map(|one| (one.name().to_owned(), one.failures().clone()));
+        FailureRecord { takeover: self.failures.clone(), services: services.collect() }
+    }
+
+    /// Takes over [`Self::failure_record`] from a predecessor process.
+    pub fn restore(&mut self, record: FailureRecord) {
+        self.failures = record.takeover;
+        for (name, failures) in record.services {
+            if let Ok(index) = self.position(&name) {
+                self.services[index].restore_failures(failures);
+            }
+        }
+    }
+
+    /// The status of each service, in start order.
+    pub fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {
+        self.services.iter().map(|service| service.status(self.is_active()))
+    }
+
+    fn position(&self, name: &str) -> Result<usize, ServiceError> {
+        self.services.iter().position(|service| service.name() == name).ok_or(ServiceError::Unknown)
+    }
+
+    /// Clears the failures of a service and checks it again. The node's penalties end unless another service is still failed.
+    ///
+    /// # Errors
+    /// [`ServiceError::Unknown`].
+    pub fn cleanup(&mut self, now: Instant, name: &str) -> Result<(), ServiceError> {
+        let index = self.position(name)?;
+        self.services[index].clean_up(now);
+        self.failures.forget_service(name);
+        if !std::mem::take(&mut self.left_running).is_empty() {
+            warn!(
+                "({}) cleanup: assuming that the removed services whose stop failed are no longer running",
+                self.settings.name
+            );
+        }
+        if !self.services.iter().any(|service| service.is_failed() && !service.is_retrying()) {
+            self.failures.lift_penalties();
+        }
+        Ok(())
+    }
+
+    /// Restarts a service and those after it, without counting a failure. [`Self::is_complete`] is false until they all run.
+    ///
+    /// # Errors
+    /// Any [`ServiceError`].
+    pub fn restart(&mut self, now: Instant, name: &str) -> Result<(), ServiceError> {
+        let index = self.position(name)?;
+        if !self.is_active() || !self.services[index].may_run() {
+            return Err(ServiceError::NotActive);
+        }
+        if let Some(service) = self.services[index..].iter().find(|service| !service.is_managed()) {
+            return Err(ServiceError::Unmanaged(service.name().to_owned()));
+        }
+        self.services[index].mark_for_restart();
+        self.services[index].retry_now(now);
+        Ok(())
+    }
+
+    /// Suspends or resumes the monitoring, starting and recovery of a service. An unmanaged service is still stopped when the
+    /// VIPs leave, because the next MASTER starts it.
+    ///
+    /// # Errors
+    /// [`ServiceError::Unknown`].
+    pub fn set_managed(&mut self, name: &str, is_managed: bool) -> Result<(), ServiceError> {
+        let index = self.position(name)?;
+        self.services[index].set_managed(is_managed);
+        Ok(())
+    }
+
+    /// When to call [`Self::go_on`] again.
+    pub fn deadline(&self) -> Option<Instant> {
+        // Former services are not monitored.
+        let former = self.former.iter().filter_map(|former| former.service.deadline(false));
+        let calls = former.chain(self.services.iter().filter_map(|one| one.deadline(self.is_active())));
+        calls.chain(self.next_retry().map(|(at, _)| at)).chain(self.failures.deadline()).min()
+    }
+
+    /// The time of the next retry and the index of its service. Retries must not delay a node that has to leave.
+    fn next_retry(&self) -> Option<(Instant, usize)> {
+        let has_left = self.aim == Aim::Rest && self.is_at_rest();
+        if self.is_busy() || (self.ignores_failed_stops() && !has_left) {
+            return None;
+        }
+        let services = self.services.iter().enumerate();
+        let mut retries =
+            services.filter_map(|(index, service)| Some((service.retry_at(self.is_active())?, index)));
+        // One service at a time, in stop order, leaves a pause between retries in which the daemon can exit.
+        if has_left { retries.next_back() } else { retries.min() }
+    }
+
+    fn is_busy(&self) -> bool {
+        self.all().any(|service| service.exclusive_call().is_some())
+    }
+
+    /// Whether `id` is a call in progress of this takeover.
+    pub fn has_call(&self, id: CallId) -> bool {
+        self.all().filter_map(Service::call).any(|call| call.id() == id)
+    }
+
+    /// Takes the result of a call. [`Self::go_on`] must follow.
+    pub fn ended(&mut self, now: Instant, id: CallId, result: CallResult) {
+        let is_caller = |service: &Service| service.call().is_some_and(|call| call.id() == id);
+        let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
+        if let Some(former) = self.former.iter_mut().find(|former| is_caller(&former.service)) {
+            former.service.finish(now, Context { is_active: false, ..context }, result);
+        } else if let Some(index) = self.services.iter().position(is_caller) {
+            let effect = self.services[index].finish(now, context, result);
+            self.apply(now, index, effect);
+        }
+    }
+
+    /// Takes the next steps toward `aim`. `next_id` is the number of the next call.
+    pub fn go_on(&mut self, now: Instant, aim: Aim, next_id: &mut u32, out: &mut Vec<Order>) {
+        self.aim = aim;
+        if self.failures.expire(now) && !self.gives_up() {
+            self.services.iter_mut().for_each(Service::expire_failure);
+        }
+        self.poll_calls(now, out);
+        let is_active = self.is_active();
+        if std::mem::replace(&mut self.was_active, is_active) != is_active {
+            self.services.iter_mut().for_each(|service| service.change_direction(now, is_active));
+        }
+        if aim == Aim::Rest && !self.is_empty() {
+            self.set_open(false, out);
+        }
+        while let Some(step) = self.next_step(now) {
+            match step {
+                Step::Call(index, task) => {
+                    if let Some(service) = self.all_mut().nth(index) {
+                        service.begin(now, task, next_id, out);
+                    }
+                    break;
+                }
+                Step::SetOpen(is_open) => self.set_open(is_open, out),
+                Step::DropFormer => self.drop_former(),
+            }
+        }
+        if is_active {
+            self.services.iter_mut().for_each(|service| service.monitor_if_due(now, next_id, out));
+        }
+    }
+
+    /// Whether the services are to run on this node.
+    pub fn is_active(&self) -> bool {
+        matches!(self.aim, Aim::Serve | Aim::Hold) && !self.gives_up()
+    }
+
+    fn poll_calls(&mut self, now: Instant, out: &mut Vec<Order>) {
+        for index in 0..self.services.len() {
+            let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
+            let effect = self.services[index].poll(now, context, out);
+            self.apply(now, index, effect);
+        }
+        for former in &mut self.former {
+            former.service.poll(now, Context { takeover: &self.settings.name, is_active: false }, out);
+        }
+    }
+
+    /// What to do next; `None` when there is nothing to do or something to wait for.
+    fn next_step(&self, now: Instant) -> Option<Step> {
+        if self.is_empty() {
+            return (!self.is_open).then_some(Step::SetOpen(true));
+        }
+        // Not even an unwanted start is interrupted: its agent may have asked another daemon, which would carry on.
+        if self.is_busy() {
+            return None;
+        }
+        let retry = self.next_retry().filter(|(at, _)| *at <= now).map(|(_, index)| index);
+        if let Some(index) = self.services.iter().position(Service::is_unknown).or(retry) {
+            return Some(self.call(index, Task::Probe));
+        }
+        let is_active = self.is_active();
+        if is_active
+            && self.unmanaged().next().is_some()
+            && self.former.iter().any(|one| one.service.needs_stop())
+        {
+            // A reload takes effect after the manual work, and the VIPs stay until then.
+            return None;
+        }
+        let is_left = |service: &Service| {
+            if is_active {
+                !service.is_retrying() && service.condition() != Condition::Stopped
+            } else {
+                service.needs_stop() || (service.is_unclean() && !self.ignores_failed_stops())
+            }
+        };
+        let first_to_stop = if is_active { self.first_to_restart() } else { 0 };
+        if let Some(index) =
+            (first_to_stop..self.services.len()).rfind(|index| is_left(&self.services[*index]))
+        {
+            let is_held = is_active && self.services[first_to_stop..].iter().any(|one| !one.is_managed());
+            return if is_held { None } else { self.stop_step(index) };
+        }
+        if self.is_open && !is_active {
+            return Some(Step::SetOpen(false));
+        }
+        if let Some(last) = self.former.last() {
+            return self.former_step(last);
+        }
+        if is_active && self.aim == Aim::Serve { self.start_step() } else { None }
+    }
+
+    /// The index from which an active node must stop services before it starts any.
+    fn first_to_restart(&self) -> usize {
+        let needs_restart = |service: &Service| match service.condition() {
+            _ if service.is_retrying() => false,
+            Condition::Broken | Condition::Unclean => true,
+            // A service that a reload inserts starts without disturbing an active VIP.
+            Condition::Stopped => !self.is_open,
+            Condition::Unknown | Condition::Running => false,
+        };
+        self.services.iter().position(needs_restart).unwrap_or(self.services.len())
+    }
+
+    fn stop_step(&self, index: usize) -> Option<Step> {
+        if self.services[index].is_stuck() {
+            None
+        } else if self.is_open && index < self.settings.above.len() {
+            Some(Step::SetOpen(false))
+        } else {
+            Some(self.call(index, Task::Stop))
+        }
+    }
+
+    fn former_step(&self, last: &Former) -> Option<Step> {
+        let index = self.former.len() - 1;
+        if !last.service.needs_stop() {
+            Some(Step::DropFormer)
+        } else if self.is_open && self.former.iter().any(|former| former.is_above) {
+            Some(Step::SetOpen(false))
+        } else if last.service.is_unknown() {
+            Some(Step::Call(index, Task::Probe))
+        } else {
+            Some(Step::Call(index, Task::Stop))
+        }
+    }
+
+    fn start_step(&self) -> Option<Step> {
+        let first_stopped = self.services.iter().position(|one| !one.is_running() && !one.is_retrying());
+        if !self.is_open && first_stopped.is_none_or(|index| index >= self.settings.above.len()) {
+            return Some(Step::SetOpen(true));
+        }
+        if let Some(index) = first_stopped {
+            return self.services[index].is_managed().then(|| self.call(index, Task::Start));
+        }
+        let mut services = self.services.iter().enumerate();
+        services.find_map(|(index, service)| Some(self.call(index, service.recovery_task()?)))
+    }
+
+    fn call(&self, index: usize, task: Task) -> Step {
+        Step::Call(self.former.len() + index, task)
+    }
+
+    fn set_open(&mut self, is_open: bool, out: &mut Vec<Order>) {
+        if std::mem::replace(&mut self.is_open, is_open) != is_open {
+            out.push(if is_open { Order::Release } else { Order::Withhold });
+        }
+    }
+
+    fn drop_former(&mut self) {
+        // The probe of a changed or renamed service may have found the process of the former one.
+        self.services.iter_mut().for_each(Service::probe_again);
+        if let Some(Former { service, .. }) = self.former.pop()
+            && service.is_unclean()
+        {
+            self.left_running.push(service.settings().number());
+        }
+    }
+
+    fn apply(&mut self, now: Instant, index: usize, effect: Effect) {
+        let service = &self.services[index];
+        let VrrpTakeover { name, fail_limit, fail_time, fence, .. } = &self.settings;
+        let gives_up = match effect {
+            Effect::None => false,
+            Effect::Stopped => {
+                self.left_running.retain(|number| *number != service.settings().number());
+                false
+            }
+            Effect::MonitorPassed => {
+                if self.is_complete() {
+                    self.failures.reset_backoff();
+                }
+                false
+            }
+            Effect::MonitorFailed => self.failures.add(now, service.name(), *fail_limit, *fail_time),
+            Effect::CannotRun => true,
+            // Without fencing, the service would run on both nodes.
+            Effect::StopFailed => self.is_active() && fence.is_some(),
+        };
+        if gives_up && !self.gives_up() {
+            error!(
+                "({name}) its services fail here: another node is to serve, for {} s at least (service {})",
+                fail_time.as_secs(),
+                service.name()
+            );
+            self.failures.begin_giving_up();
+        }
+    }
+}
+
+/// One step toward the aim.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Call the agent of the service at this index of [`Takeover::all`].
+    Call(usize, Task),
+    SetOpen(bool),
+    /// Forget the last former service, which needs no further call.
+    DropFormer,
+}
+
+#[cfg(test)]
+#[path = "takeover_tests.rs"]
+mod tests;

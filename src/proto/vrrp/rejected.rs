@@ -1,0 +1,145 @@
+//! What the log says of a packet that was dropped: in keepalived's words where it has some, since alerts match on them.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Version;
+
+use crate::packet::{DecodeError, HeaderError};
+
+/// A dropped packet that managers are told of (SNMP), as often as the log says it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rejection {
+    /// Name of the instance.
+    pub name: Arc<str>,
+    /// Sender.
+    pub from: IpAddr,
+    /// What was wrong.
+    pub mistake: Mistake,
+}
+
+/// What can be wrong with a packet by the MIBs of VRRP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Mistake {
+    /// A type of authentication that does not exist.
+    AuthenticationType,
+    /// Another one than ours.
+    AuthenticationMismatch,
+    /// The wrong password.
+    Authentication,
+    /// It was forwarded.
+    HopLimit,
+    /// Not our version.
+    Version,
+    /// It was damaged.
+    Checksum,
+}
+
+impl Mistake {
+    /// `None` for what the MIBs do not know.
+    pub(super) const fn of(error: DecodeError) -> Option<Self> {
+        Some(match error {
+            DecodeError::AuthenticationType(_) => Self::AuthenticationType,
+            DecodeError::AuthenticationMismatch { .. } | DecodeError::Header(HeaderError::Presence) => {
+                Self::AuthenticationMismatch
+            }
+            DecodeError::Password | DecodeError::Header(_) => Self::Authentication,
+            DecodeError::HopLimit(_) => Self::HopLimit,
+            DecodeError::Version { .. } => Self::Version,
+            DecodeError::Checksum { .. } => Self::Checksum,
+            DecodeError::Truncated { .. }
+            | DecodeError::IpHeader
+            | DecodeError::Vrid(_)
+            | DecodeError::Length { .. }
+            | DecodeError::Trailer(_)
+            | DecodeError::Interval { .. }
+            | DecodeError::Type(_)
+            | DecodeError::Claimed { .. }
+            | DecodeError::Destination => return None,
+        })
+    }
+}
+
+/// A dropped packet, as a line about the instance that dropped it.
+pub(super) struct Rejected {
+    /// Sender.
+    pub(super) from: IpAddr,
+    /// The first fault that was found.
+    pub(super) why: DecodeError,
+    /// Version of the instance.
+    pub(super) ours: Version,
+}
+
+impl fmt::Display for Rejected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { from, why, ours } = self;
+        match why {
+            DecodeError::Password => write!(f, "received an invalid passwd from {from}!"),
+            DecodeError::AuthenticationMismatch { got, want } => {
+                write!(f, "received a {got} auth from {from}, expecting {want}!")
+            }
+            DecodeError::AuthenticationType(got) => write!(f, "Invalid auth type from {from}: {got}"),
+            DecodeError::Version { got, want } => {
+                write!(f, "wrong VRRP version from {from}. Received {got} and expect {want}")
+            }
+            DecodeError::Interval { got, want } => match ours {
+                Version::V2 => {
+                    write!(f, "advertisement interval mismatch with {from} mine={want} sec rcv'd={got} sec")
+                }
+                Version::V3 => write!(f, "invalid advertisement interval {got} from {from}"),
+            },
+            DecodeError::HopLimit(got) => {
+                write!(f, "invalid TTL/HL from {from}. Received {got} and expect 255")
+            }
+            DecodeError::Checksum { .. } => write!(f, "Invalid VRRPv{} checksum from {from}", ours.number()),
+            DecodeError::Type(got) => write!(f, "Invalid packet type from {from}. {got} and expect 1"),
+            DecodeError::Truncated { .. }
+            | DecodeError::IpHeader
+            | DecodeError::Vrid(_)
+            | DecodeError::Length { .. }
+            | DecodeError::Header(_)
+            | DecodeError::Trailer(_)
+            | DecodeError::Claimed { .. }
+            | DecodeError::Destination => write!(f, "dropped a VRRP packet from {from}: {why}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What keepalived 2.4.3 logged of such packets.
+    #[test]
+    fn operators_read_what_they_know() {
+        let cases = [
+            (DecodeError::Password, "received an invalid passwd from 192.0.2.65!"),
+            (
+                DecodeError::AuthenticationMismatch { got: 0, want: 1 },
+                "received a 0 auth from 192.0.2.65, expecting 1!",
+            ),
+            (DecodeError::AuthenticationType(9), "Invalid auth type from 192.0.2.65: 9"),
+            (
+                DecodeError::Version { got: 3, want: 2 },
+                "wrong VRRP version from 192.0.2.65. Received 3 and expect 2",
+            ),
+            (
+                DecodeError::Interval { got: 5, want: 1 },
+                "advertisement interval mismatch with 192.0.2.65 mine=1 sec rcv'd=5 sec",
+            ),
+            (DecodeError::HopLimit(9), "invalid TTL/HL from 192.0.2.65. Received 9 and expect 255"),
+            (DecodeError::Checksum { got: 1, want: 2 }, "Invalid VRRPv2 checksum from 192.0.2.65"),
+            (DecodeError::Type(2), "Invalid packet type from 192.0.2.65. 2 and expect 1"),
+            (
+                DecodeError::Length { got: 20, want: 44 },
+                "dropped a VRRP packet from 192.0.2.65: length 20, expected 44",
+            ),
+        ];
+        for (why, words) in cases {
+            let rejected = Rejected { from: IpAddr::from([192, 0, 2, 65]), why, ours: Version::V2 };
+            assert_eq!(rejected.to_string(), words);
+        }
+    }
+}

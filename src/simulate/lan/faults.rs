@@ -1,0 +1,382 @@
+//! What can be done to a host: power, signals, cables, somebody else's hands.
+
+use std::net::IpAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::units::{IfName, Instant, MacAddr};
+use vrrpd_proto::engine::{Engine, Event, Listen, Steer, Steered};
+use vrrpd_proto::track::Link;
+use vrrpd_proto::vrrp::{Duty, Past, Routing, State};
+
+use super::host::Fact;
+use super::saved::SavedServices;
+use super::{Cause, Error, Host, Lan, Life, Packet, Witness};
+
+/// What comes of an interference.
+pub(super) type Done = Result<(), Error>;
+
+impl<W: Witness> Lan<W> {
+    /// Starts the daemon of a host where none runs, as if no other one had been there.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`], [`Error::NotNow`]; the same for all that follows.
+    pub fn start(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Off, Life::Stopped, Life::WorkerDead])?;
+        self.hosts[host].past.clear();
+        self.hosts[host].saved.forget_conditions();
+        self.hosts[host].is_stopping = false;
+        self.hosts[host].leases.clear();
+        self.boot(host, Cause::Start);
+        Ok(())
+    }
+
+    /// SIGTERM.
+    pub fn stop(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.changed = self.now;
+        // At once, or when its services have stopped.
+        self.hosts[host].is_stopping = true;
+        self.tell(host, Cause::Stop, Event::Stop);
+        Ok(())
+    }
+
+    pub(super) fn has_stopped(&mut self, host: usize) {
+        self.hosts[host].is_stopping = false;
+        self.hosts[host].saved = SavedServices::default();
+        self.fall_silent(host);
+        self.hosts[host].life = Life::Stopped;
+        if self.hosts[host].restart_pending {
+            // A stopped host can always be started.
+            let _ = self.start(host);
+        }
+    }
+
+    /// Kills the supervisor. Its worker shuts down in order, and the daemon that the service manager starts waits for that.
+    pub fn kill_supervisor(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.hosts[host].restart_pending = true;
+        self.stop(host)
+    }
+
+    /// `vrrpd upgrade`: a new worker replaces the running one without delay.
+    pub fn upgrade(&mut self, host: usize) -> Done {
+        self.kill_worker(host)?;
+        self.respawn_worker(host)
+    }
+
+    /// The host loses power: nothing is said, nothing is left.
+    pub fn crash(&mut self, host: usize) -> Done {
+        let before = self.host_mut(host)?;
+        let ports = std::mem::take(&mut before.ports).into_iter().filter(|port| port.link.over.is_none());
+        let Host { worker, asleep, .. } = *before;
+        let failing = std::mem::take(&mut before.failing);
+        let files = std::mem::take(&mut before.files);
+        let services = std::mem::take(&mut before.services).after_power_loss();
+        let pathless = std::mem::take(&mut before.pathless);
+        let mut duties = std::mem::take(&mut before.duties);
+        duties.retain(|(_, ordered)| ordered.duty == Duty::Maintenance);
+        let unmanaged = std::mem::take(&mut before.unmanaged);
+        let off = Host::off(std::mem::take(&mut before.model), ports.collect());
+        *before = Host { worker, asleep, failing, files, services, pathless, duties, unmanaged, ..off };
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// The worker process dies; what it put in the kernel stays.
+    pub fn kill_worker(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Running, Life::Paused])?;
+        let host = &mut self.hosts[host];
+        let engine = host.engine.take();
+        host.leases = engine.iter().flat_map(Engine::leases).collect();
+        let past = engine.map(|engine| engine.past()).unwrap_or_default();
+        // INIT is never reported: the supervisor still has the state before it.
+        let before = std::mem::take(&mut host.past);
+        let known = |past: Past| {
+            let earlier = before.iter().find(|known| known.key == past.key);
+            earlier.filter(|_| past.state == State::Init).cloned().unwrap_or(past)
+        };
+        host.past = past.into_iter().map(known).collect();
+        host.life = Life::WorkerDead;
+        host.wake = None;
+        host.listens.clear();
+        host.packets.clear();
+        host.facts.clear();
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// The daemon dies with all its processes; what it put in the kernel stays.
+    pub fn kill_daemon(&mut self, host: usize) -> Done {
+        self.kill_worker(host)?;
+        self.hosts[host].sessions = None;
+        Ok(())
+    }
+
+    /// The supervisor starts another worker, which continues where the last one died, also with a shutdown.
+    pub fn respawn_worker(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::WorkerDead])?;
+        self.boot(host, Cause::Resume);
+        if self.hosts[host].is_stopping {
+            self.tell(host, Cause::Stop, Event::Stop);
+        }
+        Ok(())
+    }
+
+    /// SIGSTOP.
+    pub fn pause(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.hosts[host].life = Life::Paused;
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// The machine is suspended: nothing comes in and no clock but that of the board goes on.
+    pub fn suspend(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.hosts[host].life = Life::Suspended;
+        self.hosts[host].suspended_at = self.now;
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// Ends [`Self::suspend`] for a virtual machine whose host froze it: no clock of its own tells it.
+    pub fn thaw(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Suspended])?;
+        let thawed = &mut self.hosts[host];
+        thawed.life = Life::Running;
+        thawed.asleep += self.now.since(thawed.suspended_at);
+        thawed.wake = None;
+        self.changed = self.now;
+        self.plan(host);
+        Ok(())
+    }
+
+    /// Ends [`Self::pause`] and [`Self::suspend`].
+    pub fn wake(&mut self, host: usize) -> Done {
+        self.expect(host, &[Life::Paused, Life::Suspended])?;
+        let before = std::mem::replace(&mut self.hosts[host].life, Life::Running);
+        self.changed = self.now;
+        if before == Life::Suspended {
+            let slept = self.now.since(self.hosts[host].suspended_at);
+            self.hosts[host].asleep += slept;
+            self.tell(host, Cause::Slept, Event::Slept(slept));
+        } else {
+            self.catch_up(host);
+        }
+        self.tell_sessions(host);
+        Ok(())
+    }
+
+    /// Another configuration.
+    pub fn reload(&mut self, host: usize, model: Model) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.changed = self.now;
+        self.prepare(host, &model);
+        self.hosts[host].model = model.clone();
+        self.tell(host, Cause::Reload, Event::Reload(Box::new(model)));
+        self.match_sessions();
+        self.tell_sessions(host);
+        Ok(())
+    }
+
+    /// An operator orders something; [`Self::answers`] has what came of it.
+    pub fn steer(&mut self, host: usize, order: Steer) -> Done {
+        self.expect(host, &[Life::Running])?;
+        self.changed = self.now;
+        self.tell(host, Cause::Ordered, Event::Steer(order));
+        Ok(())
+    }
+
+    /// What came of orders since the last call, with their numbers; nothing of those that a worker took with it.
+    pub fn answers(&mut self, host: usize) -> Vec<(u32, Steered)> {
+        self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.answers)).unwrap_or_default()
+    }
+
+    /// Plugs the cable of an interface in or out.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`], [`Error::NoInterface`].
+    pub fn set_link(&mut self, host: usize, interface: &IfName, up: bool) -> Done {
+        self.change_link(host, interface, |link| link.up = up)
+    }
+
+    /// Gives an interface another link-layer address.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`], [`Error::NoInterface`].
+    pub fn set_mac(&mut self, host: usize, interface: &IfName, mac: MacAddr) -> Done {
+        self.change_link(host, interface, |link| link.mac = Some(mac))
+    }
+
+    /// Decides how the runs of a check end from now on; they succeed at the beginning.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`], [`Error::NoCheck`].
+    pub fn set_check(&mut self, host: usize, name: &str, passes: bool) -> Done {
+        let known = self.host_mut(host)?;
+        if !known.model.scripts.iter().any(|script| script.name == name) {
+            return Err(Error::NoCheck(host, name.to_owned()));
+        }
+        if passes {
+            known.failing.remove(name);
+        } else {
+            known.failing.insert(name.to_owned());
+        }
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// Writes a number to the file of a `track_file`.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn set_file(&mut self, host: usize, path: &str, value: i32) -> Done {
+        self.host_mut(host)?.files.insert(path.to_owned(), value);
+        self.changed = self.now;
+        self.happen(host, Fact::File(path.to_owned(), value));
+        Ok(())
+    }
+
+    /// Somebody removes a virtual address by hand; one that is not there is no error.
+    pub fn take_address(&mut self, host: usize, address: IpAddr) -> Done {
+        let held = &mut self.host_mut(host)?.held;
+        let there: Vec<_> = held.keys().filter(|(held, _)| *held == address).copied().collect();
+        let gone: Vec<_> =
+            there.into_iter().filter_map(|place| Some(held.remove(&place)?.told(place.0, place.1))).collect();
+        for gone in gone {
+            self.changed = self.now;
+            self.happen(host, Fact::AddressGone(gone));
+        }
+        Ok(())
+    }
+
+    /// Somebody removes a route or a rule by hand; one that is not there is no error.
+    pub fn take_routing(&mut self, host: usize, routing: &Routing) -> Done {
+        let held = &mut self.host_mut(host)?.routing;
+        if let Some(place) = held.iter().position(|held| held == routing) {
+            let gone = held.remove(place);
+            self.happen(host, Fact::RoutingGone(Box::new(gone)));
+        }
+        Ok(())
+    }
+
+    /// A packet from nowhere stands in a socket of the host, whatever the network does.
+    pub fn inject(&mut self, host: usize, listen: Listen, packet: Packet) -> Done {
+        self.host_mut(host)?;
+        self.receive(host, listen, &Rc::new(packet));
+        Ok(())
+    }
+
+    pub(super) fn host_mut(&mut self, host: usize) -> Result<&mut Host, Error> {
+        self.hosts.get_mut(host).ok_or(Error::NoHost(host))
+    }
+
+    fn expect(&mut self, host: usize, lives: &[Life]) -> Done {
+        let life = self.host_mut(host)?.life;
+        if lives.contains(&life) { Ok(()) } else { Err(Error::NotNow(host, life)) }
+    }
+
+    /// What lies over an interface goes up and down with it.
+    fn change_link(&mut self, host: usize, name: &IfName, change: impl Fn(&mut Link)) -> Done {
+        let ports = &mut self.host_mut(host)?.ports;
+        let Some(port) = ports.iter_mut().find(|port| port.link.name == *name) else {
+            return Err(Error::NoInterface(host, name.clone()));
+        };
+        change(&mut port.link);
+        let (below, up) = (port.link.index, port.link.up);
+        let mut changed = vec![port.link.clone()];
+        for port in ports.iter_mut().filter(|port| port.link.up != up) {
+            if port.link.over.is_some_and(|over| over.parent == Some(below)) {
+                port.link.up = up;
+                changed.push(port.link.clone());
+            }
+        }
+        self.changed = self.now;
+        changed.into_iter().for_each(|link| self.happen(host, Fact::Link(link)));
+        Ok(())
+    }
+
+    /// Another worker, which reads everything that there is and begins.
+    fn boot(&mut self, host: usize, cause: Cause<'_>) {
+        self.changed = self.now;
+        let booted = &mut self.hosts[host];
+        let facts = booted.facts_at_start();
+        let past = booted.past.clone();
+        let model = booted.model.clone();
+        booted.engine = Some(Engine::new(model.clone(), self.now - booted.asleep));
+        booted.worker += 1;
+        booted.life = Life::Running;
+        booted.restart_pending = false;
+        booted.store_process_since = Instant::ZERO;
+        let Host { services, saved, worker, .. } = booted;
+        services.kill_monitors();
+        saved.adopt_calls(|id| services.adopt(*worker, id, self.random.chance(500)));
+        booted.listens.clear();
+        // The first rules of a worker take the place of all that another one left.
+        booted.blocked.clear();
+        for fact in facts {
+            match fact {
+                Fact::Link(link) => self.tell(host, Cause::Gathering, Event::Link(link)),
+                Fact::Address(address) => self.tell(host, Cause::Gathering, Event::Address(address)),
+                _ => {}
+            }
+        }
+        self.prepare(host, &model);
+        if self.hosts[host].sessions.is_none() {
+            self.speak(host);
+        }
+        self.tell_sessions(host);
+        for (path, value) in self.hosts[host].files.clone() {
+            self.tell(host, Cause::Gathering, Event::File { path, value });
+        }
+        let duties = self.hosts[host].duties.clone();
+        self.tell(host, Cause::Gathering, Event::Duties(duties));
+        let unmanaged = self.hosts[host].unmanaged.clone();
+        self.tell(host, Cause::Gathering, Event::Unmanaged(unmanaged));
+        for event in self.hosts[host].saved.events() {
+            self.tell(host, Cause::Gathering, event);
+        }
+        if self.hosts[host].is_stopping {
+            self.tell(host, Cause::Gathering, Event::ShuttingDown);
+        }
+        let leases = std::mem::take(&mut self.hosts[host].leases);
+        self.tell(host, Cause::Gathering, Event::Leases(leases));
+        self.tell(host, cause, Event::Start(&past));
+    }
+
+    /// What a daemon does before it runs a configuration: processes are counted, and there are as many as there should
+    /// be; interfaces are made.
+    fn prepare(&mut self, host: usize, model: &Model) {
+        for process in &model.track_processes {
+            let of = Arc::new(process.clone());
+            self.tell(host, Cause::Gathering, Event::Processes { of, count: process.quorum });
+        }
+        let wanted = model.own_interfaces();
+        if !wanted.is_empty() {
+            self.tell(host, Cause::Gathering, Event::Prepare(&wanted));
+        }
+    }
+
+    /// What waits for a daemon that was paused is told before any timer is looked at.
+    fn catch_up(&mut self, host: usize) {
+        let woken = &mut self.hosts[host];
+        let (facts, packets) = (std::mem::take(&mut woken.facts), std::mem::take(&mut woken.packets));
+        let of_sessions = std::mem::take(&mut woken.session_packets);
+        of_sessions.iter().for_each(|carried| self.hear_session(host, carried));
+        let mut facts = Some(facts);
+        if self.random.chance(500) {
+            facts.take().into_iter().flatten().for_each(|fact| self.tell_fact(host, fact));
+        }
+        for (came, listen, packet) in packets {
+            // Its socket may be closed by now.
+            if self.hosts[host].listens.contains(&listen) {
+                self.tell_packet(host, listen, &packet, self.now.since(came));
+            }
+        }
+        facts.into_iter().flatten().for_each(|fact| self.tell_fact(host, fact));
+        self.hosts[host].wake = None;
+        self.plan(host);
+    }
+}

@@ -1,0 +1,260 @@
+//! Services of a simulated host and their agent processes. This is what really runs, whatever the engine has recorded.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use vrrpd_proto::takeover::services::{CallId, CallResult, How, Order, Task};
+use vrrpd_proto::track::Outcome;
+
+use super::host::Fact;
+use super::lan::Coming;
+use super::{Error, Lan, Life, Witness};
+
+/// Duration of an ordinary agent call.
+const CALL: Duration = Duration::from_millis(200);
+/// Duration of a call with [`Habit::Dawdles`].
+const LONG_CALL: Duration = Duration::from_secs(2);
+/// `OCF_ERR_GENERIC`.
+const FAILED: i32 = 1;
+/// `OCF_NOT_RUNNING`.
+const NOT_RUNNING: i32 = 7;
+
+/// How an agent behaves when it is called.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Habit {
+    /// Performs the action in 200 ms.
+    #[default]
+    Works,
+    /// Exits with status 1. A start leaves the service partly started.
+    Fails,
+    /// Ignores `SIGTERM` and never exits by itself.
+    Hangs,
+    /// Exits with status 0 without completing the action.
+    Lies,
+    /// Performs the action in 2 s.
+    Dawdles,
+    /// Performs the action in this time.
+    Slow(Duration),
+    /// Waits for another daemon, which performs the action after this time even if the agent has been killed. Until
+    /// then, other calls see no sign of the action.
+    Delegates(Duration),
+    /// Like [`Self::Works`], but exits with status 1 if the service is not running, as the `Route` agent does for `stop`.
+    FailsIfStopped,
+}
+
+impl Habit {
+    /// How long a call takes; `None` if it never ends.
+    fn duration(self) -> Option<Duration> {
+        match self {
+            Self::Works | Self::Fails | Self::Lies | Self::FailsIfStopped => Some(CALL),
+            Self::Dawdles => Some(LONG_CALL),
+            Self::Slow(duration) | Self::Delegates(duration) => Some(duration),
+            Self::Hangs => None,
+        }
+    }
+}
+
+/// State of a service that is not stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Activity {
+    /// A start has begun and has not succeeded. The service may already use its resources.
+    Partial,
+    Running,
+}
+
+/// An agent call, from its start until its work is finished or aborted.
+#[derive(Clone, Debug)]
+struct Job {
+    service: String,
+    task: Task,
+    habit: Habit,
+    /// The worker that waits for the agent, and its ID for the call. `None` once the agent has been killed.
+    caller: Option<(u32, CallId)>,
+    /// The agent was adopted, and the kernel does not report its exit status (Linux before 6.15).
+    is_status_lost: bool,
+}
+
+/// The services of a host.
+#[derive(Debug, Default)]
+pub(super) struct Services {
+    active: BTreeMap<String, Activity>,
+    habits: BTreeMap<(String, Task), Habit>,
+    /// Keyed by a number that is never reused on this host.
+    jobs: BTreeMap<u64, Job>,
+    next_job: u64,
+    /// How many stops of each service have exited with an error or timed out.
+    failed_stops: BTreeMap<String, u32>,
+}
+
+impl Services {
+    /// The state after a power loss: nothing runs, and agents keep their design but not their faults.
+    pub(super) fn after_power_loss(mut self) -> Self {
+        self.habits
+            .retain(|_, habit| matches!(habit, Habit::Slow(_) | Habit::Delegates(_) | Habit::FailsIfStopped));
+        Self { habits: self.habits, next_job: self.next_job, ..Self::default() }
+    }
+
+    /// Names of the services that are running or partly started.
+    pub(super) fn active(&self) -> impl Iterator<Item = &str> {
+        self.active.keys().map(String::as_str)
+    }
+
+    pub(super) fn is_running(&self, service: &str) -> bool {
+        self.active.get(service) == Some(&Activity::Running)
+    }
+
+    pub(super) fn failed_stops(&self, service: &str) -> u32 {
+        self.failed_stops.get(service).copied().unwrap_or_default()
+    }
+
+    /// The actions in progress, including delegated ones whose agent has been killed.
+    pub(super) fn actions(&self) -> impl Iterator<Item = (&str, Task)> {
+        self.jobs.values().map(|job| (job.service.as_str(), job.task))
+    }
+
+    /// Kills the monitors and probes of a dead worker.
+    pub(super) fn kill_monitors(&mut self) {
+        self.jobs.retain(|_, job| matches!(job.task, Task::Start | Task::Stop));
+    }
+
+    /// Makes `worker` wait for the agent of its predecessor's call. Returns whether that agent is still running.
+    pub(super) fn adopt(&mut self, worker: u32, id: CallId, is_status_lost: bool) -> bool {
+        let Some(job) = self.jobs.values_mut().find(|job| job.caller == Some((worker - 1, id))) else {
+            return false;
+        };
+        job.caller = Some((worker, id));
+        job.is_status_lost = is_status_lost;
+        true
+    }
+
+    /// Starts an agent. Returns the job number and the duration of the job.
+    fn spawn(&mut self, caller: (u32, CallId), service: &str, task: Task) -> (u64, Option<Duration>) {
+        let habit = self.habits.get(&(service.to_owned(), task)).copied().unwrap_or_default();
+        if task == Task::Start && !matches!(habit, Habit::Delegates(_)) {
+            self.active.entry(service.to_owned()).or_insert(Activity::Partial);
+        }
+        self.next_job += 1;
+        let job =
+            Job { service: service.to_owned(), task, habit, caller: Some(caller), is_status_lost: false };
+        self.jobs.insert(self.next_job, job);
+        (self.next_job, habit.duration())
+    }
+
+    /// Signals the agent of a call. Returns whether that terminates it.
+    fn signal(&mut self, caller: (u32, CallId), how: How) -> bool {
+        let Some((&number, job)) = self.jobs.iter().find(|(_, job)| job.caller == Some(caller)) else {
+            return false;
+        };
+        let terminates = job.habit != Habit::Hangs || how == How::ByForce;
+        if terminates {
+            if job.task == Task::Stop {
+                *self.failed_stops.entry(job.service.clone()).or_default() += 1;
+            }
+            self.kill(number);
+        }
+        terminates
+    }
+
+    fn kill(&mut self, number: u64) {
+        let job = self.jobs.remove(&number).filter(|job| matches!(job.habit, Habit::Delegates(_)));
+        if let Some(job) = job {
+            self.jobs.insert(number, Job { caller: None, ..job });
+        }
+    }
+
+    /// Applies the effect of a finished job and returns the agent's exit status.
+    fn apply(&mut self, job: &Job) -> i32 {
+        let activity = self.active.get(&job.service).copied();
+        match job.habit {
+            Habit::Lies => return 0,
+            Habit::Fails | Habit::Hangs => return FAILED,
+            Habit::FailsIfStopped if activity.is_none() => return FAILED,
+            Habit::Works | Habit::Dawdles | Habit::Slow(_) | Habit::Delegates(_) | Habit::FailsIfStopped => {}
+        }
+        match job.task {
+            Task::Start => {
+                self.active.insert(job.service.clone(), Activity::Running);
+                0
+            }
+            Task::Stop => {
+                self.active.remove(&job.service);
+                0
+            }
+            Task::Monitor | Task::Probe => match activity {
+                Some(Activity::Running) => 0,
+                Some(Activity::Partial) => FAILED,
+                None => NOT_RUNNING,
+            },
+        }
+    }
+}
+
+impl<W: Witness> Lan<W> {
+    /// Sets how the agent of a service behaves in future calls for this task.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: Habit) -> Result<(), Error> {
+        self.host_mut(host)?.services.habits.insert((service.to_owned(), task), habit);
+        Ok(())
+    }
+
+    /// A service exits by itself.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn end_service(&mut self, host: usize, service: &str) -> Result<(), Error> {
+        self.host_mut(host)?.services.active.remove(service);
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// Starts a service without the daemon, as an init system or an operator would.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn start_service(&mut self, host: usize, service: &str) -> Result<(), Error> {
+        self.host_mut(host)?.services.active.insert(service.to_owned(), Activity::Running);
+        self.changed = self.now;
+        Ok(())
+    }
+
+    pub(super) fn perform_service(&mut self, host: usize, order: &Order) {
+        if !matches!(order, Order::Call(_, _, Task::Monitor)) {
+            self.changed = self.now;
+        }
+        let worker = self.hosts[host].worker;
+        let services = &mut self.hosts[host].services;
+        match order {
+            Order::Call(id, service, task) => {
+                if let (number, Some(duration)) = services.spawn((worker, *id), &service.name, *task) {
+                    self.push(self.now + duration, host, Coming::Agent(number));
+                }
+            }
+            Order::End(id, how) => {
+                if services.signal((worker, *id), *how) {
+                    let ended = Fact::ServiceEnded(worker, *id, Outcome::Killed(9).into());
+                    self.push(self.now, host, Coming::Fact(ended));
+                }
+            }
+            Order::Release | Order::Withhold => {}
+        }
+    }
+
+    /// A job takes effect, whether or not the worker that started it is still there.
+    pub(super) fn finish_job(&mut self, host: usize, number: u64) {
+        if self.hosts[host].life == Life::Suspended {
+            return self.push(self.now + CALL, host, Coming::Agent(number));
+        }
+        let services = &mut self.hosts[host].services;
+        let Some(job) = services.jobs.remove(&number) else { return };
+        let outcome = Outcome::Exited(services.apply(&job));
+        if job.task == Task::Stop && outcome != Outcome::Exited(0) {
+            *services.failed_stops.entry(job.service).or_default() += 1;
+        }
+        if let Some((worker, id)) = job.caller {
+            let result = if job.is_status_lost { CallResult::Unknown } else { outcome.into() };
+            self.happen(host, Fact::ServiceEnded(worker, id, result));
+        }
+    }
+}

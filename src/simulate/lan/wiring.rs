@@ -1,0 +1,132 @@
+//! Hosts out of configurations alone: which interfaces they must have, who is on one LAN, and which addresses are theirs.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use vrrpd_model::config::{Model, Prefix, Transport, VrrpInstance};
+use vrrpd_model::units::{Family, IfName};
+
+use super::host::MOST_HOSTS;
+use super::{Error, Interface, Machine};
+
+/// Hosts that run these configurations.
+///
+/// Interfaces that serve the same virtual router with the same addresses are on one LAN, whatever they are called; of the
+/// others those with the same name. A host has the source addresses that it configures and those by which all its unicast
+/// peers know it; where there is none, the host that comes later in the list has the higher address.
+///
+/// # Errors
+/// [`Error::TooManyHosts`].
+pub fn wire(models: impl IntoIterator<Item = Model>) -> Result<Vec<Machine>, Error> {
+    let models: Vec<Model> = models.into_iter().collect();
+    if models.len() > MOST_HOSTS {
+        return Err(Error::TooManyHosts(MOST_HOSTS));
+    }
+    let mut machines: Vec<Machine> = Vec::with_capacity(models.len());
+    let mut segments = 0;
+    for (number, model) in models.iter().enumerate() {
+        let host = u8::try_from(number + 1).map_err(|_| Error::TooManyHosts(MOST_HOSTS))?;
+        let mut interfaces = Vec::new();
+        for name in names(model) {
+            let segment = segment_of(&name, model, &machines).unwrap_or_else(|| {
+                segments += 1;
+                segments - 1
+            });
+            let addresses = own_addresses(&name, number, &models, host);
+            interfaces.push(Interface { name, segment, addresses });
+        }
+        machines.push(Machine { model: model.clone(), interfaces });
+    }
+    Ok(machines)
+}
+
+/// Every interface that the configuration speaks of and does not make itself.
+fn names(model: &Model) -> Vec<IfName> {
+    let made: Vec<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
+    let of_instance = |instance: &VrrpInstance| {
+        let tracked = instance.track_interfaces.iter().map(|tracked| &tracked.name);
+        let addresses = instance.all_addresses().filter_map(|address| address.dev.as_ref());
+        let routes = instance.routes.iter().filter_map(|route| route.dev.as_ref());
+        let others = tracked.chain(addresses).chain(routes).cloned();
+        home(instance).into_iter().chain(others).collect::<Vec<_>>()
+    };
+    let of_instances = model.instances.iter().flat_map(|instance| of_instance(instance));
+    let statics = model.statics.addresses.iter().filter_map(|address| address.dev.clone());
+    let mut names: Vec<IfName> = Vec::new();
+    for name in of_instances.chain(statics) {
+        if !names.contains(&name) && !made.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+/// The interface that an instance speaks by; unicast needs none, but its host has one.
+fn home(instance: &VrrpInstance) -> Option<IfName> {
+    let named = instance.interface.as_ref().or(instance.vrf.as_ref());
+    named.cloned().or_else(|| IfName::new("eth0"))
+}
+
+/// Where a host before this one serves the same, or has an interface of the same name.
+fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize> {
+    let on = |name: &IfName, model: &Model| -> Vec<_> {
+        let there = model.instances.iter().filter(|instance| home(instance).as_ref() == Some(name));
+        there.cloned().collect()
+    };
+    let ours = on(name, model);
+    let serves_the_same = |machine: &Machine, interface: &Interface| {
+        let theirs = on(&interface.name, &machine.model);
+        ours.iter().any(|ours| theirs.iter().any(|theirs| is_same_router(ours, theirs)))
+    };
+    let all = || before.iter().flat_map(|machine| machine.interfaces.iter().map(move |one| (machine, one)));
+    let same = all().find(|(machine, interface)| serves_the_same(machine, interface));
+    same.or_else(|| all().find(|(_, interface)| interface.name == *name)).map(|(_, found)| found.segment)
+}
+
+fn is_same_router(one: &VrrpInstance, other: &VrrpInstance) -> bool {
+    let shared = one.addresses.iter().any(|address| {
+        other.addresses.iter().any(|theirs| theirs.prefix.address() == address.prefix.address())
+    });
+    one.vrid == other.vrid && one.family == other.family && shared
+}
+
+fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Vec<Prefix> {
+    let mut addresses: Vec<IpAddr> = Vec::new();
+    let here = models[number].instances.iter().filter(|instance| home(instance).as_ref() == Some(name));
+    for instance in here {
+        let known = instance.source.or_else(|| known_to_peers(instance, number, models));
+        addresses.extend(known.filter(|address| !addresses.contains(address)));
+    }
+    // A host has addresses of both families.
+    for family in [Family::V4, Family::V6] {
+        if !addresses.iter().any(|address| address.is_ipv4() == (family == Family::V4)) {
+            addresses.push(match family {
+                Family::V4 => Ipv4Addr::new(169, 254, 0, host).into(),
+                // As made of a hardware address: fe80::1 may be a virtual one.
+                Family::V6 => Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0xff, 0xfe00, host.into()).into(),
+            });
+        }
+    }
+    let length = |address: &IpAddr| if address.is_ipv4() { 24 } else { 64 };
+    addresses.iter().filter_map(|address| Prefix::new(*address, length(address))).collect()
+}
+
+/// The one address that every other host has among the peers of this virtual router, and this host has not.
+fn known_to_peers(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
+    let own = peers(instance)?;
+    let others = models.iter().enumerate().filter(|(other, _)| *other != number);
+    let mut lists = others.filter_map(|(_, model)| {
+        let same = model.instances.iter().find(|other| is_same_router(instance, other))?;
+        peers(same)
+    });
+    let first = lists.next()?;
+    let rest: Vec<Vec<IpAddr>> = lists.collect();
+    let by_all = |address: &IpAddr| rest.iter().all(|list| list.contains(address));
+    first.into_iter().find(|address| !own.contains(address) && by_all(address))
+}
+
+fn peers(instance: &VrrpInstance) -> Option<Vec<IpAddr>> {
+    match &instance.transport {
+        Transport::Unicast(unicast) => Some(unicast.peers.iter().map(|peer| peer.address).collect()),
+        Transport::Multicast { .. } => None,
+    }
+}

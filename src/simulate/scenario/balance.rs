@@ -1,0 +1,293 @@
+//! Which real servers get traffic: each node balances by its file for as long as it runs, and clients reach the one that has
+//! the address.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::units::Instant;
+use vrrpd_model::units::ordered::set_of;
+use vrrpd_proto::balancer as rules;
+use vrrpd_proto::balancer::{Action, Balancer, CheckId, Outcome, Probe, ProbeKind, TableEntry};
+use vrrpd_proto::bfd::News;
+
+use super::event::{Event, What};
+use super::record::{Owners, Record};
+use super::time::Time;
+
+/// How long a look takes that finds everything well.
+const LOOK: Duration = Duration::from_millis(10);
+/// When a node starts: nothing in a trial is older than its clock.
+const BEGINNING: Duration = Duration::from_secs(1_000);
+
+/// Who gets traffic from which moment on.
+type Served = Vec<(Time, Vec<String>)>;
+
+/// A virtual server, and who got its traffic from which moment on: nodes that direct it, real servers that get it.
+#[derive(Clone, Debug)]
+pub(super) struct Balanced {
+    pub(super) name: String,
+    pub(super) turns: Vec<(Time, Vec<usize>, Vec<String>)>,
+}
+
+/// A virtual server of some nodes.
+struct Directed {
+    /// By which clients find it.
+    address: Option<IpAddr>,
+    /// Nodes, and its places in their configurations.
+    places: Vec<(usize, usize)>,
+}
+
+/// What happens to the balancing of a node.
+#[derive(Clone, Debug)]
+enum Turn {
+    Starts,
+    /// Its daemon dies; the kernel goes on.
+    Crashes,
+    Ends,
+    Freezes,
+    GoesOn,
+    Holds(IpAddr, bool),
+    Session(String, bool),
+    Server(SocketAddr, bool),
+}
+
+/// What is left of a node's balancing, and what it balances.
+struct Director<'m> {
+    model: &'m Model,
+    now: Instant,
+    balancer: Option<Balancer>,
+    is_frozen: bool,
+    /// What the kernel holds of a daemon that died.
+    table: Vec<TableEntry>,
+    /// Looks that go on, with what they will find.
+    looks: BTreeMap<(Instant, CheckId), bool>,
+    dead: BTreeSet<SocketAddr>,
+    held: BTreeSet<IpAddr>,
+    /// Whether each BFD session is up.
+    sessions: BTreeMap<String, bool>,
+    /// For each virtual server who gets traffic since when; nobody while the node has no table.
+    served: Vec<Served>,
+}
+
+/// The real servers of these configurations, as `--server` and `--expect` name them.
+pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTreeSet<SocketAddr> {
+    let titles = models.flat_map(|model| rules::titles(model).collect::<Vec<_>>());
+    set_of(titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()))
+}
+
+/// Plays the virtual servers of all nodes.
+pub(super) fn balance(
+    models: &[Model],
+    events: &[Event],
+    Record { owners, sessions, .. }: &Record,
+    length: Time,
+) -> Vec<Balanced> {
+    let mut served: Vec<Vec<Served>> = Vec::new();
+    for (node, model) in models.iter().enumerate() {
+        let mut turns = vec![(Time::default(), Turn::Starts)];
+        events.iter().for_each(|event| turns.extend(turns_of(event, node)));
+        for (address, owners) in owners.iter().filter(|_| !model.virtual_servers.is_empty()) {
+            turns.extend(owners.iter().map(|(at, who)| (*at, Turn::Holds(*address, who.contains(&node)))));
+        }
+        let here = sessions.iter().filter(|session| session.node == node);
+        turns.extend(here.map(|session| (session.at, Turn::Session(session.name.clone(), session.up))));
+        turns.sort_by_key(|(at, _)| *at);
+        let mut director = Director::new(model);
+        for (at, turn) in &turns {
+            director.run_until(*at);
+            director.take(turn);
+        }
+        director.run_until(length);
+        served.push(director.served);
+    }
+    let mut directed: BTreeMap<String, Directed> = BTreeMap::new();
+    for (node, model) in models.iter().enumerate() {
+        for (place, (name, _)) in rules::titles(model).enumerate() {
+            let address = match model.virtual_servers.get(place).map(|server| &server.service) {
+                Some(Service::Address { address, .. }) => Some(*address),
+                _ => None,
+            };
+            let one = directed.entry(name).or_insert_with(|| Directed { address, places: Vec::new() });
+            one.places.push((node, place));
+        }
+    }
+    let all = directed.into_iter().map(|(name, Directed { address, places })| {
+        let owners = address.and_then(|address| owners.get(&address));
+        let tables: HashMap<usize, &Served> =
+            places.iter().map(|(node, place)| (*node, &served[*node][*place])).collect();
+        Balanced { name, turns: together(owners, &tables) }
+    });
+    all.collect()
+}
+
+/// What an event means to a node, which may be nothing.
+fn turns_of(event: &Event, node: usize) -> Vec<(Time, Turn)> {
+    let (begin, end) = match &event.what {
+        What::Kill(whose) | What::Stop(whose) if *whose == node => (Turn::Ends, Turn::Starts),
+        What::Crash(whose) if *whose == node => (Turn::Crashes, Turn::Starts),
+        What::Freeze(whose) if *whose == node => (Turn::Freezes, Turn::GoesOn),
+        What::Server { node: whose, real, passes } if whose.is_none_or(|whose| whose == node) => {
+            (Turn::Server(*real, *passes), Turn::Server(*real, !passes))
+        }
+        _ => return Vec::new(),
+    };
+    [Some((event.at, begin)), event.until.map(|at| (at, end))].into_iter().flatten().collect()
+}
+
+/// What clients find: the tables of the nodes that have the address. Where no instance has it, all nodes direct.
+fn together(
+    owners: Option<&Owners>,
+    tables: &HashMap<usize, &Served>,
+) -> Vec<(Time, Vec<usize>, Vec<String>)> {
+    fn at<T>(list: &[(Time, T)], time: Time) -> Option<&T> {
+        let after = list.partition_point(|(since, _)| *since <= time);
+        after.checked_sub(1).and_then(|last| list.get(last)).map(|(_, what)| what)
+    }
+    let mut times = set_of(tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)));
+    times.extend(owners.iter().flat_map(|owners| owners.iter().map(|(at, _)| *at)));
+    let mut turns: Vec<(Time, Vec<usize>, Vec<String>)> = Vec::new();
+    for time in times {
+        let mut nodes: Vec<usize> = match owners {
+            Some(owners) => at(owners, time).cloned().unwrap_or_default(),
+            None => {
+                let directs = |node: &&usize| at(tables[node], time).is_some_and(|served| !served.is_empty());
+                tables.keys().filter(directs).copied().collect()
+            }
+        };
+        nodes.sort_unstable();
+        let reals = nodes.iter().filter_map(|node| at(tables.get(node)?, time)).flatten();
+        let reals = set_of(reals);
+        let reals: Vec<String> = reals.into_iter().cloned().collect();
+        if turns.last().is_none_or(|(_, before, served)| (before, served) != (&nodes, &reals)) {
+            turns.push((time, nodes, reals));
+        }
+    }
+    turns
+}
+
+impl<'m> Director<'m> {
+    fn new(model: &'m Model) -> Self {
+        Self {
+            model,
+            now: Instant::ZERO + BEGINNING,
+            balancer: None,
+            is_frozen: false,
+            table: Vec::new(),
+            looks: BTreeMap::new(),
+            dead: BTreeSet::new(),
+            held: BTreeSet::new(),
+            sessions: BTreeMap::new(),
+            served: vec![vec![(Time::default(), Vec::new())]; model.virtual_servers.len()],
+        }
+    }
+
+    fn take(&mut self, turn: &Turn) {
+        match turn {
+            Turn::Starts if !self.served.is_empty() => {
+                let table = std::mem::take(&mut self.table);
+                self.balancer = Some(Balancer::new(self.model, &table, self.now));
+                for address in self.held.clone() {
+                    self.tell(rules::Event::AddressHeld(address, true));
+                }
+                for (name, up) in self.sessions.clone() {
+                    self.tell(rules::Event::Bfd(News { name, up, sent: self.now }));
+                }
+            }
+            Turn::Starts => {}
+            Turn::Crashes => {
+                self.table = self.balancer.take().map(|balancer| balancer.table()).unwrap_or_default();
+                self.looks.clear();
+            }
+            Turn::Ends => {
+                self.balancer = None;
+                self.looks.clear();
+                let nothing = vec![Vec::new(); self.served.len()];
+                self.note(nothing);
+            }
+            Turn::Freezes => self.is_frozen = true,
+            Turn::GoesOn => self.is_frozen = false,
+            Turn::Holds(address, is_held) => {
+                let changes = if *is_held { self.held.insert(*address) } else { self.held.remove(address) };
+                if changes {
+                    self.tell(rules::Event::AddressHeld(*address, *is_held));
+                }
+            }
+            Turn::Session(name, up) => {
+                self.sessions.insert(name.clone(), *up);
+                self.tell(rules::Event::Bfd(News { name: name.clone(), up: *up, sent: self.now }));
+            }
+            Turn::Server(real, answers) => {
+                self.dead.remove(real);
+                self.dead.extend((!answers).then_some(*real));
+            }
+        }
+    }
+
+    fn run_until(&mut self, end: Time) {
+        let end = Instant::ZERO + BEGINNING + end.0;
+        while let Some(balancer) = self.balancer.as_ref().filter(|_| !self.is_frozen) {
+            let look = self.looks.first_key_value().map(|((at, _), _)| *at);
+            let Some(next) = balancer.deadline().into_iter().chain(look).min().filter(|next| *next <= end)
+            else {
+                break;
+            };
+            self.now = self.now.max(next);
+            let ended = self.looks.first_key_value().filter(|((at, _), _)| *at <= next);
+            if let Some((look, passes)) = ended.map(|(look, passes)| (*look, *passes)) {
+                self.looks.remove(&look);
+                let failed = || Outcome::Failed("it does not answer".to_owned());
+                let found = if passes { Outcome::Passed { weight: None } } else { failed() };
+                self.tell(rules::Event::Checked(look.1, found));
+            } else {
+                self.tell(rules::Event::Due);
+            }
+        }
+        self.now = self.now.max(end);
+    }
+
+    fn tell(&mut self, event: rules::Event) {
+        let Some(balancer) = &mut self.balancer else { return };
+        let mut orders = Vec::new();
+        balancer.handle(self.now, event, &mut orders);
+        for order in &orders {
+            match order {
+                Action::Check(id, probe) => {
+                    let is_dead = balancer.looked_at(*id).is_some_and(|real| self.dead.contains(&real));
+                    let takes = if is_dead { patience(probe) } else { LOOK };
+                    self.looks.insert((self.now + takes, *id), !is_dead);
+                }
+                Action::Cancel(cancelled) => self.looks.retain(|(_, id), _| id != cancelled),
+                Action::Change(_)
+                | Action::Run(_)
+                | Action::AwaitDownScripts
+                | Action::Tell(_)
+                | Action::Turned(_)
+                | Action::Mail { .. } => {}
+            }
+        }
+        if orders.iter().any(|order| matches!(order, Action::Change(_))) {
+            let receivers = balancer.receivers();
+            self.note(receivers);
+        }
+    }
+
+    fn note(&mut self, receivers: Vec<Vec<String>>) {
+        let at = Time(self.now.since(Instant::ZERO + BEGINNING));
+        for (served, now) in self.served.iter_mut().zip(receivers) {
+            if served.last().is_none_or(|(_, before)| *before != now) {
+                served.push((at, now));
+            }
+        }
+    }
+}
+
+/// How long a look waits for somebody who does not answer.
+fn patience(probe: &Probe) -> Duration {
+    match &probe.kind {
+        ProbeKind::Misc { timeout, .. } => *timeout,
+        _ => probe.target.timeout,
+    }
+}

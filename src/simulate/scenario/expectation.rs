@@ -1,0 +1,188 @@
+//! What a trial must show, in the words of the command line: `one-owner`, `unserved<5s`, `master=b@30.5s`,
+//! `traffic=10.0.0.5:80@30s`, `no-server<5s`.
+
+use std::net::SocketAddr;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::text::nearest;
+
+use super::balance::real_servers;
+use super::event::number_of;
+use super::record::Condition;
+use super::report::{Address, Change, Judgement, Traffic, VirtualServer};
+use super::run::no_server;
+use super::time::Time;
+
+/// Two nodes have an address for this long while it is handed over: until the old master hears the advert of the new one,
+/// and a little more on a machine that is busy.
+const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
+
+/// States that can be expected.
+const STATES: [&str; 3] = ["master", "backup", "fault"];
+
+/// One that can be judged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Expectation {
+    words: String,
+    /// `None`: of all.
+    instance: Option<String>,
+    what: Expected,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Expected {
+    OneOwner,
+    Unserved(Time),
+    State {
+        state: String,
+        node: usize,
+        at: Time,
+    },
+    /// A real server gets traffic.
+    Traffic {
+        real: SocketAddr,
+        at: Time,
+    },
+    /// Clients who reach a virtual server find a real one, but for so long.
+    NoServer(Time),
+}
+
+impl Expectation {
+    /// Understands one of nodes with these names and configurations, for a trial of that length.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub(super) fn read<'m>(
+        words: &str,
+        nodes: &[String],
+        models: impl Iterator<Item = &'m Model> + Clone,
+        length: Time,
+    ) -> Result<Self, String> {
+        let wrong = |why: String| format!("--expect {words}: {why}");
+        let known = real_servers(models.clone());
+        let mut names: Vec<&str> =
+            models.flat_map(|model| &model.instances).map(|instance| instance.name.as_str()).collect();
+        names.sort_unstable();
+        names.dedup();
+        // Names of instances may have dots.
+        let named =
+            names.iter().filter(|name| words.starts_with(&format!("{name}."))).max_by_key(|name| name.len());
+        let rest = named.map_or(words, |name| &words[name.len() + 1..]);
+        let what = match (rest, rest.split_once('<'), rest.split_once('=')) {
+            ("one-owner", ..) => Expected::OneOwner,
+            (_, Some(("unserved", span)), _) => Expected::Unserved(Time::read(span).map_err(wrong)?),
+            (_, Some(("no-server", span)), _) => {
+                if known.is_empty() {
+                    return Err(wrong("there is no virtual server".to_owned()));
+                }
+                Expected::NoServer(Time::read(span).map_err(wrong)?)
+            }
+            (_, _, Some(("traffic", place))) => {
+                let form = || wrong("expected traffic=ADDRESS:PORT@TIME".to_owned());
+                let (real, at) = place.rsplit_once('@').ok_or_else(form)?;
+                let (real, at) = (real.parse().map_err(|_| form())?, Time::read(at).map_err(wrong)?);
+                if at > length {
+                    return Err(wrong(format!("the trial ends after {length}")));
+                }
+                if !known.contains(&real) {
+                    return Err(wrong(no_server(real, &known)));
+                }
+                Expected::Traffic { real, at }
+            }
+            (_, _, Some((state, place))) if STATES.contains(&state) => {
+                let (node, at) =
+                    place.rsplit_once('@').ok_or_else(|| wrong(format!("expected {state}=NODE@TIME")))?;
+                let (node, at) = (number_of(node, nodes).map_err(wrong)?, Time::read(at).map_err(wrong)?);
+                if at > length {
+                    return Err(wrong(format!("the trial ends after {length}")));
+                }
+                if named.is_none() && names.len() > 1 {
+                    let first = names[0];
+                    return Err(wrong(format!(
+                        "there are {} instances; say which: {first}.{rest}",
+                        names.len()
+                    )));
+                }
+                Expected::State { state: state.to_owned(), node, at }
+            }
+            _ => {
+                let meant = rest.split_once('.').and_then(|(name, _)| nearest(name, names.iter().copied()));
+                return Err(wrong(meant.map_or_else(
+                    || "expected one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME".to_owned(),
+                    |meant| format!("no such instance; did you mean `{meant}`?"),
+                )));
+            }
+        };
+        Ok(Self { words: words.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
+    }
+
+    /// Whether it is met, and what was found.
+    pub(super) fn judge(
+        &self,
+        changes: &[Change],
+        addresses: &[Address],
+        servers: &[VirtualServer],
+    ) -> Judgement {
+        let is_meant = |name: &str| self.instance.as_deref().is_none_or(|meant| meant == name);
+        let meant = || addresses.iter().filter(|address| is_meant(&address.instance));
+        let (met, found) = match &self.what {
+            Expected::OneOwner => {
+                let spans = || meant().flat_map(|one| one.spans.iter().map(move |span| (one, span)));
+                let twice = spans().filter(|(_, span)| span.owners.len() > 1 && span.length() > HANDOVER);
+                match twice.max_by_key(|(_, span)| span.length()) {
+                    Some((address, span)) => {
+                        let owners = span.owners.join(" and ");
+                        let text = format!(
+                            "{owners} had {} for {} from {}",
+                            address.address,
+                            span.length(),
+                            span.from
+                        );
+                        (false, text)
+                    }
+                    None => (true, "never two at once".to_owned()),
+                }
+            }
+            Expected::Unserved(most) => match meant()
+                .map(|one| (one.longest_gap(), one))
+                .max_by_key(|(gap, _)| *gap)
+            {
+                Some((None, address)) => (false, format!("nobody ever had {}", address.address)),
+                Some((Some(gap), address)) => (gap < *most, format!("at most {gap} ({})", address.address)),
+                None => (false, "there is no address".to_owned()),
+            },
+            Expected::Traffic { real, at } => {
+                let real = real.to_string();
+                let now = |server: &VirtualServer| {
+                    let span = server.spans.iter().rfind(|span| span.from <= *at);
+                    span.is_some_and(|span| !span.directors.is_empty() && span.real_servers.contains(&real))
+                };
+                match servers.iter().find(|server| now(server)) {
+                    Some(server) => (true, format!("it gets some of {}", server.name)),
+                    None => (false, "it gets none".to_owned()),
+                }
+            }
+            Expected::NoServer(most) => {
+                let is_lost = |span: &&Traffic| !span.directors.is_empty() && span.real_servers.is_empty();
+                let lost = servers.iter().flat_map(|server| {
+                    server.spans.iter().filter(is_lost).map(move |span| (span.to.0 - span.from.0, server))
+                });
+                match lost.max_by_key(|(length, _)| *length) {
+                    Some((length, server)) => {
+                        (length < most.0, format!("at most {} ({})", Time(length), server.name))
+                    }
+                    None => (true, "there always was one".to_owned()),
+                }
+            }
+            Expected::State { state, node, at } => {
+                let before = |change: &&Change| {
+                    change.node_number == *node && is_meant(&change.instance) && change.at <= *at
+                };
+                let found =
+                    changes.iter().rev().find(before).map_or(Condition::Off.word(), |change| change.state);
+                (found == state, format!("it is {found}"))
+            }
+        };
+        Judgement { expected: self.words.clone(), met, found }
+    }
+}

@@ -1,0 +1,210 @@
+//! The course of a trial as an SVG: a lane for each node of an instance, coloured by state, and one for each address, in
+//! which nobody or two at a time stand out.
+
+use std::fmt::Write;
+
+use vrrpd_model::text::visible;
+
+use super::report::{Address, Report, VirtualServer};
+use super::time::Time;
+
+/// Lanes that a picture has room for.
+const MOST: usize = 400;
+const LEFT: f64 = 190.0;
+const WIDTH: f64 = 900.0;
+const LANE: f64 = 20.0;
+const TOP: f64 = 60.0;
+/// Width of a small one.
+const LETTER: f64 = 5.2;
+
+const STYLE: &str = "text{font:12px system-ui,sans-serif;fill:#222}.b{fill:#fff}.title{font-weight:600}.small{font-size:10px;fill:#666}\
+    .axis{stroke:#ccc}.event{stroke:#555;stroke-dasharray:3 3}\
+    .master{fill:#2e7d32}.backup{fill:#90b4d8}.fault{fill:#c62828}.init{fill:#ddd}.off,.stopped{fill:#eee}\
+    .crashed{fill:#7b1fa2}.frozen{fill:#6d8a96}.one{fill:#2e7d32}.nobody{fill:#c62828}.two{fill:#ef6c00}\
+    @media(prefers-color-scheme:dark){text{fill:#eee}.small{fill:#aaa}.b{fill:#1b1b1b}.axis{stroke:#444}.off,.stopped{fill:#333}.init{fill:#444}}";
+
+struct Picture<'r> {
+    report: &'r Report,
+    svg: String,
+    y: f64,
+    lanes: usize,
+}
+
+/// The whole picture.
+pub(super) fn picture(report: &Report) -> String {
+    let mut picture = Picture { report, svg: String::new(), y: TOP, lanes: 0 };
+    let mut instances: Vec<&str> = Vec::new();
+    for change in &report.changes {
+        if !instances.contains(&change.instance.as_str()) {
+            instances.push(&change.instance);
+        }
+    }
+    for instance in instances {
+        picture.instance(instance);
+    }
+    report.virtual_servers.iter().for_each(|server| picture.virtual_server(server));
+    picture.finish()
+}
+
+fn escaped(text: &str) -> String {
+    visible(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+impl Picture<'_> {
+    fn x(&self, at: Time) -> f64 {
+        let length = self.report.seconds.0.as_secs_f64().max(0.001);
+        LEFT + WIDTH * (at.0.as_secs_f64() / length).min(1.0)
+    }
+
+    fn text(&mut self, x: f64, y: f64, class: &str, text: &str) {
+        let _ = writeln!(self.svg, r#"<text x="{x:.1}" y="{y:.1}" class="{class}">{}</text>"#, escaped(text));
+    }
+
+    /// A part of the lane of the moment.
+    fn part(&mut self, from: Time, to: Time, class: &str, what: &str) {
+        let (x, end, y) = (self.x(from), self.x(to), self.y);
+        // What is over in an instant must be seen all the same.
+        let width = (end - x).max(1.0);
+        let _ = writeln!(
+            self.svg,
+            r#"<rect x="{x:.1}" y="{y:.1}" width="{width:.1}" height="{:.1}" class="{class}"><title>{}: {from} to {to}</title></rect>"#,
+            LANE - 4.0,
+            escaped(what)
+        );
+    }
+
+    fn lane(&mut self, label: &str) -> bool {
+        self.lanes += 1;
+        if self.lanes > MOST {
+            return false;
+        }
+        self.text(12.0, self.y + 12.0, "label", label);
+        true
+    }
+
+    fn instance(&mut self, instance: &str) {
+        if self.lanes >= MOST {
+            return;
+        }
+        self.text(4.0, self.y + 12.0, "title", instance);
+        self.y += LANE;
+        let report = self.report;
+        for (number, node) in report.nodes.iter().enumerate() {
+            let is_its =
+                |change: &&super::report::Change| change.node_number == number && change.instance == instance;
+            let changes: Vec<_> = report.changes.iter().filter(is_its).collect();
+            if changes.is_empty() || !self.lane(node) {
+                continue;
+            }
+            let ends = changes.iter().skip(1).map(|change| change.at).chain([report.seconds]);
+            for (change, end) in changes.iter().zip(ends) {
+                self.part(change.at, end, change.state, &format!("{node} is {}", change.state));
+            }
+            self.y += LANE;
+        }
+        for address in report.addresses.iter().filter(|address| address.instance == instance) {
+            self.address(address);
+        }
+        self.y += LANE / 2.0;
+    }
+
+    /// Whether clients find a real server.
+    fn virtual_server(&mut self, server: &VirtualServer) {
+        if !self.lane(&server.name) {
+            return;
+        }
+        for span in &server.spans {
+            let (class, what) = match (&span.directors[..], &span.real_servers[..]) {
+                ([], _) => ("nobody", "nobody has the address".to_owned()),
+                (_, []) => ("nobody", "no real server".to_owned()),
+                (_, reals) => ("one", reals.join(", ")),
+            };
+            self.part(span.from, span.to, class, &what);
+        }
+        self.y += LANE;
+    }
+
+    fn address(&mut self, address: &Address) {
+        if !self.lane(&address.address.to_string()) {
+            return;
+        }
+        for span in &address.spans {
+            let (class, who) = match &span.owners[..] {
+                [] => ("nobody", "nobody has it".to_owned()),
+                [only] => ("one", format!("{only} has it")),
+                several => ("two", format!("{} have it at once", several.join(" and "))),
+            };
+            self.part(span.from, span.to, class, &who);
+        }
+        self.y += LANE;
+    }
+
+    fn finish(mut self) -> String {
+        let (height, bottom) = (self.y + 46.0, self.y);
+        let mut text = format!(
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {:.0} {height:.0}\" role=\"img\">\n<style>{STYLE}</style>\n\
+             <rect class=\"b\" width=\"100%\" height=\"100%\"/>\n",
+            LEFT + WIDTH + 20.0
+        );
+        let body = std::mem::take(&mut self.svg);
+        for tenth in 0..=10 {
+            let at = Time(self.report.seconds.0 * tenth / 10);
+            let x = self.x(at);
+            let _ = writeln!(
+                self.svg,
+                r#"<line x1="{x:.1}" x2="{x:.1}" y1="{:.1}" y2="{bottom:.1}" class="axis"/>"#,
+                TOP - 6.0
+            );
+            self.text(
+                x - 8.0,
+                bottom + 12.0,
+                "small",
+                &format!("{} s", (at.seconds() * 10.0).round() / 10.0),
+            );
+        }
+        self.svg.push_str(&body);
+        let report = self.report;
+        // Where the last word of each row ends.
+        let mut rows = [0.0_f64; 3];
+        for event in &report.events {
+            let x = self.x(event.at);
+            let is_free = |row: &usize| rows[*row] <= x;
+            let first_to_end = || (0..rows.len()).min_by(|one, other| rows[*one].total_cmp(&rows[*other]));
+            let row = (0..rows.len()).find(is_free).or_else(first_to_end).unwrap_or_default();
+            rows[row] = x + 6.0 + LETTER * event.what.chars().count() as f64;
+            let y = 14.0 + 14.0 * row as f64;
+            let _ = writeln!(
+                self.svg,
+                r#"<line x1="{x:.1}" x2="{x:.1}" y1="{y:.1}" y2="{bottom:.1}" class="event"/>"#
+            );
+            self.text(x + 3.0, y, "small", &event.what);
+        }
+        self.legend(bottom + 30.0);
+        text.push_str(&self.svg);
+        text.push_str("</svg>\n");
+        text
+    }
+
+    fn legend(&mut self, y: f64) {
+        let colours = [
+            ("master", "master, served"),
+            ("backup", "backup"),
+            ("nobody", "nobody serves, fault"),
+            ("two", "two serve at once"),
+            ("off", "off"),
+        ];
+        for (place, (class, what)) in colours.into_iter().enumerate() {
+            let x = LEFT + place as f64 * 150.0;
+            let _ = writeln!(
+                self.svg,
+                r#"<rect x="{x:.1}" y="{:.1}" width="12" height="12" class="{class}"/>"#,
+                y - 4.0
+            );
+            self.text(x + 17.0, y + 6.0, "small", what);
+        }
+        if self.lanes > MOST {
+            let more = self.lanes - MOST;
+            self.text(4.0, y + 6.0, "small", &format!("{more} more lanes"));
+        }
+    }
+}

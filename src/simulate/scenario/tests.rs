@@ -1,0 +1,230 @@
+//! Trials of small clusters, from configurations as operators write them.
+
+use std::fs;
+
+use vrrpd_config::{Request, read};
+
+use super::*;
+
+fn node(name: &str, priority: u8, more: &str) -> Node {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("keepalived.conf");
+    let text = format!(
+        "vrrp_script chk {{\n script /bin/true\n interval 1\n fall 2\n weight -100\n}}\n\
+         vrrp_instance web {{\n interface eth0\n virtual_router_id 51\n priority {priority}\n advert_int 1\n\
+         virtual_ipaddress {{\n 10.0.0.100/24\n }}\n track_script {{\n chk\n }}\n notify /bin/tell\n {more}\n}}\n"
+    );
+    fs::write(&file, text).unwrap();
+    Node { name: name.to_owned(), model: read(&Request::offline(&file)).for_start().unwrap() }
+}
+
+fn pair(more: &str) -> Vec<Node> {
+    vec![node("a", 150, more), node("b", 100, more)]
+}
+
+fn plan(events: &[(Kind, &str)], expectations: &[&str]) -> Plan {
+    Plan {
+        events: events.iter().map(|(kind, words)| (*kind, (*words).to_owned())).collect(),
+        length: Some("40s".to_owned()),
+        expectations: expectations.iter().map(|words| (*words).to_owned()).collect(),
+    }
+}
+
+/// Which expectations are met.
+fn met(events: &[(Kind, &str)], expectations: &[&str]) -> Vec<bool> {
+    let report = try_out(pair(""), &plan(events, expectations)).unwrap();
+    report.expectations.iter().map(|one| one.met).collect()
+}
+
+#[test]
+fn a_pair_fails_over_and_back_and_what_was_expected_is_judged() {
+    let kill = [(Kind::Kill, "a@10s+10s")];
+    let expected = [
+        ("one-owner", true),
+        ("unserved<5s", true),
+        ("unserved<1s", false),
+        ("master=a@9s", true),
+        ("master=b@15s", true),
+        ("web.backup=b@39s", true),
+        ("web.master=b@39s", false),
+    ];
+    assert_eq!(met(&kill, &expected.map(|(words, _)| words)), expected.map(|(_, is_met)| is_met));
+}
+
+#[test]
+fn nodes_that_do_not_hear_each_other_both_serve() {
+    assert_eq!(
+        met(&[(Kind::Cut, "a-b@10s+5s")], &["one-owner", "master=a@14s", "master=b@14s", "backup=b@20s"]),
+        [false, true, true, true]
+    );
+}
+
+#[test]
+fn what_happens_to_a_daemon_is_not_what_happens_to_its_machine() {
+    // The kernel goes on with the address of a daemon that is dead.
+    assert_eq!(met(&[(Kind::Crash, "a@10s")], &["one-owner", "master=b@20s"]), [false, true]);
+    assert_eq!(met(&[(Kind::Stop, "a@10s")], &["one-owner", "unserved<1s"]), [true, true]);
+    assert_eq!(
+        met(&[(Kind::Freeze, "a@10s+10s")], &["unserved<5s", "master=b@15s", "master=a@35s"]),
+        [true; 3]
+    );
+    assert_eq!(
+        met(&[(Kind::Script, "chk=fail@a@10s+10s")], &["one-owner", "master=b@19s", "master=a@35s"]),
+        [true; 3]
+    );
+}
+
+#[test]
+fn the_course_is_told_in_text_json_and_a_picture() {
+    let mut nodes = pair("");
+    nodes[1].name = "<b>".to_owned();
+    let report = try_out(nodes, &plan(&[(Kind::Kill, "a@10s")], &["one-owner"])).unwrap();
+    let text = report.text();
+    for line in [
+        "-- a loses power --",
+        "<b>  web MASTER  no advert of 169.254.0.1 for 3.609 s",
+        "<b>  runs /bin/tell INSTANCE web MASTER 100",
+        "met: one-owner: never two at once",
+    ] {
+        assert!(text.contains(line), "{line}: {text}");
+    }
+    let json: serde_json::Value = serde_json::from_str(&report.json()).unwrap();
+    assert_eq!(json["addresses"][0]["spans"][3]["owners"], serde_json::json!(["<b>"]));
+    let picture = report.picture();
+    assert!(picture.contains("&lt;b&gt;") && !picture.contains("<b>"), "{picture}");
+    assert!(picture.contains(r#"class="nobody""#));
+}
+
+#[test]
+fn what_cannot_happen_or_be_judged_is_refused_in_words() {
+    type Case<'c> = (&'c [(Kind, &'c str)], &'c [&'c str], &'c str);
+    let cases: [Case<'_>; 7] = [
+        (&[(Kind::Kill, "a@50s")], &[], "--kill a@50s: the trial ends after 40.000 s"),
+        (&[(Kind::Script, "ckh=fail@a@5s")], &[], "--script ckh=fail@a@5s: it has no vrrp_script `ckh`"),
+        (&[], &["master=b@50s"], "--expect master=b@50s: the trial ends after 40.000 s"),
+        (&[], &["master=c@5s"], "--expect master=c@5s: no node `c`; there are a, b"),
+        (&[], &["wbe.master=a@5s"], "--expect wbe.master=a@5s: no such instance; did you mean `web`?"),
+        (&[], &["unserved<soon"], "--expect unserved<soon: `soon` is no time; write 5s, 300ms or 1m30s"),
+        (
+            &[],
+            &["peace"],
+            "--expect peace: expected one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME",
+        ),
+    ];
+    for (events, expectations, complaint) in cases {
+        assert_eq!(try_out(pair(""), &plan(events, expectations)).unwrap_err(), complaint);
+    }
+}
+
+#[test]
+fn what_happens_to_a_node_without_power_changes_nothing_and_is_told() {
+    let events = [(Kind::Kill, "a@5s"), (Kind::Freeze, "a@6s+4s")];
+    let text = try_out(pair(""), &plan(&events, &[])).unwrap().text();
+    for line in [
+        "6.000  -- a stands still, which changes nothing: it has no power already --",
+        "10.000  -- a goes on, which",
+    ] {
+        assert!(text.contains(line), "{line}: {text}");
+    }
+}
+
+#[test]
+fn clients_find_the_real_servers_that_answer() {
+    let node = |name: &str, priority: u8| {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("keepalived.conf");
+        let real = |last: u8| {
+            let check = "TCP_CHECK {\n connect_timeout 1\n }";
+            format!("real_server 10.0.1.{last} 80 {{\n retry 0\n delay_loop 2\n {check}\n }}\n")
+        };
+        let text = format!(
+            "vrrp_instance web {{\n interface eth0\n virtual_router_id 51\n priority {priority}\n virtual_ipaddress {{\n \
+             10.0.0.100/24\n }}\n}}\nvirtual_server 10.0.0.100 80 {{\n lb_algo rr\n lb_kind NAT\n protocol TCP\n {}{}}}\n",
+            real(1),
+            real(2)
+        );
+        fs::write(&file, text).unwrap();
+        Node { name: name.to_owned(), model: read(&Request::offline(&file)).for_start().unwrap() }
+    };
+    let nodes = || vec![node("a", 150), node("b", 100)];
+    let events = [
+        (Kind::Server, "10.0.1.1:80=fail@10s+10s"),
+        (Kind::Server, "10.0.1.2:80=fail@b@30s"),
+        (Kind::Kill, "a@30s"),
+    ];
+    let expected = [
+        ("traffic=10.0.1.1:80@9s", true),
+        ("traffic=10.0.1.1:80@15s", false),
+        ("traffic=10.0.1.2:80@15s", true),
+        ("traffic=10.0.1.1:80@25s", true),
+        ("traffic=10.0.1.1:80@31s", false),
+        ("traffic=10.0.1.1:80@39s", true),
+        ("traffic=10.0.1.2:80@39s", false),
+        ("no-server<1s", true),
+    ];
+    let report = try_out(nodes(), &plan(&events, &expected.map(|(words, _)| words))).unwrap();
+    let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
+    assert_eq!(met, expected, "{}", report.text());
+    assert!(report.text().contains("a to 10.0.1.1:80, 10.0.1.2:80 for"), "{}", report.text());
+    let both = [(Kind::Server, "10.0.1.1:80=fail@10s"), (Kind::Server, "10.0.1.2:80=fail@10s")];
+    let report = try_out(nodes(), &plan(&both, &["no-server<5s"])).unwrap();
+    assert!(!report.is_met(), "{}", report.text());
+    let wrong = |event| try_out(nodes(), &plan(&[(Kind::Server, event)], &[])).unwrap_err();
+    let complaint = "--server 10.0.1.1:81=fail@5s: no real server 10.0.1.1:81; did you mean 10.0.1.1:80?";
+    assert_eq!(wrong("10.0.1.1:81=fail@5s"), complaint);
+}
+
+/// Two nodes that watch each other and a router; whoever has lost sight of either is worth less, or nothing.
+fn watchful(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
+    let node = |(place, name): (usize, &str)| {
+        let (own, other) = (place + 1, 2 - place);
+        let router = format!("bfd_instance wan {{\n neighbor_ip 10.0.0.254\n {}\n}}\n", sessions[1]);
+        let text = format!(
+            "bfd_instance peer {{\n neighbor_ip 10.0.0.{other}\n {}\n}}\n{router}vrrp_instance web {{\n interface eth0\n \
+             virtual_router_id 51\n priority {}\n virtual_ipaddress {{\n 10.0.0.100/24\n }}\n track_bfd {{\n {tracked}\n \
+             }}\n}}\nvirtual_server 10.0.0.100 80 {{\n lb_algo rr\n lb_kind NAT\n protocol TCP\n real_server 10.0.1.1 80 \
+             {{\n BFD_CHECK {{\n name wan\n }}\n }}\n}}\n",
+            sessions[0],
+            200 - 50 * own,
+        );
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("keepalived.conf");
+        fs::write(&file, text).unwrap();
+        Node { name: name.to_owned(), model: read(&Request::offline(&file)).for_start().unwrap() }
+    };
+    ["a", "b"].into_iter().enumerate().map(node).collect()
+}
+
+#[test]
+fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
+    let judged = |tracked, events: &[_], expected: &[(&str, bool)]| {
+        let words: Vec<&str> = expected.iter().map(|(words, _)| *words).collect();
+        let report = try_out(watchful(["multiplier 3", ""], tracked), &plan(events, &words)).unwrap();
+        let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
+        assert_eq!(met, expected, "{}", report.text());
+    };
+    // A router that is no node has a path until somebody says otherwise.
+    judged(
+        "wan",
+        &[(Kind::Bfd, "wan=down@a@20s+10s")],
+        &[
+            ("master=a@19s", true),
+            ("fault=a@20.1s", true),
+            ("master=b@25s", true),
+            ("unserved<1s", true),
+            ("master=a@39s", true),
+            ("traffic=10.0.1.1:80@39s", true),
+        ],
+    );
+    // Each is the only one that can serve while the other is gone, and both give up.
+    judged(
+        "peer",
+        &[(Kind::Kill, "b@20s+10s")],
+        &[("master=a@19s", true), ("fault=a@20.1s", true), ("fault=a@30s", true), ("master=a@39s", true)],
+    );
+    judged(
+        "peer weight 100",
+        &[(Kind::Cut, "a-b@20s+5s"), (Kind::Bfd, "wan=down@b@1s")],
+        &[("master=a@19s", true), ("master=b@24s", true), ("one-owner", false), ("backup=b@39s", true)],
+    );
+}

@@ -1,0 +1,79 @@
+//! The course of a trial as lines: what was done, what the nodes did, who had which address.
+
+use std::fmt::Write;
+
+use vrrpd_model::text::visible;
+
+use super::report::{Address, Report, VirtualServer};
+use super::time::Time;
+
+/// Lines of the course; of more there is a picture, and JSON.
+const MOST: usize = 1_000;
+
+/// Real servers that are named; of more only the number is told.
+const NAMED: usize = 8;
+
+/// The whole report.
+pub(super) fn text(report: &Report) -> String {
+    // The events of a moment stand before what they cause.
+    let mut lines: Vec<(Time, u8, String)> = Vec::new();
+    lines.extend(report.events.iter().map(|event| (event.at, 0, format!("-- {} --", visible(&event.what)))));
+    let width = report.nodes.iter().map(String::len).max().unwrap_or_default();
+    for change in &report.changes {
+        let (node, instance, state) =
+            (visible(&change.node), visible(&change.instance), change.state.to_uppercase());
+        let line = format!("{node:width$}  {instance} {state}  {}", visible(&change.reason));
+        lines.push((change.at, 1, line.trim_end().to_owned()));
+    }
+    for hook in &report.hooks {
+        let command = hook.command.join(" ");
+        lines.push((hook.at, 1, format!("{:width$}  runs {}", visible(&hook.node), visible(&command))));
+    }
+    lines.sort_by_key(|(at, kind, _)| (*at, *kind));
+    let mut text = String::new();
+    for (at, _, line) in lines.iter().take(MOST) {
+        let _ = writeln!(text, "{:>10.3}  {line}", at.seconds());
+    }
+    let left_out = report.left_out + lines.len().saturating_sub(MOST);
+    if left_out > 0 {
+        let _ = writeln!(text, "            ... and {left_out} more");
+    }
+    text.push('\n');
+    report.addresses.iter().for_each(|address| owners(&mut text, address));
+    report.virtual_servers.iter().for_each(|server| traffic(&mut text, server));
+    for one in &report.expectations {
+        let word = if one.met { "met" } else { "NOT MET" };
+        let _ = writeln!(text, "{word}: {}: {}", visible(&one.expected), visible(&one.found));
+    }
+    text
+}
+
+fn owners(text: &mut String, address: &Address) {
+    let _ = writeln!(text, "{} ({})", address.address, visible(&address.instance));
+    for span in address.spans.iter().take(MOST) {
+        let who = match &span.owners[..] {
+            [] => "nobody".to_owned(),
+            [only] => visible(only).into_owned(),
+            several => format!("{} AT ONCE", visible(&several.join(" and "))),
+        };
+        let _ = writeln!(text, "{:>10.3}  {who} for {}", span.from.seconds(), span.length());
+    }
+}
+
+fn traffic(text: &mut String, server: &VirtualServer) {
+    let _ = writeln!(text, "{}", visible(&server.name));
+    for span in server.spans.iter().take(MOST) {
+        let (count, length) = (span.real_servers.len(), Time(span.to.0.saturating_sub(span.from.0)));
+        let servers = match count {
+            0 => "no real server".to_owned(),
+            _ if count > NAMED => format!("{count} real servers"),
+            _ => span.real_servers.join(", "),
+        };
+        let who = if span.directors.is_empty() {
+            "nobody".to_owned()
+        } else {
+            format!("{} to {servers}", visible(&span.directors.join(" and ")))
+        };
+        let _ = writeln!(text, "{:>10.3}  {who} for {length}", span.from.seconds());
+    }
+}

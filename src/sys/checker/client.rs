@@ -1,0 +1,40 @@
+//! What `SSL_GET` shows to servers (`SSL`): read when the first of them needs it, and kept for the others.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::TlsClient;
+
+use super::fault::Fault;
+use super::libraries::TlsContext;
+
+/// Our side of TLS.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Client(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    files: TlsClient,
+    /// Files that cannot be read are tried again.
+    context: Mutex<Option<Arc<TlsContext>>>,
+}
+
+impl Client {
+    pub(super) fn new(files: TlsClient) -> Self {
+        Self(Arc::new(Shared { files, context: Mutex::default() }))
+    }
+
+    /// Nobody else waits for a file server.
+    pub(super) async fn context(&self) -> Result<Arc<TlsContext>, Fault> {
+        let shared = self.0.clone();
+        if let Some(context) = &*shared.context.lock().unwrap_or_else(PoisonError::into_inner) {
+            return Ok(context.clone());
+        }
+        let read = move || {
+            let context = Arc::new(TlsContext::new(&shared.files).map_err(Fault::Host)?);
+            *shared.context.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.clone());
+            Ok(context)
+        };
+        blocking::try_spawn(read).map_err(|error| Fault::not_started(&error))?.await
+    }
+}

@@ -1,0 +1,93 @@
+//! `DNS_CHECK`: a question that is answered without an error (RFC 1035).
+
+use std::hash::{BuildHasher, Hasher, RandomState};
+
+use socket2::{Protocol, Type};
+use vrrpd_model::config::virtual_server::DnsType;
+use vrrpd_model::units::any_bytes::bytes_of;
+use vrrpd_proto::balancer::Target;
+
+use super::datagram::{ask, socket};
+use super::deadline::Deadline;
+use super::fault::Fault;
+
+/// Bytes of a header.
+const HEADER: usize = 12;
+/// Bytes of a label, and of a name with their lengths.
+const LONGEST: (usize, usize) = (63, 255);
+/// Recursion is desired.
+const RECURSE: u8 = 0x01;
+/// In the first byte of flags: this is an answer.
+const ANSWER: u8 = 0x80;
+/// Class IN.
+const INTERNET: u16 = 1;
+
+pub(super) async fn look(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), Fault> {
+    let deadline = Deadline::after(target.timeout);
+    let id = RandomState::new().build_hasher().finish() as u16;
+    let question = question(id, kind, name.unwrap_or_default())?;
+    let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
+    let answered = ask(&socket, &question, deadline, |answer| judge(id, answer)).await;
+    answered.unwrap_or_else(|| Err(deadline.passed_without("answer")))
+}
+
+fn question(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
+    let mut question = id.to_be_bytes().to_vec();
+    // One question, nothing else.
+    question.extend([RECURSE, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+    let bytes = bytes_of(name);
+    let labels = bytes.strip_suffix(b".").unwrap_or(&bytes);
+    if !labels.is_empty() {
+        for label in labels.split(|byte| *byte == b'.') {
+            let length = u8::try_from(label.len())
+                .ok()
+                .filter(|length| (1..=LONGEST.0).contains(&usize::from(*length)));
+            question.push(length.ok_or_else(|| Fault::Host(format!("`{name}` is no name")))?);
+            question.extend(label);
+        }
+    }
+    question.push(0);
+    if question.len() - HEADER > LONGEST.1 {
+        return Err(Fault::Host(format!("`{name}` is too long")));
+    }
+    question.extend(number_of(kind).to_be_bytes());
+    question.extend(INTERNET.to_be_bytes());
+    Ok(question)
+}
+
+/// `None` when it answers another question.
+fn judge(id: u16, answer: &[u8]) -> Option<Result<(), Fault>> {
+    let (header, _) = answer.split_first_chunk::<HEADER>()?;
+    let [high, low, flags, code, ..] = *header;
+    if u16::from_be_bytes([high, low]) != id || flags & ANSWER == 0 {
+        return None;
+    }
+    let error = match code & 0x0f {
+        0 => return Some(Ok(())),
+        1 => "FORMERR",
+        2 => "SERVFAIL",
+        3 => "NXDOMAIN",
+        4 => "NOTIMP",
+        5 => "REFUSED",
+        other => return Some(Err(Fault::Server(format!("answered with error {other}")))),
+    };
+    Some(Err(Fault::Server(format!("answered with {error}"))))
+}
+
+fn number_of(kind: DnsType) -> u16 {
+    match kind {
+        DnsType::A => 1,
+        DnsType::Ns => 2,
+        DnsType::Cname => 5,
+        DnsType::Soa => 6,
+        DnsType::Mx => 15,
+        DnsType::Txt => 16,
+        DnsType::Aaaa => 28,
+        DnsType::Rrsig => 46,
+        DnsType::Dnskey => 48,
+    }
+}
+
+#[cfg(test)]
+#[path = "dns_tests.rs"]
+mod tests;

@@ -1,0 +1,86 @@
+//! Questions and answers, byte for byte, and over sockets.
+
+use socket2::Type;
+use tokio::net::UdpSocket;
+use vrrpd_proto::balancer::ProbeKind;
+
+use super::*;
+use crate::checker::lab::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
+
+#[test]
+fn a_question_has_the_name_and_the_type() {
+    let header = b"\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00";
+    let cases: [(&str, DnsType, &[u8]); 4] = [
+        ("", DnsType::Soa, b"\0\0\x06\0\x01"),
+        (".", DnsType::Ns, b"\0\0\x02\0\x01"),
+        ("www.example.com", DnsType::A, b"\x03www\x07example\x03com\0\0\x01\0\x01"),
+        ("example.com.", DnsType::Dnskey, b"\x07example\x03com\0\0\x30\0\x01"),
+    ];
+    for (name, kind, want) in cases {
+        assert_eq!(question(0x1234, kind, name).unwrap(), [header, want].concat(), "{name}");
+    }
+    for wrong in ["a..b", &"x".repeat(64), &"abc.".repeat(64)] {
+        assert!(matches!(question(1, DnsType::A, wrong), Err(Fault::Host(_))), "{wrong}");
+    }
+}
+
+#[test]
+fn only_an_answer_to_the_question_counts() {
+    type Verdict = Option<Result<(), Fault>>;
+    let cases: [(&[u8], Verdict); 7] = [
+        (b"\x12\x34\x81\x80\0\x01\0\0\0\0\0\0", Some(Ok(()))),
+        (b"\x12\x34\x81\x82\0\x01\0\0\0\0\0\0", Some(Err(Fault::server("answered with SERVFAIL")))),
+        (b"\x12\x34\x81\x8b\0\x01\0\0\0\0\0\0", Some(Err(Fault::server("answered with error 11")))),
+        (b"\x12\x35\x81\x80\0\x01\0\0\0\0\0\0", None),
+        (b"\x12\x34\x01\x00\0\x01\0\0\0\0\0\0", None),
+        (b"\x12\x34\x81\x80", None),
+        (b"", None),
+    ];
+    for (answer, want) in cases {
+        assert_eq!(judge(0x1234, answer), want, "{answer:02x?}");
+    }
+}
+
+#[tokio::test]
+async fn servers_answer_late_wrongly_or_not_at_all() {
+    let kind = || ProbeKind::Dns { kind: DnsType::Soa, name: None };
+    for (strange, error, want) in
+        [(false, 0, PASSED), (true, 0, PASSED), (false, 5, failed("answered with REFUSED"))]
+    {
+        let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let there = target(server.local_addr().unwrap());
+        let answer = async {
+            let mut packet = [0; 512];
+            let (length, from) = server.recv_from(&mut packet).await.unwrap();
+            if strange {
+                server.send_to(b"garbage", from).await.unwrap();
+                server.send_to(&packet[..length], from).await.unwrap();
+            }
+            packet[2] |= ANSWER;
+            packet[3] |= error;
+            server.send_to(&packet[..length], from).await.unwrap();
+        };
+        assert_eq!(tokio::join!(look_at(&there, kind()), answer).0, want);
+    }
+    let (mut silent, socket) = deaf(Type::DGRAM);
+    silent.timeout = SHORT;
+    assert_eq!(look_at(&silent, kind()).await, failed("no answer in 1 s"));
+    refuse(&socket);
+    assert_eq!(look_at(&silent, kind()).await, failed("connection refused"));
+}
+
+#[tokio::test]
+async fn a_flood_of_other_answers_is_none_in_time() {
+    let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let mut there = target(server.local_addr().unwrap());
+    there.timeout = SHORT;
+    let flood = async {
+        let (_, from) = server.recv_from(&mut [0; 512]).await.unwrap();
+        while server.send_to(b"\0\0\x81\x80\0\0\0\0\0\0\0\0", from).await.is_ok() {}
+        // Nobody listens any more.
+    };
+    let kind = ProbeKind::Dns { kind: DnsType::Soa, name: None };
+    let found =
+        tokio::select! { found = look_at(&there, kind) => found, () = flood => failed("the flood ended") };
+    assert_eq!(found, failed("no answer in 1 s"));
+}

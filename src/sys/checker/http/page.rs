@@ -1,0 +1,82 @@
+//! Checks the final response against `digest` and `regex` while its body is being received.
+
+use std::time::Duration;
+
+use vrrpd_model::config::virtual_server::Url;
+
+use super::body::Body;
+use super::digest::{Digest, KeepalivedDigest};
+use super::head::Framing;
+use super::pattern::Matcher;
+use crate::checker::fault::Fault;
+
+/// A response whose status has been accepted.
+#[derive(Debug)]
+pub(super) struct Page<'u> {
+    url: &'u Url,
+    body: Body,
+    digests: Option<(Digest, KeepalivedDigest)>,
+    matcher: Option<Matcher<'u>>,
+}
+
+impl<'u> Page<'u> {
+    /// `head` is the header section, and `has_body` is whether body bytes arrived in the same read as its end.
+    /// `timeout` limits each regex search.
+    pub(super) fn new(
+        url: &'u Url,
+        head: &[u8],
+        framing: Framing,
+        has_body: bool,
+        timeout: Duration,
+    ) -> Self {
+        let digests = url.digest.is_some().then(|| {
+            let mut keepalived = KeepalivedDigest::Head(Vec::new());
+            keepalived.update(head);
+            (Digest::new(framing), keepalived)
+        });
+        let matcher = Matcher::new(url, head, framing, has_body, timeout);
+        Self { url, body: Body::new(framing), digests, matcher }
+    }
+
+    /// Whether the body has reached the end that its header declares.
+    pub(super) fn is_complete(&self) -> bool {
+        self.body.is_complete()
+    }
+
+    /// Whether more data would not change [`Self::digest`].
+    pub(super) fn is_digest_complete(&self) -> bool {
+        self.digests.as_ref().is_some_and(|(digest, _)| digest.is_complete())
+    }
+
+    /// The MD5 of the body so far, if the URL has a `digest`.
+    pub(super) fn digest(&self) -> Option<String> {
+        self.digests.as_ref().map(|(digest, _)| digest.hex())
+    }
+
+    /// Takes the next bytes after the header.
+    pub(super) async fn update(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+        let content = self.body.decode(bytes);
+        if let Some((digest, keepalived)) = &mut self.digests {
+            digest.update(bytes);
+            keepalived.update(bytes);
+        }
+        match &mut self.matcher {
+            Some(matcher) => matcher.update(bytes, &content).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The result if the response ends here. As in keepalived, a body may be shorter than its header declares.
+    pub(super) async fn judge(&mut self) -> Result<(), Fault> {
+        if let (Some((digest, keepalived)), Some(expected)) = (&self.digests, &self.url.digest) {
+            let (found, length) = (digest.hex(), digest.length());
+            if !found.eq_ignore_ascii_case(expected) && !keepalived.matches(expected) {
+                return Err(Fault::Server(format!("MD5 {found} of {length} bytes, expected {expected}")));
+            }
+        }
+        match &mut self.matcher {
+            Some(matcher) => matcher.judge().await,
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! `regex`: a pattern that a response must, or must not, contain.
+
+use std::time::{Duration, Instant};
+
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::virtual_server::Url;
+use vrrpd_model::units::any_bytes::bytes_of;
+
+use super::head::Framing;
+use crate::checker::fault::Fault;
+use crate::checker::libraries::{NoResult, Search, are_patterns_known};
+
+/// Bytes that are buffered for one search. A longer response is searched in overlapping windows.
+const WINDOW: usize = 1024 * 1024;
+/// Bytes that consecutive windows share, so that a match up to this length is always found. keepalived's limit is 4 KiB.
+const OVERLAP: usize = 64 * 1024;
+
+/// KiB that a search may take unless `regex_stack` allows more.
+const MEMORY: u32 = 64 * 1024;
+
+/// `regex_options` with their bits of PCRE2.
+const OPTIONS: [(&str, u32); 24] = [
+    ("allow_empty_class", 0x1),
+    ("alt_bsux", 0x2),
+    ("auto_callout", 0x4),
+    ("caseless", 0x8),
+    ("dollar_endonly", 0x10),
+    ("dotall", 0x20),
+    ("dupnames", 0x40),
+    ("extended", 0x80),
+    ("firstline", 0x100),
+    ("match_unset_backref", 0x200),
+    ("multiline", 0x400),
+    ("never_ucp", 0x800),
+    ("never_utf", 0x1000),
+    ("no_auto_capture", 0x2000),
+    ("no_auto_possess", 0x4000),
+    ("no_dotstar_anchor", 0x8000),
+    ("no_start_optimize", 0x1_0000),
+    ("ucp", 0x2_0000),
+    ("ungreedy", 0x4_0000),
+    ("utf", UTF),
+    ("never_backslash_c", 0x10_0000),
+    ("alt_circumflex", 0x20_0000),
+    ("alt_verbnames", 0x40_0000),
+    ("use_offset_limit", 0x80_0000),
+];
+const UTF: u32 = 0x8_0000;
+/// What is no UTF-8 is never found, but what stands around it is.
+const MATCH_INVALID_UTF: u32 = 0x400_0000;
+
+/// Searches one response.
+///
+/// keepalived searches the undecoded body. It includes the header, also for `^` and the offsets, only if the first read of
+/// the body contains the end of the header. To pass every server that passes there, a required pattern may match with or
+/// without the header, and a forbidden pattern is searched in the header only where keepalived searches it.
+#[derive(Debug)]
+pub(super) struct Matcher<'u> {
+    url: &'u Url,
+    timeout: Duration,
+    subjects: Vec<Subject>,
+    found: bool,
+}
+
+/// One form of the response that is searched.
+#[derive(Debug)]
+struct Subject {
+    /// Whether the body is appended without its framing.
+    decoded: bool,
+    /// The current window.
+    text: Vec<u8>,
+    /// Bytes that have been dropped before the window.
+    offset: usize,
+}
+
+impl<'u> Matcher<'u> {
+    /// `None` if the URL has no `regex`. `has_body` is whether body bytes arrived together with the end of `head`.
+    pub(super) fn new(
+        url: &'u Url,
+        head: &[u8],
+        framing: Framing,
+        has_body: bool,
+        timeout: Duration,
+    ) -> Option<Self> {
+        url.regex.as_ref()?;
+        let subject = |prefix: &[u8], decoded| Subject { decoded, text: prefix.to_vec(), offset: 0 };
+        let subjects = if url.regex_no_match {
+            vec![subject(if has_body { head } else { &[] }, framing == Framing::Chunked)]
+        } else {
+            vec![subject(&[], true), subject(head, false), subject(&[], false)]
+        };
+        Some(Self { url, timeout, subjects, found: false })
+    }
+
+    /// Takes the next body bytes, as received and without their framing.
+    pub(super) async fn update(&mut self, raw: &[u8], content: &[u8]) -> Result<(), Fault> {
+        for subject in &mut self.subjects {
+            if self.found {
+                break;
+            }
+            subject.text.extend(if subject.decoded { content } else { raw });
+            if subject.text.len() >= WINDOW {
+                let searched = subject.text.len() - OVERLAP;
+                self.found = subject.search(self.url, searched, self.timeout).await?;
+                subject.text.drain(..searched);
+                subject.offset = subject.offset.saturating_add(searched);
+            }
+        }
+        Ok(())
+    }
+
+    /// The result if the response ends here.
+    pub(super) async fn judge(&mut self) -> Result<(), Fault> {
+        for subject in &self.subjects {
+            self.found = self.found || subject.search(self.url, usize::MAX, self.timeout).await?;
+        }
+        match (self.found, self.url.regex_no_match) {
+            (true, false) | (false, true) => Ok(()),
+            (true, true) => Err(Fault::server("the page has what the regex forbids")),
+            (false, false) => Err(Fault::server("the page has no match of the regex")),
+        }
+    }
+}
+
+impl Subject {
+    /// Whether a match starts in the window at `last` or before. Runs on another thread, because a pattern can be slow.
+    async fn search(&self, url: &Url, last: usize, timeout: Duration) -> Result<bool, Fault> {
+        let size = |offset: u32| usize::try_from(offset).unwrap_or(usize::MAX);
+        let max_offset = url.regex_max_offset.map_or(usize::MAX, size);
+        let Some(max_offset) = max_offset.checked_sub(self.offset) else { return Ok(false) };
+        // The previous window covered a match at the first byte. Starting after it also keeps `^` from matching there.
+        let start = usize::from(self.offset > 0);
+        let search = Search {
+            pattern: bytes_of(url.regex.as_deref().unwrap_or_default()).into_owned(),
+            options: options(&url.regex_options)?,
+            text: self.text.clone(),
+            first: size(url.regex_min_offset).saturating_sub(self.offset).max(start),
+            last: Some(last.min(max_offset)).filter(|last| *last < self.text.len()),
+            // `regex_stack` is sized for keepalived's JIT matcher, which needs less memory.
+            kibibytes: url.regex_stack.map_or(0, |(_, most)| most / 1024).max(MEMORY),
+            until: Instant::now() + timeout,
+        };
+        let search = blocking::try_spawn(move || search.run()).map_err(|error| Fault::not_started(&error))?;
+        search.await.map_err(|error| match error {
+            NoResult::Text(why) => Fault::Server(format!("the page cannot be searched: {why}")),
+            NoResult::Pattern(why) => Fault::Host(why),
+        })
+    }
+}
+
+/// Why nothing can ever be found by the `regex` of this page; `None` also where no PCRE2 can say so.
+pub fn fault_of_pattern(url: &Url) -> Option<String> {
+    let pattern = url.regex.as_deref().filter(|_| are_patterns_known())?;
+    let options = match options(&url.regex_options) {
+        Ok(options) => options,
+        Err(Fault::Host(why) | Fault::Server(why) | Fault::NoSource(why)) => return Some(why),
+    };
+    let (text, first, last, kibibytes) = (Vec::new(), 0, None, MEMORY);
+    let until = Instant::now() + Duration::from_secs(1);
+    let search =
+        Search { pattern: bytes_of(pattern).into_owned(), options, text, first, last, kibibytes, until };
+    match search.run() {
+        Err(NoResult::Pattern(why)) => Some(why),
+        Ok(_) | Err(NoResult::Text(_)) => None,
+    }
+}
+
+fn options(names: &[String]) -> Result<u32, Fault> {
+    let mut bits = 0;
+    for name in names {
+        let known = OPTIONS.iter().find(|(known, _)| known == name);
+        bits |= known.ok_or_else(|| Fault::Host(format!("`{name}` is no option of a regex")))?.1;
+    }
+    Ok(if bits & UTF == 0 { bits } else { bits | MATCH_INVALID_UTF })
+}

@@ -1,0 +1,507 @@
+//! OpenSSL and PCRE2, loaded when the first check needs them: no build needs their headers, and who has no such check needs
+//! no such library. The one file of this room with `unsafe`.
+
+#![allow(unsafe_code)]
+
+use std::ffi::{CStr, CString, c_char, c_int, c_long, c_void};
+use std::mem::transmute;
+use std::ptr::{NonNull, null_mut};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use tracing::error;
+use vrrpd_model::config::TlsClient;
+use vrrpd_model::units::any_bytes::bytes_of;
+
+type Pointer = *mut c_void;
+/// Called between the steps of a search; what is not 0 ends it.
+type Callout = unsafe extern "C" fn(Pointer, Pointer) -> c_int;
+
+/// A library as a table of its functions. The name of the file says which version has them, with these types. `$keyword` is
+/// what nobody can check without it.
+macro_rules! library {
+    ($library:ident, $file:literal, $package:literal, $keyword:literal, { $($name:ident($($argument:ty),*) -> $result:ty;)* }) => {
+        #[allow(non_snake_case)]
+        #[derive(Debug)]
+        struct $library {
+            $($name: unsafe extern "C" fn($($argument),*) -> $result,)*
+        }
+
+        #[allow(non_snake_case)]
+        impl $library {
+            /// All of its functions, or what to install. The log hears once what follows for all who need it.
+            fn loaded() -> Result<&'static Self, String> {
+                static LOADED: OnceLock<$library> = OnceLock::new();
+                static TOLD: AtomicBool = AtomicBool::new(false);
+                if let Some(loaded) = LOADED.get() {
+                    return Ok(loaded);
+                }
+                let missing = || {
+                    let why = concat!("cannot load ", $file, " (Debian: ", $package, ")");
+                    if !TOLD.swap(true, Ordering::Relaxed) {
+                        error!("{}: {why}; {}", $keyword, UNJUDGED);
+                    }
+                    why.to_owned()
+                };
+                $(let $name = function($file, stringify!($name)).ok_or_else(missing)?;)*
+                // SAFETY: these are the types that the manuals of this version of the library give.
+                let found = unsafe {
+                    Self {$(
+                        $name: transmute::<Pointer, unsafe extern "C" fn($($argument),*) -> $result>($name.as_ptr()),
+                    )*}
+                };
+                Ok(LOADED.get_or_init(|| found))
+            }
+        }
+    };
+}
+
+/// What a missing library means for real servers. They are not to blame: all of them would be down at once.
+const UNJUDGED: &str =
+    "until it is installed real servers are not judged by this, and stay in the table or out of it";
+
+library!(OpenSsl, "libssl.so.3", "libssl3 or libssl3t64", "SSL_GET", {
+    TLS_client_method() -> Pointer;
+    SSL_CTX_new(Pointer) -> Pointer;
+    SSL_CTX_free(Pointer) -> ();
+    SSL_CTX_ctrl(Pointer, c_int, c_long, Pointer) -> c_long;
+    SSL_CTX_set_options(Pointer, u64) -> u64;
+    SSL_CTX_set_cipher_list(Pointer, *const c_char) -> c_int;
+    SSL_CTX_set_verify(Pointer, c_int, Pointer) -> ();
+    SSL_CTX_set_default_verify_paths(Pointer) -> c_int;
+    SSL_CTX_set_default_passwd_cb_userdata(Pointer, *const c_char) -> ();
+    SSL_CTX_load_verify_locations(Pointer, *const c_char, *const c_char) -> c_int;
+    SSL_CTX_use_certificate_chain_file(Pointer, *const c_char) -> c_int;
+    SSL_CTX_use_PrivateKey_file(Pointer, *const c_char, c_int) -> c_int;
+    SSL_new(Pointer) -> Pointer;
+    SSL_free(Pointer) -> ();
+    SSL_ctrl(Pointer, c_int, c_long, *const c_char) -> c_long;
+    SSL_set_connect_state(Pointer) -> ();
+    SSL_set_bio(Pointer, Pointer, Pointer) -> ();
+    SSL_do_handshake(Pointer) -> c_int;
+    SSL_read(Pointer, *mut u8, c_int) -> c_int;
+    SSL_write(Pointer, *const u8, c_int) -> c_int;
+    SSL_shutdown(Pointer) -> c_int;
+    SSL_get_error(Pointer, c_int) -> c_int;
+    SSL_get0_param(Pointer) -> Pointer;
+    SSL_get_verify_result(Pointer) -> c_long;
+    X509_VERIFY_PARAM_set1_ip_asc(Pointer, *const c_char) -> c_int;
+    X509_VERIFY_PARAM_set1_host(Pointer, *const c_char, usize) -> c_int;
+    X509_verify_cert_error_string(c_long) -> *const c_char;
+    BIO_s_mem() -> Pointer;
+    BIO_new(Pointer) -> Pointer;
+    BIO_free(Pointer) -> c_int;
+    BIO_read(Pointer, *mut u8, c_int) -> c_int;
+    BIO_write(Pointer, *const u8, c_int) -> c_int;
+    ERR_clear_error() -> ();
+    ERR_get_error() -> std::ffi::c_ulong;
+    ERR_reason_error_string(std::ffi::c_ulong) -> *const c_char;
+});
+
+library!(Pcre2, "libpcre2-8.so.0", "libpcre2-8-0", "regex", {
+    pcre2_compile_8(*const u8, usize, u32, *mut c_int, *mut usize, Pointer) -> Pointer;
+    pcre2_code_free_8(Pointer) -> ();
+    pcre2_match_data_create_from_pattern_8(Pointer, Pointer) -> Pointer;
+    pcre2_match_data_free_8(Pointer) -> ();
+    pcre2_match_context_create_8(Pointer) -> Pointer;
+    pcre2_match_context_free_8(Pointer) -> ();
+    pcre2_set_heap_limit_8(Pointer, u32) -> c_int;
+    pcre2_set_offset_limit_8(Pointer, usize) -> c_int;
+    pcre2_set_callout_8(Pointer, Callout, Pointer) -> c_int;
+    pcre2_match_8(Pointer, *const u8, usize, usize, u32, Pointer, Pointer) -> c_int;
+    pcre2_get_error_message_8(c_int, *mut u8, usize) -> c_int;
+});
+
+/// Where a function is; the library stays loaded for ever.
+fn function(file: &str, name: &str) -> Option<NonNull<c_void>> {
+    let (file, name) = (CString::new(file).ok()?, CString::new(name).ok()?);
+    // SAFETY: both are strings that end, and neither library does anything when it is loaded but prepare itself.
+    NonNull::new(unsafe {
+        let library = libc::dlopen(file.as_ptr(), libc::RTLD_NOW | libc::RTLD_LOCAL);
+        if library.is_null() { null_mut() } else { libc::dlsym(library, name.as_ptr()) }
+    })
+}
+
+/// What all TLS connections have in common.
+#[derive(Debug)]
+pub(super) struct TlsContext {
+    library: &'static OpenSsl,
+    context: Pointer,
+}
+
+// SAFETY: OpenSSL counts who uses a context, and lets several threads make sessions of it; it is not changed any more.
+unsafe impl Send for TlsContext {}
+// SAFETY: the same.
+unsafe impl Sync for TlsContext {}
+
+impl TlsContext {
+    const SET_MIN_PROTO_VERSION: c_int = 123;
+    const LEGACY_SERVER_CONNECT: u64 = 1 << 2;
+    const PEM: c_int = 1;
+    /// Servers of any age are asked whether they live, and told no secrets.
+    const CIPHERS: &CStr = c"DEFAULT:@SECLEVEL=0";
+
+    /// For connections that trust every server, as those of keepalived do. Reads the files, which may take its time. What is
+    /// wrong with them is told with their names.
+    pub(super) fn new(client: &TlsClient) -> Result<Self, String> {
+        let made = Self::begin()?;
+        let Self { library, context } = made;
+        // SAFETY: the context is whole.
+        unsafe {
+            (library.SSL_CTX_ctrl)(context, Self::SET_MIN_PROTO_VERSION, 0, null_mut());
+            (library.SSL_CTX_set_options)(context, Self::LEGACY_SERVER_CONNECT);
+            (library.SSL_CTX_set_cipher_list)(context, Self::CIPHERS.as_ptr());
+        }
+        made.load(client)?;
+        Ok(made)
+    }
+
+    /// For connections to servers that have to prove who they are: by `ca`, or by whom this host trusts.
+    pub(super) fn verifying(client: &TlsClient) -> Result<Self, String> {
+        const TLS_1_2: c_long = 0x303;
+        const VERIFY_PEER: c_int = 1;
+        let made = Self::begin()?;
+        let Self { library, context } = made;
+        // SAFETY: the context is whole, and needs no function of ours to judge a certificate.
+        unsafe {
+            (library.SSL_CTX_ctrl)(context, Self::SET_MIN_PROTO_VERSION, TLS_1_2, null_mut());
+            (library.SSL_CTX_set_verify)(context, VERIFY_PEER, null_mut());
+            if client.ca.is_none() {
+                (library.SSL_CTX_set_default_verify_paths)(context);
+            }
+        }
+        made.load(client)?;
+        Ok(made)
+    }
+
+    fn begin() -> Result<Self, String> {
+        let library = OpenSsl::loaded()?;
+        // SAFETY: the context comes from the library and is looked at before it is used.
+        let context = unsafe { (library.SSL_CTX_new)((library.TLS_client_method)()) };
+        if context.is_null() {
+            return Err("OpenSSL cannot begin".to_owned());
+        }
+        Ok(Self { library, context })
+    }
+
+    fn load(&self, client: &TlsClient) -> Result<(), String> {
+        let Self { library, context } = *self;
+        let password = CString::new(&*bytes_of(client.password.as_deref().unwrap_or_default()));
+        let password = password.map_err(|error| error.to_string())?;
+        // SAFETY: every string ends, and lives until the library has done with it. Without a password it would ask the
+        // terminal for one.
+        unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, password.as_ptr()) };
+        let step = |what: &str, path: &Option<String>, load: &dyn Fn(*const c_char) -> c_int| {
+            let Some(path) = path else { return Ok(()) };
+            let name = CString::new(&*bytes_of(path)).map_err(|error| error.to_string())?;
+            // SAFETY: an error belongs to the thread, which does nothing else in between.
+            unsafe { (library.ERR_clear_error)() };
+            if load(name.as_ptr()) == 1 {
+                Ok(())
+            } else {
+                Err(format!("{what} {path}: {}", last_error(library)))
+            }
+        };
+        // SAFETY: as above.
+        let loaded = unsafe {
+            step("cannot load the ca", &client.ca, &|name| {
+                (library.SSL_CTX_load_verify_locations)(context, name, null_mut())
+            })
+            .and_then(|()| {
+                step("cannot load the certificate", &client.certificate, &|name| {
+                    (library.SSL_CTX_use_certificate_chain_file)(context, name)
+                })
+            })
+            .and_then(|()| {
+                step("cannot load the key", &client.key, &|name| {
+                    (library.SSL_CTX_use_PrivateKey_file)(context, name, Self::PEM)
+                })
+            })
+        };
+        // SAFETY: the password does not live on.
+        unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, null_mut()) };
+        loaded
+    }
+}
+
+impl Drop for TlsContext {
+    fn drop(&mut self) {
+        // SAFETY: sessions have their own share of it.
+        unsafe { (self.library.SSL_CTX_free)(self.context) };
+    }
+}
+
+/// The words for what went wrong in this thread.
+fn last_error(library: &OpenSsl) -> String {
+    // SAFETY: the words are there for ever.
+    unsafe {
+        let words = (library.ERR_reason_error_string)((library.ERR_get_error)());
+        let known = !words.is_null();
+        if known { CStr::from_ptr(words).to_string_lossy().into_owned() } else { "error".to_owned() }
+    }
+}
+
+/// The client's side of a TLS connection without the connection.
+#[derive(Debug)]
+pub(super) struct TlsSession {
+    library: &'static OpenSsl,
+    ssl: Pointer,
+    /// What the server sent, and what it is to get; both belong to `ssl`.
+    received: Pointer,
+    outgoing: Pointer,
+}
+
+// SAFETY: OpenSSL lets any thread use a session, one at a time, and nothing here works through a shared reference.
+unsafe impl Send for TlsSession {}
+
+/// What comes of an attempt to go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    /// Done, with so many bytes if it is about bytes.
+    Done(usize),
+    /// More of the server is needed.
+    Wait,
+    /// The server has announced the end.
+    End,
+}
+
+impl TlsSession {
+    const SET_TLSEXT_HOSTNAME: c_int = 55;
+    const WANT_READ: c_int = 2;
+    const ZERO_RETURN: c_int = 6;
+
+    /// Tells the server this name, if any.
+    pub(super) fn new(context: &TlsContext, name: Option<&CStr>) -> Result<Self, String> {
+        let library = context.library;
+        // SAFETY: every pointer comes from the library itself and is looked at before it is used. The session has its share of
+        // the context, and takes both buffers over.
+        unsafe {
+            let ssl = (library.SSL_new)(context.context);
+            let [received, outgoing] = [(); 2].map(|()| (library.BIO_new)((library.BIO_s_mem)()));
+            if [ssl, received, outgoing].contains(&null_mut()) {
+                (library.SSL_free)(ssl);
+                (library.BIO_free)(received);
+                (library.BIO_free)(outgoing);
+                return Err("OpenSSL cannot begin".to_owned());
+            }
+            (library.SSL_set_bio)(ssl, received, outgoing);
+            (library.SSL_set_connect_state)(ssl);
+            if let Some(name) = name {
+                (library.SSL_ctrl)(ssl, Self::SET_TLSEXT_HOSTNAME, 0, name.as_ptr());
+            }
+            Ok(Self { library, ssl, received, outgoing })
+        }
+    }
+
+    /// The server has to show a certificate for this address; whether it is one.
+    pub(super) fn expect(&self, address: &CStr) -> bool {
+        let Self { library, ssl, .. } = *self;
+        // SAFETY: the session is whole, and copies the text.
+        unsafe {
+            (library.X509_VERIFY_PARAM_set1_ip_asc)((library.SSL_get0_param)(ssl), address.as_ptr()) == 1
+        }
+    }
+
+    /// Requires a certificate for this host name. Returns whether OpenSSL accepts the name.
+    pub(super) fn expect_host(&self, name: &CStr) -> bool {
+        let Self { library, ssl, .. } = *self;
+        // SAFETY: the session is valid and copies the name. Length 0 means that the name is NUL-terminated.
+        unsafe { (library.X509_VERIFY_PARAM_set1_host)((library.SSL_get0_param)(ssl), name.as_ptr(), 0) == 1 }
+    }
+
+    /// Why the certificate of the server does not count, if that is so.
+    pub(super) fn distrust(&self) -> Option<String> {
+        // SAFETY: the session is whole, and the words are there for ever.
+        let (result, words) = unsafe {
+            let result = (self.library.SSL_get_verify_result)(self.ssl);
+            (result, CStr::from_ptr((self.library.X509_verify_cert_error_string)(result)))
+        };
+        (result != 0).then(|| format!("its certificate does not count: {}", words.to_string_lossy()))
+    }
+
+    /// Takes what the server sent.
+    pub(super) fn receive(&mut self, bytes: &[u8]) {
+        // SAFETY: the buffer lives as long as the session, and copies the bytes.
+        unsafe { (self.library.BIO_write)(self.received, bytes.as_ptr(), length(bytes)) };
+    }
+
+    /// Gives what the server is to get.
+    pub(super) fn outgoing(&mut self) -> Vec<u8> {
+        let (mut all, mut piece) = (Vec::new(), [0; 4096]);
+        loop {
+            // SAFETY: the buffer lives as long as the session, and fills no more of the piece than there is.
+            let read = unsafe { (self.library.BIO_read)(self.outgoing, piece.as_mut_ptr(), length(&piece)) };
+            match usize::try_from(read).ok().and_then(|read| piece.get(..read)) {
+                Some(read @ [_, ..]) => all.extend(read),
+                _ => return all,
+            }
+        }
+    }
+
+    pub(super) fn handshake(&mut self) -> Result<Progress, String> {
+        // SAFETY: the session is whole.
+        self.step(|library, ssl| unsafe { (library.SSL_do_handshake)(ssl) })
+    }
+
+    /// Reads what the server said.
+    pub(super) fn read(&mut self, into: &mut [u8]) -> Result<Progress, String> {
+        // SAFETY: the session is whole, and fills no more of the slice than there is.
+        self.step(|library, ssl| unsafe { (library.SSL_read)(ssl, into.as_mut_ptr(), length(into)) })
+    }
+
+    /// Says this to the server.
+    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<Progress, String> {
+        // SAFETY: the session is whole, and copies the bytes.
+        self.step(|library, ssl| unsafe { (library.SSL_write)(ssl, bytes.as_ptr(), length(bytes)) })
+    }
+
+    /// Announces our end.
+    pub(super) fn finish(&mut self) {
+        // SAFETY: the session is whole.
+        unsafe { (self.library.SSL_shutdown)(self.ssl) };
+    }
+
+    fn step(&mut self, step: impl FnOnce(&OpenSsl, Pointer) -> c_int) -> Result<Progress, String> {
+        let library = self.library;
+        // SAFETY: an error belongs to the thread, which does nothing else in between.
+        unsafe {
+            (library.ERR_clear_error)();
+            let done = step(library, self.ssl);
+            match (library.SSL_get_error)(self.ssl, done) {
+                0 => Ok(Progress::Done(usize::try_from(done).unwrap_or_default())),
+                Self::WANT_READ => Ok(Progress::Wait),
+                Self::ZERO_RETURN => Ok(Progress::End),
+                _ => Err(last_error(library)),
+            }
+        }
+    }
+}
+
+impl Drop for TlsSession {
+    fn drop(&mut self) {
+        // SAFETY: nobody else has it, and it frees both buffers.
+        unsafe { (self.library.SSL_free)(self.ssl) };
+    }
+}
+
+fn length(bytes: &[u8]) -> c_int {
+    c_int::try_from(bytes.len()).unwrap_or(c_int::MAX)
+}
+
+/// Why a search has no result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum NoResult {
+    /// Neither library nor pattern depend on the text.
+    Pattern(String),
+    /// This text is not one that can be searched for it.
+    Text(String),
+}
+
+/// Has the pattern be found no later than at `until`.
+struct Watch {
+    until: Instant,
+    steps: u32,
+}
+
+impl Watch {
+    /// Steps between two looks at the clock.
+    const PACE: u32 = 256;
+    /// The code of a search that was ended.
+    const OVER: c_int = -37;
+
+    unsafe extern "C" fn step(_: Pointer, watch: Pointer) -> c_int {
+        // SAFETY: `search` hands over its own watch, which it does not touch meanwhile.
+        let watch = unsafe { &mut *watch.cast::<Self>() };
+        watch.steps = watch.steps.wrapping_add(1);
+        if watch.steps % Self::PACE == 0 && Instant::now() >= watch.until { Self::OVER } else { 0 }
+    }
+}
+
+/// Whether this host has the library that knows patterns.
+pub(super) fn are_patterns_known() -> bool {
+    Pcre2::loaded().is_ok()
+}
+
+/// A pattern of PCRE2 that is looked for in a text.
+#[derive(Clone, Debug)]
+pub(super) struct Search {
+    pub(super) pattern: Vec<u8>,
+    /// Bits of PCRE2.
+    pub(super) options: u32,
+    pub(super) text: Vec<u8>,
+    /// Where it may begin at the earliest.
+    pub(super) first: usize,
+    /// Where it may begin at the latest.
+    pub(super) last: Option<usize>,
+    /// Memory that this may take.
+    pub(super) kibibytes: u32,
+    /// When it must have ended.
+    pub(super) until: Instant,
+}
+
+impl Search {
+    /// Whether it is found.
+    pub(super) fn run(&self) -> Result<bool, NoResult> {
+        if self.first > self.text.len() || self.last.is_some_and(|last| last < self.first) {
+            return Ok(false);
+        }
+        search(self)
+    }
+}
+
+fn search(asked: &Search) -> Result<bool, NoResult> {
+    const AUTO_CALLOUT: u32 = 0x4;
+    const USE_OFFSET_LIMIT: u32 = 0x80_0000;
+    const NO_MATCH: c_int = -1;
+    let library = Pcre2::loaded().map_err(NoResult::Pattern)?;
+    let Search { pattern, text, until, .. } = asked;
+    let limited = if asked.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
+    let options = asked.options | limited;
+    let (mut error, mut place, mut watch) = (0, 0, Watch { until: *until, steps: 0 });
+    // SAFETY: the pattern and the text are as long as is said, and the library keeps no pointer to either. It deals with null
+    // pointers where memory is short, but for the match itself. What it allocated is freed once.
+    let found = unsafe {
+        let (bytes, options) = (pattern.as_ptr(), options | AUTO_CALLOUT);
+        let code =
+            (library.pcre2_compile_8)(bytes, pattern.len(), options, &mut error, &mut place, null_mut());
+        if code.is_null() {
+            return Err(NoResult::Pattern(format!("{} at {place} of the regex", message(library, error))));
+        }
+        let data = (library.pcre2_match_data_create_from_pattern_8)(code, null_mut());
+        let context = (library.pcre2_match_context_create_8)(null_mut());
+        let found = if data.is_null() || context.is_null() {
+            // No memory.
+            -48
+        } else {
+            (library.pcre2_set_heap_limit_8)(context, asked.kibibytes);
+            if let Some(last) = asked.last {
+                (library.pcre2_set_offset_limit_8)(context, last);
+            }
+            (library.pcre2_set_callout_8)(context, Watch::step, (&raw mut watch).cast());
+            (library.pcre2_match_8)(code, text.as_ptr(), text.len(), asked.first, 0, data, context)
+        };
+        (library.pcre2_match_context_free_8)(context);
+        (library.pcre2_match_data_free_8)(data);
+        (library.pcre2_code_free_8)(code);
+        found
+    };
+    match found {
+        0.. => Ok(true),
+        NO_MATCH => Ok(false),
+        Watch::OVER => Err(NoResult::Text("it takes too long".to_owned())),
+        error => Err(NoResult::Text(message(library, error))),
+    }
+}
+
+fn message(library: &Pcre2, error: c_int) -> String {
+    let mut text = [0; 256];
+    // SAFETY: the library fills no more of the text than there is.
+    let length = unsafe { (library.pcre2_get_error_message_8)(error, text.as_mut_ptr(), text.len()) };
+    let text = usize::try_from(length).ok().and_then(|length| text.get(..length));
+    text.map_or_else(|| format!("error {error}"), |text| String::from_utf8_lossy(text).into_owned())
+}
+
+#[cfg(test)]
+#[path = "libraries_tests.rs"]
+mod tests;

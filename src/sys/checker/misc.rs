@@ -1,0 +1,98 @@
+//! `MISC_CHECK`: a program whose exit status says how the real server is.
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::time::timeout as at_most;
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::Command;
+
+use super::deadline::Deadline;
+use super::fault::Fault;
+use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
+
+/// How long a program that was told to end may take for that.
+const GRACE: Duration = Duration::from_secs(2);
+/// The exit status by which shells and the JVM report SIGTERM. After a timeout it is not a dynamic weight.
+const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
+
+/// Which programs may run, and how they start.
+#[derive(Clone, Debug)]
+pub(super) struct Programs {
+    permissions: Arc<Mutex<ScriptPermissions>>,
+    starter: Starter,
+}
+
+impl Programs {
+    /// Those that `permissions` allows; what is not known there is decided when it is to run.
+    pub(super) fn new(permissions: ScriptPermissions) -> Self {
+        Self { permissions: Arc::new(Mutex::new(permissions)), starter: Starter::default() }
+    }
+
+    /// A decision may ask name services and file servers, for which nobody else must wait.
+    async fn permission(&self, command: &Command) -> Result<ScriptPermission, Fault> {
+        let (permissions, command) = (self.permissions.clone(), command.clone());
+        let decide = move || {
+            let mut permissions = permissions.lock().unwrap_or_else(PoisonError::into_inner);
+            let allowed = permissions.get(&command).cloned();
+            allowed.map_err(|refusal| Fault::Host(format!("{} {refusal}", command.argv.join(" "))))
+        };
+        blocking::try_spawn(decide).map_err(|error| Fault::not_started(&error))?.await
+    }
+}
+
+/// Kills the program when nobody waits for it any more. Nothing happens to one that has ended, nor to what it left behind.
+struct Abandoned(Group);
+
+impl Drop for Abandoned {
+    fn drop(&mut self) {
+        self.0.end(Signal::SIGKILL);
+    }
+}
+
+/// The weight that the program says, if it does.
+pub(super) async fn look(
+    command: &Command,
+    timeout: Duration,
+    dynamic: bool,
+    programs: &Programs,
+) -> Result<Option<u32>, Fault> {
+    let deadline = Deadline::after(timeout);
+    let group = Group::default();
+    let abandoned = Abandoned(group.clone());
+    let start = async {
+        let permission = programs.permission(command).await?;
+        let args = command.argv.iter().skip(1).cloned().collect();
+        let started = programs.starter.start(group.clone(), permission, args, None).await;
+        started.map_err(|error| Fault::not_started(&error))
+    };
+    let late = || Err(Fault::Host(format!("not started in {} s", timeout.as_secs_f64())));
+    let mut leader = deadline.keep(start).await.unwrap_or_else(late)?;
+    // Dropped before the leader: until then its number belongs to nobody else.
+    let _abandoned = abandoned;
+    if let Some(ended) = deadline.keep(leader.ended()).await {
+        return judge(ended.map_err(|error| Fault::host("cannot be waited for", &error))?, dynamic);
+    }
+    group.end(Signal::SIGTERM);
+    // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
+    // after the grace period is killed.
+    let status = at_most(GRACE, leader.ended()).await.ok().and_then(Result::ok);
+    let status = status.filter(|status| status.code() != Some(TERMINATED));
+    status.and_then(|status| judge(status, dynamic).ok()).ok_or_else(|| deadline.passed_without("end"))
+}
+
+fn judge(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, Fault> {
+    match status.code() {
+        Some(0) => Ok(None),
+        Some(code @ 2..) if dynamic => Ok(u32::try_from(code - 2).ok()),
+        Some(code) => Err(Fault::Server(format!("exited with status {code}"))),
+        None => Err(Fault::Server(format!("killed by signal {}", status.signal().unwrap_or_default()))),
+    }
+}
+
+#[cfg(test)]
+#[path = "misc_tests.rs"]
+mod tests;

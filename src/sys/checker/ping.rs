@@ -1,0 +1,76 @@
+//! `PING_CHECK`: an echo (RFC 792, RFC 4443).
+
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::net::IpAddr;
+use std::ops::Range;
+
+use pnet::util::checksum;
+use socket2::{Protocol, Type};
+use vrrpd_proto::balancer::Target;
+
+use super::datagram::{ask, socket};
+use super::deadline::Deadline;
+use super::fault::Fault;
+
+/// Bytes that come back, as many as with keepalived.
+const DATA: usize = 128;
+/// Bytes before them: type, code, checksum, identifier, sequence number.
+const HEADER: usize = 8;
+/// The position of the sequence number in the header.
+const SEQUENCE: Range<usize> = 6..HEADER;
+
+pub(super) async fn look(target: &Target) -> Result<(), Fault> {
+    let deadline = Deadline::after(target.timeout);
+    // An echo has no port.
+    let target = Target { port: 0, source_port: 0, ..target.clone() };
+    let (protocol, types) = match target.address {
+        IpAddr::V4(_) => (Protocol::ICMPV4, Types { request: 8, reply: 0 }),
+        IpAddr::V6(_) => (Protocol::ICMPV6, Types { request: 128, reply: 129 }),
+    };
+    // A datagram socket needs `ping_group_range`, and a raw socket needs CAP_NET_RAW.
+    let open =
+        |target| socket(target, Type::DGRAM, protocol).or_else(|_| socket(target, Type::RAW, protocol));
+    // keepalived ignores `bindto` and `bind_if` here, so an unusable one must not fail a server that is reachable.
+    let unbound = Target { source: None, interface: None, ..target.clone() };
+    let socket = open(&target).or_else(|_| open(&unbound))?;
+    let request = types.request();
+    let answered =
+        ask(&socket, &request, deadline, |answer| types.is_reply(&request, answer).then_some(Ok(())));
+    answered.await.unwrap_or_else(|| Err(deadline.passed_without("answer")))
+}
+
+/// Numbers of the two messages.
+#[derive(Clone, Copy, Debug)]
+struct Types {
+    request: u8,
+    reply: u8,
+}
+
+impl Types {
+    /// A request with a random identifier and sequence number. On a datagram socket the kernel replaces the identifier,
+    /// and it computes the checksum except for raw IPv4.
+    fn request(self) -> Vec<u8> {
+        let mut message = vec![0; HEADER + DATA];
+        message[0] = self.request;
+        let random = RandomState::new().build_hasher().finish().to_be_bytes();
+        message[4..HEADER].copy_from_slice(&random[..4]);
+        let sum = checksum(&message, 1).to_be_bytes();
+        message[2..4].copy_from_slice(&sum);
+        message
+    }
+
+    /// Compares only the sequence number, because some hosts truncate the echoed data. A raw socket receives every ICMP
+    /// message from the target, for IPv4 with its IP header.
+    fn is_reply(self, request: &[u8], answer: &[u8]) -> bool {
+        let header = match answer.first() {
+            Some(first) if first >> 4 == 4 => usize::from(first & 0x0f) * 4,
+            _ => 0,
+        };
+        let Some(message) = answer.get(header..) else { return false };
+        message.first() == Some(&self.reply) && message.get(SEQUENCE) == request.get(SEQUENCE)
+    }
+}
+
+#[cfg(test)]
+#[path = "ping_tests.rs"]
+mod tests;

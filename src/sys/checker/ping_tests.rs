@@ -1,0 +1,46 @@
+//! Echoes of this host.
+
+use vrrpd_proto::balancer::{Outcome, ProbeKind};
+
+use super::*;
+use crate::checker::lab::{PASSED, look_at, target};
+
+#[test]
+fn only_the_echo_of_the_request_is_its_reply() {
+    let types = Types { request: 8, reply: 0 };
+    let request = types.request();
+    assert_eq!(request.len(), HEADER + DATA);
+    // With its sum in place a message sums up to nothing.
+    assert_eq!(checksum(&request, usize::MAX), 0);
+    let mut reply = request.clone();
+    reply[0] = 0;
+    // The kernel may have set another identifier.
+    reply[4] ^= 1;
+    let packet = [&[0x46; 24], &reply[..]].concat();
+    let truncated = reply[..HEADER].to_vec();
+    let mut other = reply.clone();
+    other[7] ^= 1;
+    let cases = [
+        (&reply, true),
+        (&packet, true),
+        (&truncated, true),
+        (&request, false),
+        (&other, false),
+        (&vec![], false),
+        (&vec![0x4f], false),
+    ];
+    for (answer, want) in cases {
+        assert_eq!(types.is_reply(&request, answer), want, "{answer:02x?}");
+    }
+}
+
+/// Who may ask depends on the host: `ping_group_range`, or a right.
+#[tokio::test]
+async fn this_host_answers_whoever_may_ask() {
+    for own in ["127.0.0.1:0", "[::1]:0"] {
+        let outcome = look_at(&target(own.parse().unwrap()), ProbeKind::Ping).await;
+        let forbidden = Outcome::Unknown("cannot open a socket: operation not permitted".to_owned());
+        let may = nix::unistd::geteuid().is_root();
+        assert!(outcome == PASSED || (!may && outcome == forbidden), "{own}: {outcome:?}");
+    }
+}

@@ -1,0 +1,88 @@
+//! Replies in tables, and a server that speaks.
+
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use vrrpd_proto::balancer::{Outcome, ProbeKind};
+
+use super::*;
+use crate::checker::lab::{PASSED, SHORT, failed, look_at, server};
+
+/// What we say to these replies, and the verdict.
+async fn hold(replies: &[&str]) -> (String, Outcome) {
+    let mut smtp = Smtp::new(Some("probe.example"));
+    let mut said = smtp.begin().unwrap();
+    for reply in replies {
+        match smtp.hear(reply.as_bytes()).await {
+            Ok(Turn::Listen) => {}
+            Ok(Turn::Say(words)) => said.extend(words),
+            Ok(Turn::Over(_)) => return (String::from_utf8(said).unwrap(), PASSED),
+            Err(fault) => return (String::from_utf8(said).unwrap(), fault.into()),
+        }
+    }
+    (String::from_utf8(said).unwrap(), smtp.closed().await.map_or_else(Outcome::from, |()| PASSED))
+}
+
+#[tokio::test]
+async fn replies_are_judged_by_their_last_line() {
+    let (helo, quit) = ("HELO probe.example\r\n", "HELO probe.example\r\nQUIT\r\n");
+    let long = "x".repeat(5000);
+    let cases: &[(&[&str], &str, Outcome)] = &[
+        (&["220 here\r\n", "250 hello\r\n", "221 bye\r\n"], quit, PASSED),
+        (&["220\r\n", "250\r\n", "500 what?\r\n"], quit, PASSED),
+        (&["220-a\r\n220", "-b\r\n22", "0 c\r\n", "250-x\n250 y\n", "221 bye\n"], quit, PASSED),
+        (&["220 x\r\n\r\nrest", "250 y\r\n", "221-bye\r\n"], quit, PASSED),
+        (&["554 go away\r\n"], "", failed("`554 go away` after the connection, expected 220")),
+        (&["2200 x\r\n"], "", failed("`2200 x` after the connection, expected 220")),
+        (&["220 x\r\n", "502 no\r\n"], helo, failed("`502 no` after HELO, expected 250")),
+        (
+            &["SSH-2.0-OpenSSH_9.2\r\n"],
+            "",
+            failed("`SSH-2.0-OpenSSH_9.2` after the connection, expected 220"),
+        ),
+        (&[], "", failed("closed the connection without greeting")),
+        (&["220 x\r\n"], helo, failed("closed the connection without answer to HELO")),
+        (&["220 x\r\n", "250 y\r\n"], quit, failed("closed the connection without answer to QUIT")),
+        (&[&long], "", failed(&format!("a line without end: `{}...`", &long[..60]))),
+    ];
+    for (replies, said, want) in cases {
+        assert_eq!(hold(replies).await, ((*said).to_owned(), want.clone()), "{replies:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not() {
+    for (replies, want) in [
+        (&["250 hello\r\n", "221 bye\r\n"][..], PASSED),
+        (&["250 hello\r\n"], failed("no answer to QUIT in 1 s")),
+    ] {
+        let (mut there, _task) = server(move |stream| async move {
+            let mut stream = BufReader::new(stream);
+            let mut line = String::new();
+            stream.write_all(b"220 here\r\n").await.unwrap();
+            for reply in replies {
+                stream.read_line(&mut line).await.unwrap();
+                stream.write_all(reply.as_bytes()).await.unwrap();
+            }
+            // Until the client closes.
+            while stream.read_line(&mut line).await.is_ok_and(|length| length > 0) {}
+            assert_eq!(line, "HELO smtpchecker.keepalived.org\r\nQUIT\r\n");
+        })
+        .await;
+        if want != PASSED {
+            there.timeout = SHORT;
+        }
+        assert_eq!(look_at(&there, ProbeKind::Smtp { helo_name: None }).await, want);
+    }
+}
+
+#[tokio::test]
+async fn an_endless_greeting_is_limited_to_ten_timeouts() {
+    let (mut there, task) = server(|mut stream| async move {
+        while stream.write_all(b"220-welcome\r\n").await.is_ok() {
+            tokio::time::sleep(SHORT / 100).await;
+        }
+    })
+    .await;
+    there.timeout = SHORT;
+    assert_eq!(look_at(&there, ProbeKind::Smtp { helo_name: None }).await, failed("no greeting in 10 s"));
+    task.await.unwrap();
+}

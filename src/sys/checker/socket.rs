@@ -1,0 +1,95 @@
+//! Sockets as a [`Target`] wants them: from an address, a port or an interface, with a mark.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use socket2::{Domain, Protocol, Socket, Type};
+use tokio::net::TcpStream;
+use vrrpd_proto::balancer::Target;
+
+use super::deadline::Deadline;
+use super::fault::{Fault, unreachable, words_of};
+
+/// Begins to open a connection.
+pub(super) fn begin(target: &Target) -> Result<Socket, Fault> {
+    let socket = open(target, Type::STREAM, None)?;
+    match socket.connect(&peer(target).into()) {
+        Ok(()) => Ok(socket),
+        Err(error) => match error.raw_os_error() {
+            Some(libc::EINPROGRESS) => Ok(socket),
+            // Besides a prohibit route or a missing IPv6 source address, these can mean that a security module denies the
+            // port or that no local port is free. That would affect all real servers, and says nothing about any of them.
+            Some(libc::EACCES | libc::EPERM | libc::EADDRNOTAVAIL) if !is_unroutable(target) => {
+                Err(Fault::host("cannot connect", &error))
+            }
+            _ => Err(unreachable(&error)),
+        },
+    }
+}
+
+/// Whether the route lookup for the target fails. Connecting a UDP socket does the lookup without sending a packet.
+fn is_unroutable(target: &Target) -> bool {
+    let socket = open(&Target { source_port: 0, ..target.clone() }, Type::DGRAM, None);
+    socket.is_ok_and(|socket| socket.connect(&peer(target).into()).is_err())
+}
+
+/// Opens a connection within the target's timeout.
+pub(super) async fn connect(target: &Target) -> Result<TcpStream, Fault> {
+    let deadline = Deadline::after(target.timeout);
+    let stream =
+        TcpStream::from_std(begin(target)?.into()).map_err(|error| Fault::host("cannot wait", &error))?;
+    let writable = deadline.keep(stream.writable()).await;
+    writable.ok_or_else(|| deadline.passed_without("answer"))?.map_err(|error| unreachable(&error))?;
+    match stream.take_error() {
+        Ok(None) => Ok(stream),
+        // Whatever it is, it came from outside: this host has done its part.
+        Ok(Some(error)) | Err(error) => Err(Fault::Server(words_of(&error))),
+    }
+}
+
+pub(super) fn peer(target: &Target) -> SocketAddr {
+    SocketAddr::new(target.address, target.port)
+}
+
+/// Everything but the connection.
+pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> Result<Socket, Fault> {
+    let step = |doing: &str, done: io::Result<()>| done.map_err(|error| Fault::host(doing, &error));
+    let domain = Domain::for_address(peer(target));
+    let socket = Socket::new(domain, kind.nonblocking(), protocol);
+    let socket = socket.map_err(|error| Fault::host("cannot open a socket", &error))?;
+    if target.fwmark != 0 {
+        step("cannot set the fwmark", socket.set_mark(target.fwmark))?;
+    }
+    // Before the address: one of link-local scope means nothing without its interface.
+    if let Some(interface) = &target.interface {
+        socket.bind_device(Some(interface.as_str().as_bytes())).map_err(|error| {
+            let message = format!("cannot use interface {interface}: {}", words_of(&error));
+            if error.raw_os_error() == Some(libc::ENODEV) {
+                Fault::Server(message)
+            } else {
+                Fault::Host(message)
+            }
+        })?;
+    }
+    if target.source_port != 0 {
+        // The next look comes from the same port, while this connection might still be waiting for stray packets.
+        step("cannot share the port", socket.set_reuse_address(true))?;
+        if kind == Type::STREAM {
+            step("cannot share the port", socket.set_linger(Some(Duration::ZERO)))?;
+        }
+    }
+    if target.source.is_some() || target.source_port != 0 {
+        let any = match target.address {
+            IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+            IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+        };
+        let own = SocketAddr::new(target.source.unwrap_or(any), target.source_port);
+        socket.bind(&own.into()).map_err(|error| {
+            let message = format!("cannot bind to {own}: {}", words_of(&error));
+            let is_missing = error.raw_os_error() == Some(libc::EADDRNOTAVAIL);
+            if is_missing { Fault::NoSource(message) } else { Fault::Host(message) }
+        })?;
+    }
+    Ok(socket)
+}

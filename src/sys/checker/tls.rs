@@ -1,0 +1,112 @@
+//! A dialogue within TLS.
+
+use std::ffi::CString;
+
+use vrrpd_model::units::any_bytes::bytes_of;
+
+use super::conversation::{Dialogue, Turn};
+use super::fault::Fault;
+use super::libraries::{Progress, TlsContext, TlsSession};
+
+/// Holds another dialogue, which begins when both sides have agreed on a key.
+#[derive(Debug)]
+pub(super) struct Tls<'d, D> {
+    session: TlsSession,
+    inner: &'d mut D,
+    has_begun: bool,
+    /// Whether the server hears that we close.
+    announces_end: bool,
+}
+
+impl<'d, D: Dialogue> Tls<'d, D> {
+    /// Tells the server `name`, if there is one.
+    pub(super) fn new(
+        context: &TlsContext,
+        inner: &'d mut D,
+        name: Option<&str>,
+        announces_end: bool,
+    ) -> Result<Self, Fault> {
+        let name = name.map(|name| CString::new(&*bytes_of(name))).transpose();
+        let name = name.map_err(|error| Fault::Host(error.to_string()))?;
+        let session = TlsSession::new(context, name.as_deref()).map_err(Fault::Host)?;
+        Ok(Self { session, inner, has_begun: false, announces_end })
+    }
+
+    /// Hands everything that the server has said to the dialogue.
+    async fn read(&mut self) -> Result<Turn, Fault> {
+        let mut piece = vec![0; 16 * 1024];
+        loop {
+            match self.session.read(&mut piece) {
+                Err(why) => return self.aborted(fault(why)).await.map(|()| Turn::Over(Vec::new())),
+                Ok(Progress::Wait) => return Ok(Turn::Say(self.session.outgoing())),
+                Ok(Progress::End) => {
+                    self.inner.closed().await?;
+                    return Ok(self.over());
+                }
+                Ok(Progress::Done(length)) => {
+                    match self.inner.hear(piece.get(..length).unwrap_or_default()).await? {
+                        Turn::Listen => {}
+                        Turn::Say(words) => drop(self.session.write(&words).map_err(fault)?),
+                        Turn::Over(_) => return Ok(self.over()),
+                    }
+                }
+            }
+        }
+    }
+
+    fn over(&mut self) -> Turn {
+        if self.announces_end {
+            self.session.finish();
+        }
+        Turn::Over(self.session.outgoing())
+    }
+}
+
+impl<D: Dialogue> Dialogue for Tls<'_, D> {
+    fn begin(&mut self) -> Result<Vec<u8>, Fault> {
+        self.session.handshake().map_err(fault)?;
+        Ok(self.session.outgoing())
+    }
+
+    async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
+        self.session.receive(bytes);
+        if !self.has_begun {
+            if self.session.handshake().map_err(fault)? == Progress::Wait {
+                return Ok(Turn::Say(self.session.outgoing()));
+            }
+            self.has_begun = true;
+            let words = self.inner.begin()?;
+            self.session.write(&words).map_err(fault)?;
+        }
+        self.read().await
+    }
+
+    /// Many servers do not announce it.
+    async fn closed(&mut self) -> Result<(), Fault> {
+        if self.has_begun {
+            return self.inner.closed().await;
+        }
+        Err(Fault::server("closed the connection before TLS began"))
+    }
+
+    /// As in keepalived, a reset or a TLS error ends the data like a close. Servers that close without reading the
+    /// client's last TLS record cause a reset.
+    async fn aborted(&mut self, cause: Fault) -> Result<(), Fault> {
+        match self.closed().await {
+            Err(Fault::Server(_)) => Err(cause),
+            result => result,
+        }
+    }
+
+    fn missing(&self) -> &'static str {
+        if self.has_begun { self.inner.missing() } else { "TLS" }
+    }
+}
+
+fn fault(words: String) -> Fault {
+    Fault::Server(format!("TLS: {words}"))
+}
+
+#[cfg(test)]
+#[path = "tls_tests.rs"]
+mod tests;

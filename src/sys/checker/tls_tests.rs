@@ -1,0 +1,139 @@
+//! Pages over TLS, from `openssl s_server`.
+
+use std::net::SocketAddr;
+use std::process::{Command as Program, Stdio};
+use std::time::Duration;
+
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{Child, Command};
+use vrrpd_model::config::TlsClient;
+use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
+use vrrpd_proto::balancer::{HttpProbe, Outcome, ProbeKind, Target};
+
+use crate::checker::lab::{PASSED, SHORT, failed, look_at, look_showing, server, target};
+
+/// A server that answers every request with a page on the connection; it ends with this value.
+struct Server {
+    target: Target,
+    _process: Child,
+    folder: TempDir,
+}
+
+impl Server {
+    async fn start(options: &[&str]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let make = "req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=a.example";
+        let mut openssl = Program::new("openssl");
+        let made = openssl.args(make.split(' ')).current_dir(&folder).stderr(Stdio::null()).status();
+        assert!(made.expect("openssl is installed").success());
+        let serve = "s_server -accept 127.0.0.1:0 -www -cert cert -key key -cert2 cert -key2 key";
+        let mut command = Command::new("openssl");
+        command.args(serve.split(' ')).args(options).current_dir(&folder).kill_on_drop(true);
+        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let address: SocketAddr = loop {
+            let line = lines.next_line().await.unwrap().expect("it says where it listens");
+            if let Some(address) = line.strip_prefix("ACCEPT ") {
+                break address.parse().unwrap();
+            }
+        };
+        // It goes on writing.
+        tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
+        Self { target: target(address), _process: process, folder }
+    }
+}
+
+fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
+    HttpProbe {
+        tls: true,
+        virtualhost: name.map(str::to_owned),
+        protocol: HttpProtocol::V1_0,
+        sni: name.map(str::to_owned),
+        tls_compliant: false,
+        url: Url { path: "/".to_owned(), regex: Some(regex.to_owned()), ..Url::default() },
+    }
+}
+
+async fn look_for(there: &Target, probe: HttpProbe) -> Outcome {
+    look_at(there, ProbeKind::Http(Box::new(probe))).await
+}
+
+#[tokio::test]
+async fn servers_of_every_age_are_asked() {
+    for (option, version) in
+        [("-tls1", "TLSv1"), ("-tls1_1", "TLSv1.1"), ("-tls1_2", "TLSv1.2"), ("-tls1_3", "TLSv1.3")]
+    {
+        let server = Server::start(&[option, "-cipher", "DEFAULT:@SECLEVEL=0"]).await;
+        for tls_compliant in [false, true] {
+            let regex = format!(r"Protocol\s*: {version}\s");
+            let probe = HttpProbe { tls_compliant, ..probe(None, &regex) };
+            assert_eq!(look_for(&server.target, probe).await, PASSED, "{version}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_asks_who_we_are_is_told() {
+    let server = Server::start(&["-Verify", "1", "-verify_return_error", "-CAfile", "cert"]).await;
+    let file = |name: &str| Some(server.folder.path().join(name).to_str().unwrap().to_owned());
+    let own = TlsClient { ca: file("cert"), certificate: file("cert"), key: file("key"), password: None };
+    let show = async |tls: &TlsClient| {
+        let kind = ProbeKind::Http(Box::new(probe(None, "Cipher")));
+        look_showing(tls.clone(), &server.target, kind).await
+    };
+    assert_eq!(show(&own).await, PASSED);
+    let refused = show(&TlsClient::default()).await;
+    assert!(matches!(&refused, Outcome::Failed(why) if why.contains("certificate required")), "{refused:?}");
+    let mut openssl = Program::new("openssl");
+    let lock = "rsa -aes256 -passout pass:secret -in key -out locked";
+    let locked = openssl.args(lock.split(' ')).current_dir(&server.folder).stderr(Stdio::null()).status();
+    assert!(locked.unwrap().success());
+    let locked = |password: Option<&str>| TlsClient {
+        key: file("locked"),
+        password: password.map(str::to_owned),
+        ..own.clone()
+    };
+    assert_eq!(show(&locked(Some("secret"))).await, PASSED);
+    for (tls, want) in [
+        (locked(None), "cannot load the key "),
+        (locked(Some("wrong")), "cannot load the key "),
+        (TlsClient { key: file("none"), ..own.clone() }, "cannot load the key "),
+        (TlsClient { certificate: file("key"), ..own.clone() }, "cannot load the certificate "),
+        (TlsClient { ca: file("key"), ..own.clone() }, "cannot load the ca "),
+    ] {
+        let found = show(&tls).await;
+        assert!(matches!(&found, Outcome::Unknown(why) if why.starts_with(want)), "{found:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_server_hears_which_host_is_meant() {
+    let server = Server::start(&["-servername", "a.example", "-servername_fatal"]).await;
+    assert_eq!(look_for(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
+    let refused = look_for(&server.target, probe(Some("b.example"), "Cipher")).await;
+    assert_eq!(refused, failed("TLS: tlsv1 unrecognized name"));
+    let silent = HttpProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
+    assert_eq!(look_for(&server.target, silent).await, PASSED);
+}
+
+#[tokio::test]
+async fn what_is_no_tls_is_told() {
+    for (answer, want) in [
+        (Some("HTTP/1.1 400 Bad Request\r\n\r\n"), "TLS: wrong version number"),
+        (Some(""), "closed the connection before TLS began"),
+        (None, "no TLS in 1 s"),
+    ] {
+        let (mut there, _task) = server(move |mut stream| async move {
+            assert!(stream.read(&mut [0; 4096]).await.unwrap() > 0);
+            match answer {
+                Some(answer) => stream.write_all(answer.as_bytes()).await.unwrap(),
+                // Until the client closes.
+                None => assert_eq!(stream.read(&mut [0]).await.unwrap(), 0),
+            }
+        })
+        .await;
+        there.timeout = if answer.is_some() { Duration::from_secs(20) } else { SHORT };
+        assert_eq!(look_for(&there, probe(None, "x")).await, failed(want));
+    }
+}

@@ -1,0 +1,62 @@
+//! `UDP_CHECK`: a datagram that is not refused, or is answered.
+
+use socket2::{Protocol, Type};
+use vrrpd_proto::balancer::Target;
+
+use super::datagram::{ask, socket};
+use super::deadline::Deadline;
+use super::fault::Fault;
+
+/// The default payload. It is keepalived's, because `require_reply` may expect its echo.
+const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
+
+/// What a reply must be.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Expected<'p> {
+    /// Its first bytes, with the masks of the bits that count.
+    pub(super) begin: &'p [(u8, u8)],
+    /// Its least length.
+    pub(super) least: u16,
+    /// Its greatest length.
+    pub(super) most: u16,
+}
+
+/// With nothing `expected`, silence is good.
+pub(super) async fn look(
+    target: &Target,
+    payload: &[u8],
+    expected: Option<Expected<'_>>,
+) -> Result<(), Fault> {
+    let deadline = Deadline::after(target.timeout);
+    let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
+    let payload = if payload.is_empty() { PAYLOAD } else { payload };
+    let judge = |reply: &[u8]| Some(expected.map_or(Ok(()), |expected| expected.judge(reply)));
+    let silence = || if expected.is_some() { Err(deadline.passed_without("reply")) } else { Ok(()) };
+    ask(&socket, payload, deadline, judge).await.unwrap_or_else(silence)
+}
+
+impl Expected<'_> {
+    /// As in keepalived, a reply may be shorter than the expected bytes, and the length limits apply only if bytes are
+    /// expected.
+    fn judge(self, reply: &[u8]) -> Result<(), Fault> {
+        let Self { begin, least, most } = self;
+        if begin.is_empty() {
+            return Ok(());
+        }
+        let wrong = reply.iter().zip(begin).position(|(byte, (wanted, mask))| (byte ^ wanted) & mask != 0);
+        if let Some(at) = wrong {
+            return Err(Fault::Server(format!("byte {} of the reply is not what it should be", at + 1)));
+        }
+        if !(usize::from(least)..=usize::from(most)).contains(&reply.len()) {
+            return Err(Fault::Server(format!(
+                "a reply of {} bytes, expected {least} to {most}",
+                reply.len()
+            )));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+#[path = "udp_tests.rs"]
+mod tests;

@@ -1,0 +1,56 @@
+//! Datagrams to sockets of our own.
+
+use socket2::Type;
+use tokio::net::UdpSocket;
+use vrrpd_proto::balancer::{Outcome, ProbeKind};
+
+use crate::checker::lab::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
+
+fn kind(reply: Option<&[(u8, u8)]>) -> ProbeKind {
+    ProbeKind::Udp { payload: b"ping".to_vec(), reply: reply.map(<[_]>::to_vec), min_reply: 2, max_reply: 5 }
+}
+
+/// What comes of a server that answers this.
+async fn answered(reply: &[u8], expected: Option<&[(u8, u8)]>) -> Outcome {
+    let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let there = target(server.local_addr().unwrap());
+    let answer = async {
+        let mut packet = [0; 512];
+        let (length, from) = server.recv_from(&mut packet).await.unwrap();
+        assert_eq!(&packet[..length], b"ping");
+        server.send_to(reply, from).await.unwrap();
+    };
+    tokio::join!(look_at(&there, kind(expected)), answer).0
+}
+
+#[tokio::test]
+async fn a_reply_is_compared_where_it_counts() {
+    let pong = [(b'p', 0xff), (0x60, 0xf0), (b'n', 0xff)];
+    type Expected<'e> = Option<&'e [(u8, u8)]>;
+    let cases: &[(&[u8], Expected<'_>, Outcome)] = &[
+        (b"", None, PASSED),
+        (b"anything at all", None, PASSED),
+        (b"pong", Some(&pong), PASSED),
+        (b"po", Some(&pong), PASSED),
+        (b"p0ng", Some(&pong), failed("byte 2 of the reply is not what it should be")),
+        (b"pong!!", Some(&pong), failed("a reply of 6 bytes, expected 2 to 5")),
+        (b"p", Some(&pong), failed("a reply of 1 bytes, expected 2 to 5")),
+        (&[b'x'; 9000], Some(&[(b'x', 0xff)]), failed("a reply of 9000 bytes, expected 2 to 5")),
+        (&[b'x'; 600], Some(&[]), PASSED),
+    ];
+    for (reply, expected, want) in cases {
+        assert_eq!(answered(reply, *expected).await, *want, "{reply:?}");
+    }
+}
+
+#[tokio::test]
+async fn silence_is_good_unless_a_reply_is_needed_and_a_refusal_never_is() {
+    let (mut silent, socket) = deaf(Type::DGRAM);
+    silent.timeout = SHORT;
+    assert_eq!(look_at(&silent, kind(None)).await, PASSED);
+    assert_eq!(look_at(&silent, kind(Some(&[]))).await, failed("no reply in 1 s"));
+    refuse(&socket);
+    for reply in [None, Some(&[][..])] {
+        assert_eq!(look_at(&silent, kind(reply)).await, failed("connection refused"));
+    }
+}

@@ -1,0 +1,33 @@
+//! The virtual IPs of a configuration, which are normally missing on a backup node.
+
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::config::virtual_server::{GroupEntry, Service};
+
+/// The addresses of all VRRP instances and virtual servers. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Vips(Arc<[RangeInclusive<IpAddr>]>);
+
+impl Vips {
+    /// Addresses of virtual servers are included because a `quorum_up` script or a separate VRRP daemon may manage them.
+    pub fn of(model: &Model) -> Self {
+        let servers = model.virtual_servers.iter().filter_map(|server| match server.service {
+            Service::Address { address, .. } => Some(address),
+            Service::Fwmark(_) | Service::Group(_) => None,
+        });
+        let entries = model.virtual_server_groups.iter().flat_map(|group| &group.entries);
+        let groups = entries.filter_map(|entry| match *entry {
+            GroupEntry::Range { first, last, .. } => Some(first..=last),
+            GroupEntry::Fwmark { .. } => None,
+        });
+        let addresses = model.global.balancing.instance_vips.iter().copied().chain(servers);
+        Self(addresses.map(|address| address..=address).chain(groups).collect())
+    }
+
+    pub(super) fn contains(&self, address: IpAddr) -> bool {
+        self.0.iter().any(|range| range.contains(&address))
+    }
+}

@@ -1,0 +1,182 @@
+//! Address messages with exactly the attributes that keepalived sends.
+
+use rtnetlink::packet_route::AddressFamily;
+use rtnetlink::packet_route::address::{
+    AddressAttribute, AddressFlags, AddressHeader, AddressMessage, AddressProtocol, AddressScope, CacheInfo,
+};
+use vrrpd_model::config::VirtualAddress;
+use vrrpd_model::units::Family;
+use vrrpd_proto::vrrp::InterfaceAddress;
+
+/// `IFA_PROTO` of what keepalived adds, by which `ip addr` and other daemons know it.
+const KEEPALIVED: AddressProtocol = AddressProtocol::Other(18);
+
+/// The message that adds an address with its options.
+pub(super) fn to_add(placed: &InterfaceAddress) -> AddressMessage {
+    let address = &placed.address;
+    let mut message = message(placed);
+    let attributes = &mut message.attributes;
+    attributes.push(AddressAttribute::Local(address.prefix.address()));
+    attributes.extend(address.peer.map(AddressAttribute::Address));
+    attributes.extend(address.broadcast.map(AddressAttribute::Broadcast));
+    attributes.extend(address.label.clone().map(AddressAttribute::Label));
+    let flags = flags(address);
+    if !flags.is_empty() {
+        attributes.push(AddressAttribute::Flags(flags));
+    }
+    attributes.extend(lifetime(address).map(AddressAttribute::CacheInfo));
+    attributes.push(AddressAttribute::Protocol(KEEPALIVED));
+    message
+}
+
+/// The same for one that the kernel removes after so many seconds; `None` is never.
+pub(super) fn to_add_for(placed: &InterfaceAddress, left: Option<u32>) -> AddressMessage {
+    let mut message = to_add(placed);
+    message.attributes.retain(|attribute| !matches!(attribute, AddressAttribute::CacheInfo(_)));
+    let valid = left.unwrap_or(VirtualAddress::FOREVER);
+    let preferred = match placed.address.prefix.family() {
+        Family::V4 => valid,
+        Family::V6 => valid.min(placed.address.preferred_lifetime),
+    };
+    let mut lifetime = CacheInfo::default();
+    (lifetime.ifa_preferred, lifetime.ifa_valid) = (preferred, valid);
+    message.attributes.push(AddressAttribute::CacheInfo(lifetime));
+    message
+}
+
+/// The message that removes an address, whatever its options have become.
+pub(super) fn to_remove(placed: &InterfaceAddress) -> AddressMessage {
+    let address = &placed.address;
+    let mut message = message(placed);
+    let local = address.prefix.address();
+    message.attributes.push(AddressAttribute::Local(local));
+    message.attributes.push(AddressAttribute::Address(address.peer.unwrap_or(local)));
+    message
+}
+
+fn message(placed: &InterfaceAddress) -> AddressMessage {
+    let prefix = placed.address.prefix;
+    let family = match prefix.family() {
+        Family::V4 => AddressFamily::Inet,
+        Family::V6 => AddressFamily::Inet6,
+    };
+    let mut message = AddressMessage::default();
+    message.header = AddressHeader {
+        family,
+        prefix_len: prefix.length(),
+        scope: AddressScope::from(placed.address.scope),
+        index: placed.interface.get(),
+        ..AddressHeader::default()
+    };
+    message
+}
+
+fn flags(address: &VirtualAddress) -> AddressFlags {
+    let words = address.flags;
+    let without_detection = address.prefix.family() == Family::V6 && !words.detect_duplicates;
+    let chosen = [
+        (without_detection, AddressFlags::Nodad),
+        (words.home, AddressFlags::Homeaddress),
+        (words.mngtmpaddr, AddressFlags::Managetempaddr),
+        (words.noprefixroute, AddressFlags::Noprefixroute),
+        (words.autojoin, AddressFlags::Mcautojoin),
+    ];
+    chosen.into_iter().filter(|(on, _)| *on).fold(AddressFlags::empty(), |all, (_, flag)| all | flag)
+}
+
+/// `preferred_lft`; keepalived reads it on an IPv4 line too, but acts on it for IPv6 only.
+fn lifetime(address: &VirtualAddress) -> Option<CacheInfo> {
+    let limited = address.preferred_lifetime != VirtualAddress::FOREVER;
+    (limited && address.prefix.family() == Family::V6).then(|| {
+        let mut lifetime = CacheInfo::default();
+        lifetime.ifa_preferred = address.preferred_lifetime;
+        lifetime.ifa_valid = VirtualAddress::FOREVER;
+        lifetime
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use AddressAttribute::{Address, Broadcast, Flags, Label, Local, Protocol};
+    use vrrpd_model::config::{AddressFlags as Words, Prefix};
+    use vrrpd_model::units::IfIndex;
+
+    use super::*;
+
+    fn placed(ip: &str, length: u8, change: impl FnOnce(&mut VirtualAddress)) -> InterfaceAddress {
+        let mut address = VirtualAddress::plain(Prefix::new(ip.parse().unwrap(), length).unwrap());
+        change(&mut address);
+        InterfaceAddress { interface: IfIndex::new(2).unwrap(), address }
+    }
+
+    fn deprecated() -> AddressAttribute {
+        let mut lifetime = CacheInfo::default();
+        lifetime.ifa_valid = u32::MAX;
+        AddressAttribute::CacheInfo(lifetime)
+    }
+
+    #[test]
+    fn an_added_address_carries_the_attributes_that_keepalived_was_seen_to_send() {
+        let ip = |text: &str| text.parse().unwrap();
+        let ours = Protocol(AddressProtocol::Other(18));
+        let cases = [
+            (placed("10.0.0.100", 24, |_| {}), vec![Local(ip("10.0.0.100")), ours.clone()]),
+            (
+                placed("10.0.0.102", 24, |address| {
+                    address.broadcast = Some([10, 0, 0, 255].into());
+                    address.label = Some("hv0:lab".to_owned());
+                }),
+                vec![
+                    Local(ip("10.0.0.102")),
+                    Broadcast([10, 0, 0, 255].into()),
+                    Label("hv0:lab".to_owned()),
+                    ours.clone(),
+                ],
+            ),
+            (
+                placed("10.0.0.105", 24, |address| address.preferred_lifetime = 100),
+                vec![Local(ip("10.0.0.105")), ours.clone()],
+            ),
+            (
+                placed("2001:db8::2", 128, |_| {}),
+                vec![Local(ip("2001:db8::2")), Flags(AddressFlags::Nodad), deprecated(), ours.clone()],
+            ),
+            (
+                placed("2001:db8::3", 64, |address| {
+                    address.flags = Words { detect_duplicates: true, ..Words::default() };
+                }),
+                vec![Local(ip("2001:db8::3")), ours.clone()],
+            ),
+            (
+                placed("2001:db8:3::9", 128, |address| address.peer = Some(ip("2001:db8:3::99"))),
+                vec![
+                    Local(ip("2001:db8:3::9")),
+                    Address(ip("2001:db8:3::99")),
+                    Flags(AddressFlags::Nodad),
+                    deprecated(),
+                    ours.clone(),
+                ],
+            ),
+        ];
+        for (placed, want) in cases {
+            assert_eq!(to_add(&placed).attributes, want, "{placed:?}");
+        }
+    }
+
+    #[test]
+    fn an_address_with_an_end_says_when_and_one_that_has_none_any_more_says_that() {
+        for (ip, length, left, want) in [
+            ("10.0.0.100", 24, Some(4), (4, 4)),
+            ("10.0.0.100", 24, None, (u32::MAX, u32::MAX)),
+            ("2001:db8::2", 128, Some(4), (0, 4)),
+            ("2001:db8::2", 64, Some(4), (4, 4)),
+        ] {
+            let message = to_add_for(&placed(ip, length, |_| {}), left);
+            let lifetimes = message.attributes.iter().filter_map(|attribute| match attribute {
+                AddressAttribute::CacheInfo(times) => Some((times.ifa_preferred, times.ifa_valid)),
+                _ => None,
+            });
+            assert_eq!(lifetimes.collect::<Vec<_>>(), [want], "{ip}/{length} {left:?}");
+        }
+    }
+}

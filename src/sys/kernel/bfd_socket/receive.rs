@@ -1,0 +1,138 @@
+//! The socket that receives the control packets of one port, address family and VRF.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+
+use nix::errno::Errno;
+use nix::sys::socket::{setsockopt, sockopt};
+use socket2::{Domain, Protocol, Socket, Type};
+use vrrpd_model::units::{Family, IfIndex};
+use vrrpd_proto::bfd::{Arrival, MULTIHOP_PORT, SINGLE_HOP_PORT, Scope};
+
+use super::device;
+use crate::kernel::sys::{Message, receive};
+
+/// Room for what waits while this process does not run: some seconds of a hundred fast sessions.
+const BUFFER: usize = 4 << 20;
+/// Larger than any Length field. The kernel discards padding beyond it.
+const LONGEST: usize = 256;
+
+/// What a receiver listens on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct BfdEndpoint {
+    /// The UDP port.
+    pub port: u16,
+    /// The address family.
+    pub family: Family,
+    /// As in [`Scope::vrf`].
+    pub vrf: Option<IfIndex>,
+}
+
+/// A socket that receives from all neighbors of one endpoint.
+pub struct BfdReceiver {
+    socket: Socket,
+    endpoint: BfdEndpoint,
+    buffer: [u8; LONGEST],
+}
+
+impl BfdReceiver {
+    /// Opens a receiver next to the `others` that this process already has.
+    ///
+    /// # Errors
+    /// The kernel rejects the socket, for example because another program uses the port.
+    pub fn open(endpoint: BfdEndpoint, others: &[Self]) -> io::Result<Self> {
+        let BfdEndpoint { port, family, vrf } = endpoint;
+        let (domain, any): (_, IpAddr) = match family {
+            Family::V4 => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
+            Family::V6 => (Domain::IPV6, Ipv6Addr::UNSPECIFIED.into()),
+        };
+        let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
+        socket.set_nonblocking(true)?;
+        match family {
+            Family::V4 => {
+                setsockopt(&socket, sockopt::Ipv4RecvTtl, &true)?;
+                setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
+            }
+            Family::V6 => {
+                socket.set_only_v6(true)?;
+                socket.set_recv_hoplimit_v6(true)?;
+                setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
+            }
+        }
+        // Without the privilege it is as large as others may be.
+        if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
+            socket.set_recv_buffer_size(BUFFER)?;
+        }
+        device::bind(&socket, vrf)?;
+        // A socket in a VRF conflicts with an unbound one unless both have SO_REUSEADDR. The option is set only during the
+        // bind, so that another program cannot take over the port later.
+        let conflicts = |other: &&Self| {
+            let other = other.endpoint;
+            (other.port, other.family) == (port, family) && (other.vrf.is_none() || vrf.is_none())
+        };
+        let shared: Vec<&Socket> = others.iter().filter(conflicts).map(|other| &other.socket).collect();
+        let set_reuse =
+            |reuse| shared.iter().chain([&&socket]).try_for_each(|one| one.set_reuse_address(reuse));
+        set_reuse(!shared.is_empty())?;
+        let bound = socket.bind(&SocketAddr::new(any, port).into());
+        set_reuse(false)?;
+        bound?;
+        Ok(Self { socket, endpoint, buffer: [0; LONGEST] })
+    }
+
+    /// Adopts a receiver of the previous BFD process.
+    ///
+    /// # Errors
+    /// The socket is not a BFD receiver, or its VRF has been deleted.
+    pub fn left(socket: OwnedFd) -> io::Result<Self> {
+        let socket = Socket::from(socket);
+        let address = socket.local_addr()?.as_socket();
+        let address = address.filter(|address| [SINGLE_HOP_PORT, MULTIHOP_PORT].contains(&address.port()));
+        let address = address.ok_or(io::ErrorKind::InvalidData)?;
+        let process_vrf = device::process_vrf()?;
+        let vrf = device::of(&socket)?.filter(|vrf| Some(*vrf) != process_vrf);
+        let endpoint = BfdEndpoint { port: address.port(), family: Family::of(address.ip()), vrf };
+        Ok(Self { socket, endpoint, buffer: [0; LONGEST] })
+    }
+
+    /// What this receiver listens on.
+    pub fn endpoint(&self) -> BfdEndpoint {
+        self.endpoint
+    }
+
+    /// One packet, if there is one.
+    pub fn receive(&mut self) -> Option<(Arrival, &[u8])> {
+        loop {
+            let message = match receive(&self.socket, &mut self.buffer) {
+                Ok(message) => message,
+                Err(Errno::EINTR) => continue,
+                // What else there may be is told once, with the next call.
+                Err(_) => return None,
+            };
+            // The kernel says all of that of every packet.
+            let Message {
+                length,
+                source: Some(source),
+                destination: Some(destination),
+                hop_limit: Some(ttl),
+                interface,
+                ..
+            } = message
+            else {
+                continue;
+            };
+            let BfdEndpoint { port, vrf, .. } = self.endpoint;
+            // Some kernels report the VRF instead of the interface.
+            let scope = Scope { vrf, interface: IfIndex::new(interface).filter(|index| Some(*index) != vrf) };
+            let arrival = Arrival { source, destination, ttl, multihop: port == MULTIHOP_PORT, scope };
+            return Some((arrival, &self.buffer[..length]));
+        }
+    }
+}
+
+impl AsFd for BfdReceiver {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}

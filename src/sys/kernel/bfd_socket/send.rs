@@ -1,0 +1,78 @@
+//! The socket from which the packets of one session leave: always the same port, as RFC 5881 §4 wants it.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use socket2::{Domain, Protocol, SockAddr, Socket, Type};
+use vrrpd_model::config::BfdInstance;
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::bfd::{MULTIHOP_PORT, SINGLE_HOP_PORT};
+
+use super::device;
+
+/// Ports from which packets may come (RFC 5881 §4).
+const FIRST: u16 = 49_152;
+const COUNT: u16 = u16::MAX - FIRST;
+/// Ports that others may have before one is free.
+const ATTEMPTS: u16 = 1024;
+
+/// A socket for one neighbour.
+pub struct BfdSender {
+    socket: Socket,
+    neighbor: SockAddr,
+    port: u16,
+}
+
+impl BfdSender {
+    /// Opens the socket on `port`, or on the next free port, and binds it to the interface or VRF `device`.
+    ///
+    /// # Errors
+    /// The kernel's refusal.
+    pub fn open(session: &BfdInstance, device: Option<IfIndex>, port: u16) -> io::Result<Self> {
+        let (domain, any): (_, IpAddr) = match session.neighbor {
+            IpAddr::V4(_) => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
+            IpAddr::V6(_) => (Domain::IPV6, Ipv6Addr::UNSPECIFIED.into()),
+        };
+        let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
+        socket.set_nonblocking(true)?;
+        device::bind(&socket, device)?;
+        let ttl = session.ttl.get().into();
+        // The address may be one that comes later.
+        if session.neighbor.is_ipv4() {
+            socket.set_freebind_v4(true)?;
+            socket.set_ttl_v4(ttl)?;
+        } else {
+            socket.set_freebind_v6(true)?;
+            socket.set_unicast_hops_v6(ttl)?;
+            socket.set_only_v6(true)?;
+        }
+        let port = bind(&socket, session.source.unwrap_or(any), port)?;
+        let to = if session.multihop { MULTIHOP_PORT } else { SINGLE_HOP_PORT };
+        Ok(Self { socket, neighbor: SocketAddr::new(session.neighbor, to).into(), port })
+    }
+
+    /// Where its packets come from.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Sends a packet now or never.
+    ///
+    /// # Errors
+    /// The kernel's: there is no route or no such address of ours, or somebody forbids it.
+    pub fn send(&self, packet: &[u8]) -> io::Result<()> {
+        self.socket.send_to(packet, &self.neighbor).map(drop)
+    }
+}
+
+fn bind(socket: &Socket, address: IpAddr, port: u16) -> io::Result<u16> {
+    let wanted = port.saturating_sub(FIRST);
+    for attempt in 0..ATTEMPTS {
+        let port = FIRST + (wanted.wrapping_add(attempt)) % COUNT;
+        match socket.bind(&SocketAddr::new(address, port).into()) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
+            bound => return bound.map(|()| port),
+        }
+    }
+    Err(io::ErrorKind::AddrInUse.into())
+}

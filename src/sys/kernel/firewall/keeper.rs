@@ -1,0 +1,212 @@
+//! The thread that keeps the tables: a transaction takes 15 ms and more, which nobody else is to wait for.
+
+use std::sync::Arc;
+use std::{io, thread};
+
+use tokio::runtime::{self, Runtime};
+use tokio::sync::{mpsc, watch};
+use tracing::{error, info, trace, warn};
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::FirewallTable;
+use vrrpd_model::units::{IfName, Instant};
+use vrrpd_proto::engine::InstanceId;
+use vrrpd_proto::vrrp::InterfaceAddress;
+
+use super::entry::Entry;
+use super::tables::Tables;
+use super::wanted::Owner;
+use crate::kernel::nftables::{Notices, Removal};
+use crate::kernel::now;
+use crate::kernel::retry::Retry;
+
+/// Room for a transaction, which lies on the heap, and for the runtime.
+const STACK: usize = 256 * 1024;
+
+/// Something that is to be otherwise.
+#[derive(Debug)]
+pub(super) enum Change {
+    Block(InstanceId, Arc<[InterfaceAddress]>),
+    Unblock(InstanceId, Arc<[InterfaceAddress]>),
+    /// What is to be in the tables because of this VMAC, from now on.
+    Vmac(IfName, Vec<Entry>),
+    Reconfigure(FirewallTable),
+    Sweep,
+    Remove,
+}
+
+/// The worker's hold on the thread, which ends when this is dropped.
+pub(super) struct Keeper {
+    batches: mpsc::Sender<Vec<Change>>,
+    /// How many batches have been dealt with.
+    done: watch::Receiver<u64>,
+}
+
+impl Keeper {
+    /// # Errors
+    /// The thread or the descriptors of its runtime cannot be created.
+    pub(super) fn start(settings: FirewallTable) -> io::Result<Self> {
+        let (sender, batches) = mpsc::channel(1);
+        let (progress, done) = watch::channel(0);
+        let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+        let work = move |runtime: Runtime| {
+            runtime.block_on(async { Thread::new(settings, progress).run(batches).await })
+        };
+        let builder = thread::Builder::new().name("firewall".to_owned()).stack_size(STACK);
+        if let Err((runtime, error)) = blocking::spawn_dedicated(builder, runtime, work) {
+            // Dropping a runtime inside another one panics.
+            runtime.shutdown_background();
+            return Err(error);
+        }
+        Ok(Self { batches: sender, done })
+    }
+
+    /// The next batch; there is room when the one before is done.
+    pub(super) fn order(&self, batch: Vec<Change>) {
+        if self.batches.try_send(batch).is_err() {
+            error!("the firewall is not kept any more");
+        }
+    }
+
+    /// Waits for progress; answers how many batches are done. Cancel-safe.
+    ///
+    /// # Errors
+    /// The thread has ended, which is a fault of ours.
+    pub(super) async fn progress(&mut self) -> io::Result<u64> {
+        let gone = |_| io::Error::other("the thread of the firewall has ended");
+        self.done.changed().await.map_err(gone)?;
+        Ok(*self.done.borrow_and_update())
+    }
+}
+
+struct Thread {
+    tables: Tables,
+    notices: Option<Notices>,
+    retry: Retry,
+    /// The operator knows that something is not as it should be.
+    failed: bool,
+    progress: watch::Sender<u64>,
+}
+
+impl Thread {
+    fn new(settings: FirewallTable, progress: watch::Sender<u64>) -> Self {
+        let notices = Notices::new().inspect_err(|error| {
+            // A kernel without it has no tables either, which is told when one is wanted.
+            trace!(%error, "what others remove from nftables will not be noticed");
+        });
+        let tables = Tables::new(settings);
+        Self { tables, notices: notices.ok(), retry: Retry::default(), failed: false, progress }
+    }
+
+    async fn run(mut self, mut batches: mpsc::Receiver<Vec<Change>>) {
+        loop {
+            let deadline = self.retry.deadline();
+            tokio::select! {
+                biased;
+                batch = batches.recv() => {
+                    let Some(batch) = batch else { return };
+                    // What is wanted takes the place of what was left; only then is it known what nobody wants.
+                    let sweeps = batch.iter().any(|change| matches!(change, Change::Sweep));
+                    batch.into_iter().for_each(|change| self.apply(change));
+                    self.settle();
+                    if sweeps {
+                        self.tables.sweep();
+                    }
+                    self.progress.send_modify(|done| *done += 1);
+                }
+                removal = removal(&mut self.notices, &self.tables) => self.lost(removal),
+                () = at(deadline) => {
+                    self.retry.begin(now());
+                    self.settle();
+                    // Nothing is done that the worker waits for, but there may be something to log.
+                    self.progress.send_modify(|_| {});
+                }
+            }
+        }
+    }
+
+    fn apply(&mut self, change: Change) {
+        match change {
+            Change::Block(id, addresses) => {
+                let owner = Owner::Instance(id);
+                addresses.iter().for_each(|placed| self.tables.wanted.want(placed.into(), &owner));
+            }
+            Change::Unblock(id, addresses) => {
+                let owner = Owner::Instance(id);
+                addresses.iter().for_each(|placed| self.tables.wanted.unwant(&placed.into(), &owner));
+            }
+            Change::Vmac(name, entries) => {
+                let owner = Owner::Vmac(name);
+                self.tables.wanted.unwant_all(&owner);
+                entries.into_iter().for_each(|entry| self.tables.wanted.want(entry, &owner));
+            }
+            Change::Reconfigure(settings) => {
+                let done = self.tables.reconfigure(settings);
+                self.note(done);
+            }
+            Change::Sweep => {}
+            Change::Remove => {
+                self.failed = false;
+                if let Err(error) = self.tables.remove() {
+                    error!("the firewall stays behind: {error}");
+                }
+            }
+        }
+    }
+
+    fn settle(&mut self) {
+        let done = self.tables.settle();
+        self.note(done);
+    }
+
+    /// Tells of a refusal once, until something has gone well again.
+    fn note(&mut self, done: Result<(), super::FirewallError>) {
+        match done {
+            Ok(()) if self.failed => info!("the firewall stands now"),
+            Ok(()) => {}
+            Err(error) => {
+                if !self.failed {
+                    error!("packets to addresses that are not accepted are not dropped: {error}");
+                }
+                self.retry.refused(now());
+                self.failed = true;
+                return;
+            }
+        }
+        self.failed = false;
+    }
+
+    fn lost(&mut self, removal: io::Result<Removal>) {
+        match removal {
+            Ok(removal) => {
+                self.tables.distrust();
+                let is_news = self.retry.lost(now());
+                if let Removal::By(name) = removal
+                    && is_news
+                {
+                    let (table, by) = (self.tables.name(), name.as_deref().unwrap_or("somebody"));
+                    warn!(
+                        "{by} removed rules from nftables table `{table}`; it is put back, after a while if that goes on"
+                    );
+                }
+            }
+            Err(error) => {
+                warn!("what others remove from nftables is not noticed any more: {error}");
+                self.notices = None;
+            }
+        }
+    }
+}
+
+async fn removal(notices: &mut Option<Notices>, tables: &Tables) -> io::Result<Removal> {
+    match notices {
+        Some(notices) => notices.removal(tables.name(), tables.port()).await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn at(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep(deadline.since(now())).await,
+        None => std::future::pending().await,
+    }
+}

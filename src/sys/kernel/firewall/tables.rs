@@ -1,0 +1,184 @@
+//! The tables in the kernel: brought to what is wanted by one transaction for each family.
+
+use std::collections::{HashMap, HashSet};
+use std::mem;
+
+use tracing::{debug, info, warn};
+use vrrpd_model::config::FirewallTable;
+use vrrpd_model::units::Family;
+
+use super::FirewallError;
+use super::entry::{Entry, Part};
+use super::ruleset;
+use super::wanted::{Changes, Wanted};
+use crate::kernel::nftables::{Message, Transactions};
+
+pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
+
+/// One table for each family, and what is to be in them.
+pub(super) struct Tables {
+    settings: FirewallTable,
+    kernel: Option<Transactions>,
+    pub(super) wanted: Wanted,
+    /// The families that have a table of ours, with those of its parts that are as they should be.
+    standing: HashMap<Family, HashSet<Part>>,
+    /// This kernel duplicates no packets: nothing can be done about what leaves by VMACs.
+    cannot_duplicate: bool,
+}
+
+impl Tables {
+    /// Touches nothing yet.
+    pub(super) fn new(settings: FirewallTable) -> Self {
+        Self {
+            settings,
+            kernel: None,
+            wanted: Wanted::default(),
+            standing: HashMap::new(),
+            cannot_duplicate: false,
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.settings.name
+    }
+
+    /// By which the kernel says that a change was ours.
+    pub(super) fn port(&self) -> Option<u32> {
+        self.kernel.as_ref().map(Transactions::port)
+    }
+
+    /// Makes the changes since the last call, or everything where the table is not what it was.
+    ///
+    /// # Errors
+    /// The kernel's first refusal; the next call makes that family's table anew.
+    pub(super) fn settle(&mut self) -> Result<(), FirewallError> {
+        let changes = self.wanted.take_changes();
+        let outcomes = FAMILIES.map(|family| self.settle_one(family, &changes));
+        outcomes.into_iter().collect()
+    }
+
+    fn settle_one(&mut self, family: Family, changes: &Changes) -> Result<(), FirewallError> {
+        let mut needed = self.wanted.parts(family);
+        needed.retain(|part| *part != Part::Vmacs || !self.cannot_duplicate);
+        match self.standing.get(&family) {
+            Some(parts) if needed.is_subset(parts) => {}
+            None if needed.is_empty() => return Ok(()),
+            Some(_) | None => return self.replace(family, needed),
+        }
+        let is_here = |entry: &&Entry| {
+            entry.family() == family && (entry.part() == Part::Addresses || !self.cannot_duplicate)
+        };
+        // First what goes: a VMAC may have another parent now.
+        let mut messages = ruleset::remove(&self.settings, family, changes.gone.iter().filter(is_here));
+        messages.extend(ruleset::add(&self.settings, family, changes.new.iter().filter(is_here)));
+        if messages.is_empty() {
+            return Ok(());
+        }
+        self.commit(&messages).or_else(|error| {
+            debug!(%error, "the firewall table is not what it was");
+            self.replace(family, needed)
+        })
+    }
+
+    /// Somebody else changed them: the next [`Self::settle`] makes them anew.
+    pub(super) fn distrust(&mut self) {
+        self.standing.values_mut().for_each(HashSet::clear);
+    }
+
+    /// From now on the tables are these.
+    ///
+    /// # Errors
+    /// The kernel's refusal of one with the new settings; the old one is there then.
+    pub(super) fn reconfigure(&mut self, settings: FirewallTable) -> Result<(), FirewallError> {
+        if settings == self.settings {
+            return Ok(());
+        }
+        let before = mem::replace(&mut self.settings, settings);
+        let mut outcome = Ok(());
+        for family in FAMILIES {
+            let Some(parts) = self.standing.remove(&family) else { continue };
+            let mut messages = vec![ruleset::delete(&before, family)];
+            messages.extend(self.all(family, &parts));
+            // Somebody may have deleted the old one.
+            match self.commit(&messages) {
+                Ok(()) => drop(self.standing.insert(family, parts)),
+                Err(_) => outcome = outcome.and(self.replace(family, parts)),
+            }
+        }
+        outcome
+    }
+
+    /// Deletes tables of ours that a predecessor left and that are not wanted.
+    pub(super) fn sweep(&mut self) {
+        for family in FAMILIES {
+            if self.standing.contains_key(&family) || !self.is_there(family) {
+                continue;
+            }
+            match self.commit(&[ruleset::delete(&self.settings, family)]) {
+                Ok(()) => {
+                    info!(table = %self.settings.name, "removed the {family} firewall of a predecessor")
+                }
+                Err(error) => warn!("the firewall of a predecessor stays: {error}"),
+            }
+        }
+    }
+
+    /// Whether there is a table of that name. There is none, as a rule, and to ask takes microseconds where a
+    /// transaction takes milliseconds.
+    pub(super) fn is_there(&mut self, family: Family) -> bool {
+        let question = ruleset::get(&self.settings, family);
+        let found = self.kernel().map(|kernel| kernel.ask(&question));
+        found.is_ok_and(|answer| answer.is_ok())
+    }
+
+    /// Deletes the tables: the addresses are gone.
+    ///
+    /// # Errors
+    /// The kernel's refusal.
+    pub(super) fn remove(&mut self) -> Result<(), FirewallError> {
+        self.wanted.clear();
+        let mut outcome = Ok(());
+        for (family, _) in mem::take(&mut self.standing) {
+            match self.commit(&[ruleset::delete(&self.settings, family)]) {
+                Err(error) if error.is_for_want_of_support() => {}
+                other => outcome = outcome.and(other),
+            }
+        }
+        outcome
+    }
+
+    fn replace(&mut self, family: Family, mut parts: HashSet<Part>) -> Result<(), FirewallError> {
+        let is_new = self.standing.insert(family, HashSet::new()).is_none();
+        match self.commit(&self.all(family, &parts)) {
+            Err(error) if error.is_for_want_of_support() && parts.remove(&Part::Vmacs) => {
+                warn!(
+                    "this kernel does not duplicate packets for nftables; IGMP and MLD reports leave by VMACs"
+                );
+                self.cannot_duplicate = true;
+                return if parts.is_empty() { Ok(()) } else { self.replace(family, parts) };
+            }
+            done => done?,
+        }
+        if is_new && parts.contains(&Part::Addresses) {
+            info!(table = %self.settings.name, "{family} packets to addresses that are not accepted are dropped by nftables");
+        }
+        self.standing.insert(family, parts);
+        Ok(())
+    }
+
+    fn all(&self, family: Family, parts: &HashSet<Part>) -> Vec<Message> {
+        ruleset::replace(&self.settings, family, parts, self.wanted.of(family))
+    }
+
+    fn commit(&mut self, messages: &[Message]) -> Result<(), FirewallError> {
+        let table = self.settings.name.clone();
+        self.kernel()?.commit(messages).map_err(|why| FirewallError::Refused { table, why })
+    }
+
+    fn kernel(&mut self) -> Result<&mut Transactions, FirewallError> {
+        Ok(match &mut self.kernel {
+            Some(kernel) => kernel,
+            none => none.insert(Transactions::new().map_err(FirewallError::Socket)?),
+        })
+    }
+}

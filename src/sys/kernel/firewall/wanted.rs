@@ -1,0 +1,131 @@
+//! What is to stand in the tables, and for whom.
+
+use std::collections::{HashMap, HashSet};
+use std::mem;
+
+use vrrpd_model::units::{Family, IfName};
+use vrrpd_proto::engine::InstanceId;
+
+use super::entry::{Entry, Part};
+
+/// Who asked for an entry; two instances may have the same address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Owner {
+    Instance(InstanceId),
+    Vmac(IfName),
+}
+
+/// Entries with their owners, and which of them changed lately.
+#[derive(Debug, Default)]
+pub(super) struct Wanted {
+    owners: HashMap<Entry, Vec<Owner>>,
+    /// Whether it was wanted when [`Self::take_changes`] was last called.
+    touched: HashMap<Entry, bool>,
+}
+
+/// What came and went since the last look.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Changes {
+    pub(super) new: Vec<Entry>,
+    pub(super) gone: Vec<Entry>,
+}
+
+impl Wanted {
+    pub(super) fn want(&mut self, entry: Entry, owner: &Owner) {
+        self.touch(&entry);
+        let owners = self.owners.entry(entry).or_default();
+        if !owners.contains(owner) {
+            owners.push(owner.clone());
+        }
+    }
+
+    pub(super) fn unwant(&mut self, entry: &Entry, owner: &Owner) {
+        self.touch(entry);
+        let Some(owners) = self.owners.get_mut(entry) else { return };
+        owners.retain(|other| other != owner);
+        if owners.is_empty() {
+            self.owners.remove(entry);
+        }
+    }
+
+    /// Everything of one owner.
+    pub(super) fn unwant_all(&mut self, owner: &Owner) {
+        let of_owner = self.owners.iter().filter(|(_, owners)| owners.contains(owner));
+        let entries: Vec<Entry> = of_owner.map(|(entry, _)| entry.clone()).collect();
+        entries.iter().for_each(|entry| self.unwant(entry, owner));
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.owners.clear();
+        self.touched.clear();
+    }
+
+    /// The differences since the last call; what came and went in between is none.
+    pub(super) fn take_changes(&mut self) -> Changes {
+        let mut changes = Changes::default();
+        for (entry, was_wanted) in mem::take(&mut self.touched) {
+            match (was_wanted, self.owners.contains_key(&entry)) {
+                (false, true) => changes.new.push(entry),
+                (true, false) => changes.gone.push(entry),
+                (true, true) | (false, false) => {}
+            }
+        }
+        changes
+    }
+
+    pub(super) fn parts(&self, family: Family) -> HashSet<Part> {
+        self.of(family).map(Entry::part).collect()
+    }
+
+    pub(super) fn of(&self, family: Family) -> impl Iterator<Item = &Entry> {
+        self.owners.keys().filter(move |entry| entry.family() == family)
+    }
+
+    fn touch(&mut self, entry: &Entry) {
+        if !self.touched.contains_key(entry) {
+            self.touched.insert(entry.clone(), self.owners.contains_key(entry));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    const ONE: Owner = Owner::Instance(InstanceId(1));
+    const TWO: Owner = Owner::Instance(InstanceId(2));
+
+    fn address(last: u8) -> Entry {
+        Entry::V4(Ipv4Addr::new(192, 0, 2, last))
+    }
+
+    #[test]
+    fn an_entry_goes_with_the_last_who_wants_it() {
+        let mut wanted = Wanted::default();
+        for owner in [&ONE, &TWO, &TWO] {
+            wanted.want(address(1), owner);
+        }
+        assert_eq!(wanted.take_changes(), Changes { new: vec![address(1)], gone: vec![] });
+        wanted.unwant(&address(1), &TWO);
+        assert_eq!(wanted.take_changes(), Changes::default());
+        wanted.unwant(&address(1), &ONE);
+        wanted.unwant(&address(1), &ONE);
+        assert_eq!(wanted.take_changes(), Changes { new: vec![], gone: vec![address(1)] });
+    }
+
+    #[test]
+    fn what_came_and_went_between_two_looks_is_no_change() {
+        let mut wanted = Wanted::default();
+        wanted.want(address(1), &ONE);
+        wanted.unwant(&address(1), &ONE);
+        wanted.unwant(&address(2), &ONE);
+        assert_eq!(wanted.take_changes(), Changes::default());
+        wanted.want(address(1), &ONE);
+        wanted.take_changes();
+        wanted.unwant_all(&ONE);
+        wanted.want(address(1), &TWO);
+        assert_eq!(wanted.take_changes(), Changes::default());
+    }
+}

@@ -1,0 +1,68 @@
+//! For whom an address, a route or a rule stands in the kernel: several may want the same, and only who wants it last takes
+//! it away.
+
+use vrrpd_proto::engine::InstanceId;
+
+/// An instance, or `None` for what stands all the time (`static_ipaddress` and the like).
+pub type Holder = Option<InstanceId>;
+
+/// Everybody who wants one thing: rarely more than one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Holders {
+    first: Option<Holder>,
+    others: Vec<Holder>,
+}
+
+impl Holders {
+    pub(super) fn insert(&mut self, holder: Holder) {
+        if self.first.is_none() {
+            self.first = Some(holder);
+        } else if self.first != Some(holder) && !self.others.contains(&holder) {
+            self.others.push(holder);
+        }
+    }
+
+    /// One that did not want it changes nothing.
+    pub(super) fn remove(&mut self, holder: Holder) {
+        if self.first == Some(holder) {
+            self.first = self.others.pop();
+        } else {
+            self.others.retain(|other| *other != holder);
+        }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = Holder> {
+        self.first.into_iter().chain(self.others.iter().copied())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.first.is_none()
+    }
+
+    /// Whether nobody but `holder` wants it.
+    pub(super) fn is_only(&self, holder: Holder) -> bool {
+        self.others.is_empty() && self.first == Some(holder)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_one_to_go_is_the_last_one_whatever_the_order() {
+        let holders = [None, Some(InstanceId(1)), Some(InstanceId(2))];
+        for [one, two, three] in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let mut all = Holders::default();
+            holders.iter().chain(&holders).for_each(|holder| all.insert(*holder));
+            all.remove(Some(InstanceId(9)));
+            all.remove(holders[one]);
+            all.remove(holders[one]);
+            assert!(!all.is_empty() && !all.is_only(holders[two]));
+            all.remove(holders[two]);
+            assert!(all.is_only(holders[three]));
+            all.remove(holders[three]);
+            assert!(all.is_empty());
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! What is wanted, as attributes of IPVS.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Protocol, Tunnel};
+use vrrpd_model::units::Family;
+use vrrpd_proto::balancer::{DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings};
+
+use super::super::netlink::Attributes;
+use super::{Timeouts, numbers};
+
+/// Adds which service a command is about.
+pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
+    let family = list.value(numbers::SVC_AF, address_family(id.family));
+    match id.selector {
+        Selector::Fwmark(mark) => family.value(numbers::SVC_FWMARK, mark.to_ne_bytes()),
+        Selector::Address { protocol, address, port } => family
+            .value(numbers::SVC_PROTOCOL, protocol_number(protocol).to_ne_bytes())
+            .value(numbers::SVC_ADDR, address_bytes(address))
+            .value(numbers::SVC_PORT, port.to_be_bytes()),
+    }
+}
+
+/// The same with how it balances.
+pub(super) fn whole_service(list: Attributes, id: &ServiceId, settings: &ServiceSettings) -> Attributes {
+    let scheduled = service_id(list, id).text(numbers::SVC_SCHED_NAME, &settings.scheduler);
+    let with_engine = settings
+        .engine
+        .iter()
+        .fold(scheduled, |attributes, name| attributes.text(numbers::SVC_PE_NAME, name));
+    let every_flag_counts = u32::MAX;
+    with_engine
+        .bytes(numbers::SVC_FLAGS, &[flags(settings).to_ne_bytes(), every_flag_counts.to_ne_bytes()].concat())
+        .value(numbers::SVC_TIMEOUT, seconds(settings.persistence.unwrap_or_default()))
+        .value(numbers::SVC_NETMASK, granularity(id.family, settings.granularity))
+}
+
+fn flags(settings: &ServiceSettings) -> u32 {
+    let chosen = settings.scheduler_flags.iter().zip(numbers::FLAG_SCHEDULER).filter(|(set, _)| **set);
+    let of_scheduler = chosen.fold(0, |flags, (_, flag)| flags | flag);
+    let persistent = if settings.persistence.is_some() { numbers::FLAG_PERSISTENT } else { 0 };
+    let one_packet = if settings.one_packet { numbers::FLAG_ONE_PACKET } else { 0 };
+    of_scheduler | persistent | one_packet
+}
+
+/// An IPv4 mask goes in network byte order, an IPv6 prefix length in that of this host.
+fn granularity(family: Family, granularity: Option<u32>) -> [u8; 4] {
+    match family {
+        Family::V4 => granularity.unwrap_or(u32::MAX).to_be_bytes(),
+        Family::V6 => granularity.unwrap_or(128).to_ne_bytes(),
+    }
+}
+
+/// Adds which real server a command is about.
+pub(super) fn destination_id(list: Attributes, id: &DestinationId) -> Attributes {
+    list.value(numbers::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
+        .value(numbers::DEST_ADDR, address_bytes(id.address))
+        .value(numbers::DEST_PORT, id.port.to_be_bytes())
+}
+
+/// The same with what it gets.
+pub(super) fn whole_destination(
+    list: Attributes,
+    id: &DestinationId,
+    settings: &DestinationSettings,
+) -> Attributes {
+    let (method, tunnel) = match settings.forwarding {
+        Forwarding::Nat => (numbers::METHOD_NAT, None),
+        Forwarding::Direct => (numbers::METHOD_DIRECT, None),
+        Forwarding::Tunnel(tunnel) => (numbers::METHOD_TUNNEL, Some(tunnel)),
+    };
+    let shared = destination_id(list, id)
+        .value(numbers::DEST_FWD_METHOD, method.to_ne_bytes())
+        .value(numbers::DEST_WEIGHT, settings.weight.to_ne_bytes());
+    let with_tunnel = match tunnel {
+        None => shared,
+        Some(Tunnel::Ipip) => shared.value(numbers::DEST_TUN_TYPE, [numbers::TUNNEL_IPIP]),
+        Some(Tunnel::Gue { port, checksum }) => shared
+            .value(numbers::DEST_TUN_TYPE, [numbers::TUNNEL_GUE])
+            .value(numbers::DEST_TUN_PORT, port.to_be_bytes())
+            .value(numbers::DEST_TUN_FLAGS, checksum_flag(checksum)),
+        Some(Tunnel::Gre { checksum }) => shared
+            .value(numbers::DEST_TUN_TYPE, [numbers::TUNNEL_GRE])
+            .value(numbers::DEST_TUN_FLAGS, checksum_flag(checksum)),
+    };
+    with_tunnel
+        .value(numbers::DEST_U_THRESH, settings.upper_threshold.to_ne_bytes())
+        .value(numbers::DEST_L_THRESH, settings.lower_threshold.to_ne_bytes())
+}
+
+fn checksum_flag(checksum: Checksum) -> [u8; 2] {
+    let flag = match checksum {
+        Checksum::None => 0,
+        Checksum::Full => numbers::TUNNEL_CHECKSUM,
+        Checksum::Remote => numbers::TUNNEL_REMOTE_CHECKSUM,
+    };
+    flag.to_ne_bytes()
+}
+
+fn address_family(family: Family) -> [u8; 2] {
+    let number = match family {
+        Family::V4 => libc::AF_INET,
+        Family::V6 => libc::AF_INET6,
+    };
+    u16::try_from(number).unwrap_or_default().to_ne_bytes()
+}
+
+fn protocol_number(protocol: Protocol) -> u16 {
+    let number = match protocol {
+        Protocol::Tcp => libc::IPPROTO_TCP,
+        Protocol::Udp => libc::IPPROTO_UDP,
+        Protocol::Sctp => libc::IPPROTO_SCTP,
+    };
+    u16::try_from(number).unwrap_or_default()
+}
+
+/// 16 bytes, of which an IPv4 address takes the first four.
+fn address_bytes(address: IpAddr) -> [u8; 16] {
+    match address {
+        IpAddr::V6(address) => address.octets(),
+        IpAddr::V4(address) => {
+            let mut bytes = [0; 16];
+            bytes[..4].copy_from_slice(&address.octets());
+            bytes
+        }
+    }
+}
+
+/// A command about one service, which `fill` describes.
+pub(super) fn of_service(fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
+    Attributes::default().within(numbers::ABOUT_SERVICE, fill)
+}
+
+/// A command about a real server of a service, which `fill` describes.
+pub(super) fn of_destination(service: &ServiceId, fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
+    of_service(|list| service_id(list, service)).within(numbers::ABOUT_DEST, fill)
+}
+
+/// Zero leaves a timeout as it is.
+pub(super) fn timeouts(timeouts: &Timeouts) -> Attributes {
+    Attributes::default()
+        .value(numbers::ABOUT_TIMEOUT_TCP, seconds(timeouts.tcp))
+        .value(numbers::ABOUT_TIMEOUT_TCP_FIN, seconds(timeouts.tcp_fin))
+        .value(numbers::ABOUT_TIMEOUT_UDP, seconds(timeouts.udp))
+}
+
+fn seconds(time: Duration) -> [u8; 4] {
+    u32::try_from(time.as_secs()).unwrap_or(u32::MAX).to_ne_bytes()
+}

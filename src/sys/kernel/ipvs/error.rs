@@ -1,0 +1,163 @@
+//! What the kernel refused, in the words of keepalived's log.
+
+use nix::errno::Errno;
+use vrrpd_model::config::virtual_server::Protocol;
+use vrrpd_proto::balancer::{Change, DestinationId, Selector, ServiceId};
+
+use super::super::netlink::Refusal;
+
+/// Why the table cannot be used, or is not as it should be.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum IpvsError {
+    /// This kernel balances nothing, or not for this process.
+    #[error("IPVS: Can't initialize ipvs: {0}")]
+    Unavailable(String),
+    /// The kernel's answer to one order.
+    #[error("{line}")]
+    Refused {
+        /// Its number, with which a caller can do something.
+        refusal: Refusal,
+        /// keepalived's line.
+        line: String,
+    },
+}
+
+/// What was ordered. keepalived calls the orders by the names and numbers (`IP_VS_SO_SET_*`) that they had before netlink.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    Add = 1154,
+    Edit = 1155,
+    Del = 1156,
+    Flush = 1157,
+    AddDest = 1159,
+    DelDest = 1160,
+    EditDest = 1161,
+    Timeout = 1162,
+    StartDaemon = 1163,
+    StopDaemon = 1164,
+}
+
+impl Order {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Add => "ADD",
+            Self::Edit => "EDIT",
+            Self::Del => "DEL",
+            Self::Flush => "FLUSH",
+            Self::AddDest => "ADDDEST",
+            Self::DelDest => "DELDEST",
+            Self::EditDest => "EDITDEST",
+            Self::Timeout => "TIMEOUT",
+            Self::StartDaemon => "STARTDAEMON",
+            Self::StopDaemon => "STOPDAEMON",
+        }
+    }
+
+    /// What a number means here.
+    fn reason(self, errno: Errno) -> &'static str {
+        match (self, errno) {
+            (Self::Add, Errno::EEXIST) => "Service already exists",
+            (Self::Add | Self::Edit, Errno::ENOENT) => "Scheduler or persistence engine not found",
+            (Self::AddDest, Errno::EEXIST) => "Destination already exists",
+            (Self::DelDest, Errno::ENOENT) => "No such destination",
+            (Self::StartDaemon, Errno::EEXIST) => "Daemon has already run",
+            _ => errno.desc(),
+        }
+    }
+}
+
+/// The refusal of an order about something, or about nothing in particular.
+pub(super) fn refused(order: Order, about: &str, refusal: Refusal) -> IpvsError {
+    let why = match &refusal {
+        Refusal::NoAnswer => refusal.to_string(),
+        Refusal::Errno { errno, .. } => {
+            // keepalived's library knows no ESRCH, which the kernel says when a service is missing.
+            let errno = Some(Errno::from_raw(*errno)).filter(|errno| *errno != Errno::ESRCH);
+            let errno = errno.unwrap_or(Errno::ENOENT);
+            format!("{}({})", order.reason(errno), errno as i32)
+        }
+    };
+    let about = if about.is_empty() { String::new() } else { format!(" ({about})") };
+    let line = format!("IPVS cmd IP_VS_SO_SET_{}({}) error: {why}{about}", order.name(), order as u16);
+    IpvsError::Refused { refusal, line }
+}
+
+/// The refusal of a change.
+pub(super) fn refused_change(change: &Change, refusal: Refusal) -> IpvsError {
+    let (order, about) = match change {
+        Change::AddService(id, _) => (Order::Add, service(id)),
+        Change::SetService(id, _) => (Order::Edit, service(id)),
+        Change::RemoveService(id) => (Order::Del, service(id)),
+        Change::AddDestination(of, id, _) => (Order::AddDest, destination(of, id)),
+        Change::SetDestination(of, id, _) => (Order::EditDest, destination(of, id)),
+        Change::RemoveDestination(of, id) => (Order::DelDest, destination(of, id)),
+        Change::Flush => (Order::Flush, String::new()),
+    };
+    refused(order, &about, refusal)
+}
+
+fn service(id: &ServiceId) -> String {
+    match id.selector {
+        Selector::Fwmark(mark) => format!("Fwm {mark}"),
+        Selector::Address { protocol, address, port } => {
+            let protocol = match protocol {
+                Protocol::Tcp => "tcp",
+                Protocol::Udp => "udp",
+                Protocol::Sctp => "sctp",
+            };
+            format!("{address}:{protocol}:{port}")
+        }
+    }
+}
+
+fn destination(of: &ServiceId, id: &DestinationId) -> String {
+    format!("{} -> {}:{}", service(of), id.address, id.port)
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::units::Family;
+
+    use super::*;
+
+    #[test]
+    fn refusals_read_as_in_the_log_of_keepalived() {
+        let refusal = |errno: Errno| Refusal::Errno { errno: errno as i32, text: None };
+        let address = |address: &str, protocol, port| {
+            let address = address.parse().unwrap();
+            ServiceId { family: Family::of(address), selector: Selector::Address { protocol, address, port } }
+        };
+        let marked = ServiceId { family: Family::V4, selector: Selector::Fwmark(5) };
+        let [v4, v6] = [("10.0.0.100", Protocol::Tcp), ("fd00::100", Protocol::Sctp)]
+            .map(|(ip, protocol)| address(ip, protocol, 80));
+        let real = |address: &str, port| DestinationId { address: address.parse().unwrap(), port };
+        let cases = [
+            (
+                refused_change(
+                    &Change::RemoveDestination(v4, real("10.1.1.2", 8080)),
+                    refusal(Errno::ENOENT),
+                ),
+                "IPVS cmd IP_VS_SO_SET_DELDEST(1160) error: No such destination(2) (10.0.0.100:tcp:80 -> 10.1.1.2:8080)",
+            ),
+            (
+                refused_change(&Change::RemoveDestination(v6, real("fd00:1::2", 80)), refusal(Errno::ESRCH)),
+                "IPVS cmd IP_VS_SO_SET_DELDEST(1160) error: No such destination(2) (fd00::100:sctp:80 -> fd00:1::2:80)",
+            ),
+            (
+                refused_change(&Change::RemoveService(marked), refusal(Errno::ESRCH)),
+                "IPVS cmd IP_VS_SO_SET_DEL(1156) error: No such file or directory(2) (Fwm 5)",
+            ),
+            (
+                refused(Order::Add, "Fwm 5", refusal(Errno::ENOENT)),
+                "IPVS cmd IP_VS_SO_SET_ADD(1154) error: Scheduler or persistence engine not found(2) (Fwm 5)",
+            ),
+            (
+                refused(Order::StartDaemon, "", refusal(Errno::EEXIST)),
+                "IPVS cmd IP_VS_SO_SET_STARTDAEMON(1163) error: Daemon has already run(17)",
+            ),
+        ];
+        for (error, line) in cases {
+            assert_eq!(error.to_string(), line);
+        }
+    }
+}

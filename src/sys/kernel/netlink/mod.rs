@@ -1,0 +1,22 @@
+//! Netlink as the rooms beside it need it: requests answered at once, notices, facts out of messages.
+//!
+//! In: messages to send, groups to listen to. Out: the kernel's answers, in order; links and addresses in our own types.
+//! Never here: which addresses or links matter, waiting.
+
+mod attributes;
+mod facts;
+mod requests;
+mod rereading;
+mod room;
+mod subscription;
+
+pub(super) use attributes::Attributes;
+pub(super) use facts::{address_of, link_of, request_link};
+pub use requests::Refusal;
+pub(super) use requests::{Requests, outcome, refusal};
+pub(super) use rereading::Rereading;
+pub(super) use room::set_receive_buffer;
+pub(super) use subscription::{Notice, Subscription};
+pub(super) use vrrpd_host::netlink::{
+    HEADER, messages, parse, raw_messages, request_addresses, request_links,
+};

@@ -1,0 +1,126 @@
+//! The settings that a VMAC needs: addresses with one MAC each on a link that another interface shares.
+
+use std::fmt::Display;
+use std::fs;
+
+use tracing::{info, warn};
+use vrrpd_model::config::{OwnInterface, OwnKind};
+use vrrpd_model::units::{Family, Instant};
+
+use crate::kernel::sysctl::{self, SettingError, Settings};
+
+/// Before it is set up. Whatever fails is told and the rest is done: a VMAC that answers too often is better than none.
+pub(super) fn apply(own: &OwnInterface, settings: &mut Settings) {
+    let wanted = of_interface(own).into_iter().chain(of_parent(own));
+    for (path, value) in wanted {
+        complain(settings.need(&path, value, own.name.as_str()));
+    }
+    if is_vmac(own, Family::V4) {
+        loosen_reverse_path_filter(own.name.as_str(), settings);
+        complain(settings.need(&ipv4(&own.name, "rp_filter"), "0", own.name.as_str()));
+    }
+}
+
+/// Puts back what only this interface needed.
+pub(super) fn release(own: &OwnInterface, settings: &mut Settings) {
+    for error in settings.release(own.name.as_str()) {
+        warn!("a setting stays changed: {error}");
+    }
+}
+
+fn of_interface(own: &OwnInterface) -> Vec<(String, &'static str)> {
+    let v4 = |key| ipv4(&own.name, key);
+    let v6 = |key| format!("net/ipv6/conf/{}/{key}", own.name);
+    let mut wanted = Vec::new();
+    if let OwnKind::Vmac(_) = own.kind {
+        // No link-local address of its own: it would be the same on every router with this VRID.
+        wanted.extend([(v6("addr_gen_mode"), "1"), (v4("arp_ignore"), "1")]);
+        // Who asks a neighbour whether it is still there does so from the first link-local address, a copy of the
+        // parent's: the neighbour would look for that one at the virtual MAC address, also when another router has it.
+        // Who looks for it anew asks from the address that he has to send from.
+        wanted.push((format!("net/ipv6/neigh/{}/ucast_solicit", own.name), "0"));
+    }
+    if is_vmac(own, Family::V4) {
+        // Adverts that we sent ourselves come back with a local source address when another VMAC hears them.
+        wanted.extend([(v4("accept_local"), "1"), (v4("promote_secondaries"), "1")]);
+    }
+    if own.family == Family::V4 && !own.keeps_ipv6 {
+        wanted.push((v6("disable_ipv6"), "1"));
+    }
+    wanted
+}
+
+/// The parent must neither answer for addresses of the VMAC with its own MAC, nor ask for others in their name: whoever
+/// is asked learns from that (RFC 9568 §8.1.2).
+fn of_parent(own: &OwnInterface) -> Vec<(String, &'static str)> {
+    if !is_vmac(own, Family::V4) {
+        return Vec::new();
+    }
+    [("arp_ignore", "1"), ("arp_filter", "1"), ("arp_announce", "2")]
+        .map(|(key, value)| (ipv4(&own.parent, key), value))
+        .to_vec()
+}
+
+fn is_vmac(own: &OwnInterface, family: Family) -> bool {
+    matches!(own.kind, OwnKind::Vmac(_)) && own.family == family
+}
+
+/// It counts for every interface when it is larger than its own.
+const FILTER_OF_ALL: &str = "net/ipv4/conf/all/rp_filter";
+
+/// A VMAC needs 0, so what `all` asked for becomes a setting of each of the others.
+fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
+    settings.share(user, is_filter_of_others);
+    // What is wrong with the setting is told when it is changed.
+    if let Some(all) = sysctl::read(FILTER_OF_ALL).ok().filter(|all| all != "0") {
+        spread_reverse_path_filter(&all, user, settings);
+        info!("moving net.ipv4.conf.all.rp_filter = {all} to each interface");
+    }
+    complain(settings.need(FILTER_OF_ALL, "0", user));
+}
+
+/// Makes each interface at least as strict as `all` asked for.
+fn spread_reverse_path_filter(all: &str, user: &str, settings: &mut Settings) {
+    let level = |text: &str| text.parse::<u8>().unwrap_or(0);
+    for name in &others() {
+        let path = ipv4(name, "rp_filter");
+        let is_looser = sysctl::read(&path).is_ok_and(|own| level(&own) < level(all));
+        if is_looser && settings.users_of(&path).next().is_none() {
+            complain(settings.set(&path, all, user));
+        }
+    }
+}
+
+/// Looks at the next few settings that VMACs need, and puts back what others changed.
+pub(super) fn look_again(now: Instant, settings: &mut Settings) {
+    let put_back = settings.look_again(now);
+    if let Some((_, all)) = put_back.iter().find(|(path, _)| path == FILTER_OF_ALL) {
+        let users: Vec<String> = settings.users_of(FILTER_OF_ALL).map(str::to_owned).collect();
+        users.first().into_iter().for_each(|user| spread_reverse_path_filter(all, user, settings));
+        users.iter().for_each(|user| settings.share(user, is_filter_of_others));
+    }
+}
+
+fn is_filter_of_others(path: &str) -> bool {
+    path.ends_with("/rp_filter")
+}
+
+/// Every interface that there is, and the `default` of those that will be.
+fn others() -> Vec<String> {
+    let folder = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
+    folder.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()
+}
+
+fn ipv4(name: impl Display, key: &str) -> String {
+    format!("net/ipv4/conf/{name}/{key}")
+}
+
+fn complain(outcome: Result<(), SettingError>) {
+    match outcome {
+        Ok(()) => {}
+        // A kernel without IPv6 has no such setting and needs none.
+        Err(SettingError::Io { path, source })
+            if path.starts_with("net/ipv6") && source.kind() == std::io::ErrorKind::NotFound => {}
+        Err(error) => warn!("a setting of the kernel could not be made: {error}"),
+    }
+}

@@ -1,0 +1,152 @@
+//! Who of the running processes is one that a block asks for, by `/proc`.
+
+use std::collections::HashMap;
+use std::fs;
+use std::io;
+use std::sync::Arc;
+
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::TrackProcess;
+use vrrpd_proto::track::{is_process, looks_at_command_line};
+
+use super::ProcessFact;
+
+/// The blocks and the processes that they ask for.
+#[derive(Debug)]
+pub(super) struct Table {
+    blocks: Vec<(Arc<TrackProcess>, u32)>,
+    /// Blocks that want each process; others have no entry.
+    wanted_by: HashMap<u32, Vec<usize>>,
+    changed: Vec<ProcessFact>,
+    /// A resource shortage has prevented an update, so the next scan must report every count.
+    is_stale: bool,
+}
+
+impl Table {
+    pub(super) fn new(blocks: &[TrackProcess]) -> Self {
+        let blocks = blocks.iter().map(|block| (Arc::new(block.clone()), 0)).collect();
+        Self { blocks, wanted_by: HashMap::new(), changed: Vec::new(), is_stale: false }
+    }
+
+    /// How many processes each block has.
+    pub(super) fn counts(&self) -> impl Iterator<Item = ProcessFact> {
+        self.blocks.iter().map(|(of, count)| ProcessFact { of: of.clone(), count: *count })
+    }
+
+    /// Counts that changed since the list was emptied.
+    pub(super) fn changed(&mut self) -> &mut Vec<ProcessFact> {
+        &mut self.changed
+    }
+
+    /// Whether the counts may be outdated until the next successful [`Self::scan`].
+    pub(super) fn is_stale(&self) -> bool {
+        self.is_stale
+    }
+
+    /// Counts all processes again. A resource shortage leaves the counts unchanged.
+    pub(super) fn scan(&mut self) {
+        match self.try_scan() {
+            Ok(()) if std::mem::take(&mut self.is_stale) => self.changed = self.counts().collect(),
+            Ok(()) => {}
+            Err(error) => self.mark_stale(&error),
+        }
+    }
+
+    fn mark_stale(&mut self, error: &io::Error) {
+        shortage::report("track_process: cannot read /proc, keeping the last counts", error);
+        self.is_stale = true;
+    }
+
+    fn try_scan(&mut self) -> io::Result<()> {
+        let Some(entries) = unless_gone(fs::read_dir("/proc"))? else { return Ok(()) };
+        let mut wanted_by = HashMap::new();
+        for entry in entries.flatten() {
+            let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
+            let blocks = self.blocks_that_want(pid)?;
+            if !blocks.is_empty() {
+                wanted_by.insert(pid, blocks);
+            }
+        }
+        self.wanted_by = wanted_by;
+        let mut counts = vec![0; self.blocks.len()];
+        for block in self.wanted_by.values().flatten() {
+            counts[*block] += 1;
+        }
+        for (block, count) in counts.into_iter().enumerate() {
+            self.set(block, count);
+        }
+        Ok(())
+    }
+
+    /// Looks at one process again.
+    pub(super) fn look_at(&mut self, pid: u32) {
+        match self.blocks_that_want(pid) {
+            Ok(blocks) => self.put(pid, blocks),
+            Err(error) => self.mark_stale(&error),
+        }
+    }
+
+    /// A new process runs what its parent runs.
+    pub(super) fn copy(&mut self, parent: u32, child: u32) {
+        if let Some(blocks) = self.wanted_by.get(&parent).cloned() {
+            self.put(child, blocks);
+        }
+    }
+
+    /// A process has ended.
+    pub(super) fn forget(&mut self, pid: u32) {
+        self.put(pid, Vec::new());
+    }
+
+    fn put(&mut self, pid: u32, blocks: Vec<usize>) {
+        let before = self.wanted_by.remove(&pid).unwrap_or_default();
+        for block in before.iter().filter(|block| !blocks.contains(block)) {
+            self.set(*block, self.blocks[*block].1.saturating_sub(1));
+        }
+        for block in blocks.iter().filter(|block| !before.contains(block)) {
+            self.set(*block, self.blocks[*block].1 + 1);
+        }
+        if !blocks.is_empty() {
+            self.wanted_by.insert(pid, blocks);
+        }
+    }
+
+    fn set(&mut self, block: usize, count: u32) {
+        let (of, known) = &mut self.blocks[block];
+        if *known != count {
+            *known = count;
+            self.changed.push(ProcessFact { of: of.clone(), count });
+        }
+    }
+
+    fn blocks_that_want(&self, pid: u32) -> io::Result<Vec<usize>> {
+        let stat = unless_gone(fs::read(format!("/proc/{pid}/stat")))?;
+        let Some(name) = stat.as_deref().and_then(name_in) else { return Ok(Vec::new()) };
+        let reads = self.blocks.iter().any(|(block, _)| looks_at_command_line(block));
+        let line = if reads {
+            unless_gone(fs::read(format!("/proc/{pid}/cmdline")))?.unwrap_or_default()
+        } else {
+            Vec::new()
+        };
+        let wants = |(at, (block, _)): (usize, &(Arc<TrackProcess>, u32))| {
+            is_process(block, &name, &line).then_some(at)
+        };
+        Ok(self.blocks.iter().enumerate().filter_map(wants).collect())
+    }
+}
+
+/// Keeps only the errors of a resource shortage. Any other error means that the process has exited or is hidden.
+fn unless_gone<T>(read: io::Result<T>) -> io::Result<Option<T>> {
+    match read {
+        Err(error) if shortage::is_shortage(&error) => Err(error),
+        read => Ok(read.ok()),
+    }
+}
+
+/// The process name in the contents of `/proc/PID/stat`; `None` for a zombie.
+fn name_in(stat: &[u8]) -> Option<Vec<u8>> {
+    let (open, close) =
+        (stat.iter().position(|byte| *byte == b'(')?, stat.iter().rposition(|byte| *byte == b')')?);
+    let ended = matches!(stat.get(close + 2), Some(b'Z' | b'X'));
+    (!ended).then(|| stat.get(open + 1..close).map(<[u8]>::to_vec)).flatten()
+}

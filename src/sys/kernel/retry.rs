@@ -1,0 +1,85 @@
+//! When something that others took or changed is put back: at once, and ever less often when that does not last.
+
+use std::time::Duration;
+
+use vrrpd_model::units::{Backoff, Instant};
+
+/// After so long without trouble, trouble is new.
+const QUIET: Duration = Duration::from_secs(120);
+
+/// The next attempt, if there is to be one.
+#[derive(Debug, Default)]
+pub(super) struct Retry {
+    backoff: Backoff,
+    last: Option<Instant>,
+    at: Option<Instant>,
+}
+
+impl Retry {
+    /// Somebody took it; answers whether that is news.
+    pub(super) fn lost(&mut self, now: Instant) -> bool {
+        let is_news = self.last.is_none_or(|last| now >= last + self.backoff.pause() + QUIET);
+        if is_news {
+            self.backoff.reset();
+        }
+        self.at = Some(self.last.map_or(now, |last| now.max(last + self.backoff.pause())));
+        is_news
+    }
+
+    /// The kernel refused it.
+    pub(super) fn refused(&mut self, now: Instant) {
+        let pause = if self.backoff.is_fresh() { self.backoff.next_pause() } else { self.backoff.pause() };
+        self.at = Some(now + pause);
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.at
+    }
+
+    /// It is being put back at `now`.
+    pub(super) fn begin(&mut self, now: Instant) {
+        self.at = None;
+        self.last = Some(now);
+        self.backoff.next_pause();
+    }
+
+    /// Nothing was wrong.
+    pub(super) fn calm(&mut self) {
+        self.at = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn secs(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn in_a_fight_the_tables_come_back_ever_less_often_and_at_once_after_some_peace() {
+        let (mut retry, mut now) = (Retry::default(), Instant::ZERO);
+        for (pause, news) in [(0, true), (1, false), (2, false), (4, false), (8, false)] {
+            assert_eq!(retry.lost(now), news);
+            assert_eq!(retry.deadline(), Some(now + secs(pause)));
+            now = now + secs(pause);
+            retry.begin(now);
+            assert_eq!(retry.deadline(), None);
+        }
+        now = now + secs(200);
+        assert!(retry.lost(now));
+        assert_eq!(retry.deadline(), Some(now));
+    }
+
+    #[test]
+    fn what_is_refused_is_tried_again_once_a_minute_at_last() {
+        let (mut retry, mut now) = (Retry::default(), Instant::ZERO);
+        for pause in [1, 2, 4, 8, 16, 32, 60, 60] {
+            retry.refused(now);
+            assert_eq!(retry.deadline(), Some(now + secs(pause)));
+            now = now + secs(pause);
+            retry.begin(now);
+        }
+    }
+}

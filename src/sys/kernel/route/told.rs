@@ -1,0 +1,161 @@
+//! Routes as the kernel tells of them: which of ours a message is about.
+
+use std::net::IpAddr;
+
+use rtnetlink::packet_route::AddressFamily;
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteNextHop};
+use vrrpd_model::units::{Family, IfIndex};
+use vrrpd_proto::vrrp::InterfaceRoute;
+
+use super::{RouteKey, known_metric};
+
+/// The key of a route that the kernel tells of.
+pub(in super::super) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
+    let family = family(message)?;
+    let mut key = RouteKey {
+        destination: (family.unspecified(), message.header.destination_prefix_length),
+        table: message.header.table.into(),
+        tos: message.header.tos,
+        metric: 0,
+    };
+    for attribute in &message.attributes {
+        match attribute {
+            RouteAttribute::Destination(address) => key.destination.0 = ip(address)?,
+            RouteAttribute::Table(table) => key.table = *table,
+            RouteAttribute::Priority(metric) => key.metric = *metric,
+            _ => {}
+        }
+    }
+    key.metric = known_metric(family, key.metric);
+    Some(key)
+}
+
+/// Whether the kernel's message, of the same key, is about this route.
+pub(in super::super) fn is_about(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
+    let route = &placed.route;
+    let protocol = u8::from(message.header.protocol) == route.protocol;
+    let kind = u8::from(message.header.kind) == route.kind.0;
+    protocol && kind && has_source(message, placed) && leads_there(message, placed)
+}
+
+/// The routes of a message: the kernel makes one IPv6 route of all that differ in their next hop only.
+pub(in super::super) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> {
+    let hops = next_hops(message);
+    if hops.is_empty() || family(message) != Some(Family::V6) {
+        return vec![message.clone()];
+    }
+    let alone = |hop: &RouteNextHop| {
+        let mut one = message.clone();
+        one.attributes.retain(|attribute| !matches!(attribute, RouteAttribute::MultiPath(_)));
+        one.attributes.extend(gateway(&hop.attributes).cloned().map(RouteAttribute::Gateway));
+        one.attributes.push(RouteAttribute::Oif(hop.interface_index));
+        one
+    };
+    hops.iter().map(alone).collect()
+}
+
+/// The message that removes exactly the route that was told of.
+pub(in super::super) fn to_remove_told(told: &RouteMessage) -> RouteMessage {
+    let mut message = told.clone();
+    message.header.flags = Default::default();
+    message.attributes.retain(|attribute| {
+        matches!(
+            attribute,
+            RouteAttribute::Destination(_)
+                | RouteAttribute::Source(_)
+                | RouteAttribute::Table(_)
+                | RouteAttribute::Priority(_)
+                | RouteAttribute::PrefSource(_)
+                | RouteAttribute::Gateway(_)
+                | RouteAttribute::Oif(_)
+                | RouteAttribute::MultiPath(_)
+        )
+    });
+    message
+}
+
+/// Whether a request to remove `asked` would hit `told` as well: what it does not name, as a gateway, may be anything.
+pub(in super::super) fn has_all_of(told: &RouteMessage, asked: &RouteMessage) -> bool {
+    let (told, asked) = (to_remove_told(told), to_remove_told(asked));
+    told.header == asked.header && asked.attributes.iter().all(|named| told.attributes.contains(named))
+}
+
+/// The preferred source address that it has.
+pub(in super::super) fn source(message: &RouteMessage) -> Option<IpAddr> {
+    message.attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::PrefSource(source) => ip(source),
+        _ => None,
+    })
+}
+
+/// The kernel takes the source address from an IPv6 route when the address is removed from this host.
+fn has_source(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
+    match (source(message), placed.route.source) {
+        (None, Some(IpAddr::V6(_))) => true,
+        (told, wanted) => told == wanted,
+    }
+}
+
+fn leads_there(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
+    let told = next_hops(message);
+    let own_hop = [(placed.route.gateway, placed.interface)];
+    let hops = placed.route.next_hops.iter().map(|hop| hop.gateway).zip(placed.hops.iter().copied());
+    let wanted: Vec<_> = if placed.hops.is_empty() { own_hop.to_vec() } else { hops.collect() };
+    let is_one = |hop: &(Option<IpAddr>, Option<IfIndex>)| {
+        is_hop(*hop, gateway(&message.attributes), outgoing(&message.attributes))
+    };
+    let is_among = |hop: &(Option<IpAddr>, Option<IfIndex>)| {
+        told.iter().any(|told| is_hop(*hop, gateway(&told.attributes), Some(told.interface_index)))
+    };
+    // Only of IPv6 does the kernel make one of several routes.
+    let may_be_part = placed.route.family() == Family::V6 || told.len() == wanted.len();
+    if told.is_empty() { wanted.iter().any(is_one) } else { may_be_part && wanted.iter().all(is_among) }
+}
+
+/// What is not given leads wherever the kernel found it to lead.
+fn is_hop(
+    (wanted, by): (Option<IpAddr>, Option<IfIndex>),
+    gateway: Option<&RouteAddress>,
+    interface: Option<u32>,
+) -> bool {
+    let same_interface = by.is_none_or(|by| interface.is_none_or(|interface| interface == by.get()));
+    gateway.and_then(ip) == wanted && same_interface
+}
+
+fn next_hops(message: &RouteMessage) -> &[RouteNextHop] {
+    let hops = message.attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::MultiPath(hops) => Some(hops.as_slice()),
+        _ => None,
+    });
+    hops.unwrap_or_default()
+}
+
+fn gateway(attributes: &[RouteAttribute]) -> Option<&RouteAddress> {
+    attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::Gateway(gateway) => Some(gateway),
+        _ => None,
+    })
+}
+
+fn outgoing(attributes: &[RouteAttribute]) -> Option<u32> {
+    attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::Oif(interface) => Some(*interface),
+        _ => None,
+    })
+}
+
+fn family(message: &RouteMessage) -> Option<Family> {
+    match message.header.address_family {
+        AddressFamily::Inet => Some(Family::V4),
+        AddressFamily::Inet6 => Some(Family::V6),
+        _ => None,
+    }
+}
+
+fn ip(address: &RouteAddress) -> Option<IpAddr> {
+    match address {
+        RouteAddress::Inet(address) => Some((*address).into()),
+        RouteAddress::Inet6(address) => Some((*address).into()),
+        _ => None,
+    }
+}

@@ -1,0 +1,323 @@
+//! The one file of this room with `unsafe`: what no crate wraps.
+
+#![allow(unsafe_code)]
+
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::sys::epoll::Epoll;
+use nix::sys::inotify::Inotify;
+use nix::sys::timerfd::{ClockId, TimerFd, TimerFlags};
+use socket2::{SockAddr, SockAddrStorage, Socket};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use vrrpd_model::units::{IfIndex, IfName, MacAddr};
+
+/// An owner of one open descriptor which stays the same until the owner is dropped.
+///
+/// # Safety
+/// `descriptor` returns an open descriptor, the same at every call, which nothing closes while `self` exists.
+pub(super) unsafe trait Owner {
+    fn descriptor(&self) -> RawFd;
+}
+
+// SAFETY: an `OwnedFd` is open until it is dropped and has no way to be changed through `&self`.
+unsafe impl Owner for OwnedFd {
+    fn descriptor(&self) -> RawFd {
+        self.as_raw_fd()
+    }
+}
+
+// SAFETY: holds one private `OwnedFd`, which `as_fd` returns.
+unsafe impl Owner for TimerFd {
+    fn descriptor(&self) -> RawFd {
+        self.as_fd().as_raw_fd()
+    }
+}
+
+// SAFETY: holds one `OwnedFd`; it is public, but `Watched` lends out shared references only.
+unsafe impl Owner for Epoll {
+    fn descriptor(&self) -> RawFd {
+        self.0.as_raw_fd()
+    }
+}
+
+// SAFETY: holds one private `OwnedFd`, which `as_fd` returns.
+unsafe impl Owner for Inotify {
+    fn descriptor(&self) -> RawFd {
+        self.as_fd().as_raw_fd()
+    }
+}
+
+/// What tokio registers: nothing but the descriptor of an [`Owner`].
+struct Registered<T>(T);
+
+impl<T: Owner> AsRawFd for Registered<T> {
+    fn as_raw_fd(&self) -> RawFd {
+        self.0.descriptor()
+    }
+}
+
+/// A descriptor whose readability can be awaited.
+///
+/// Readiness is edge-triggered: after [`Self::readable`] read until nothing is left, then call [`Self::drained`].
+pub(super) struct Watched<T: Owner>(AsyncFd<Registered<T>>);
+
+impl<T: Owner> Watched<T> {
+    /// Registers with the runtime of this thread.
+    ///
+    /// # Errors
+    /// The kernel's refusal.
+    ///
+    /// # Panics
+    /// Outside a tokio runtime with I/O enabled: a fault of the program, not of its input.
+    pub(super) fn new(owner: T) -> io::Result<Self> {
+        // SAFETY: `Owner` promises an open, unchanging descriptor for as long as `owner` exists, and the `AsyncFd`
+        // owns it.
+        let registered = unsafe { AsyncFd::register_with_interest(Registered(owner), Interest::READABLE) };
+        Ok(Self(registered?))
+    }
+
+    /// What is watched.
+    pub(super) fn get(&self) -> &T {
+        &self.0.get_ref().0
+    }
+
+    /// Waits until there may be something to read. Cancel-safe.
+    pub(super) async fn readable(&self) -> io::Result<()> {
+        self.0.readable().await?.retain_ready();
+        Ok(())
+    }
+
+    /// Says that a read just found nothing, so that [`Self::readable`] waits for what comes next.
+    pub(super) fn drained(&self) {
+        // Not being marked ready is what is wanted, so the outcome tells nothing.
+        let _ = self.0.try_io(Interest::READABLE, |_| Err::<(), _>(io::ErrorKind::WouldBlock.into()));
+    }
+}
+
+/// The timer behind a copy of its descriptor; one of something else cannot be set.
+pub(super) fn timer_of(descriptor: OwnedFd) -> TimerFd {
+    // SAFETY: it is open and nobody else's, and what it refers to only matters to the kernel, which refuses a wrong one.
+    unsafe { TimerFd::from_owned_fd(descriptor) }
+}
+
+/// Descriptors among which the runtime's is looked for: it was opened at the start, among the first.
+const DESCRIPTORS: RawFd = 65_536;
+
+/// A copy of the epoll descriptor with which the runtime of this thread waits: it is readable while the runtime has
+/// something to do. No crate tells it, but among all descriptors it is the one that knows what was registered there.
+///
+/// # Errors
+/// No descriptor left.
+///
+/// # Panics
+/// As [`Watched::new`].
+pub(super) fn runtime_descriptor() -> io::Result<OwnedFd> {
+    let known = Watched::new(TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC)?)?;
+    let known = known.get().descriptor();
+    for number in 0..DESCRIPTORS {
+        let mut event = libc::epoll_event { events: 0, u64: 0 };
+        // SAFETY: both numbers are integers to the kernel, which refuses what is not open or no epoll descriptor, and
+        // `event` outlives the call.
+        let added = unsafe { libc::epoll_ctl(number, libc::EPOLL_CTL_ADD, known, &raw mut event) };
+        if added == 0 {
+            // SAFETY: as above; this takes back what was just added to somebody else's.
+            unsafe { libc::epoll_ctl(number, libc::EPOLL_CTL_DEL, known, &raw mut event) };
+        } else if io::Error::last_os_error().raw_os_error() == Some(libc::EEXIST) {
+            // SAFETY: the call takes integers only.
+            let copy = unsafe { libc::fcntl(number, libc::F_DUPFD_CLOEXEC, 0) };
+            if copy < 0 {
+                return Err(io::Error::last_os_error());
+            }
+            // SAFETY: the kernel has just opened it for us.
+            return Ok(unsafe { OwnedFd::from_raw_fd(copy) });
+        }
+    }
+    Err(io::Error::other("the runtime does not wait by epoll"))
+}
+
+/// Where a packet socket sends a whole frame: `interface`, with the frame's protocol and destination.
+pub(super) fn packet_address(interface: IfIndex, ether_type: u16, destination: MacAddr) -> SockAddr {
+    let mut storage = SockAddrStorage::zeroed();
+    // SAFETY: the storage is large and aligned enough for every socket address, and `sockaddr_ll` is plain integers,
+    // for which all zeros are valid.
+    let address = unsafe { storage.view_as::<libc::sockaddr_ll>() };
+    address.sll_family = libc::AF_PACKET as libc::sa_family_t;
+    address.sll_protocol = ether_type.to_be();
+    address.sll_ifindex = i32::try_from(interface.get()).unwrap_or(0);
+    address.sll_halen = 6;
+    address.sll_addr[..6].copy_from_slice(&destination.0);
+    // SAFETY: the storage was just filled as an AF_PACKET address of this length.
+    unsafe { SockAddr::new(storage, size_of::<libc::sockaddr_ll>() as libc::socklen_t) }
+}
+
+/// Has the multicasts of an IPv4 socket leave by this interface, else by the routes; no crate offers that by a number.
+pub(super) fn set_multicast_interface(socket: &Socket, interface: Option<IfIndex>) -> io::Result<()> {
+    let any = libc::in_addr { s_addr: 0 };
+    let index = i32::try_from(interface.map_or(0, IfIndex::get)).unwrap_or(0);
+    let request = libc::ip_mreqn { imr_multiaddr: any, imr_address: any, imr_ifindex: index };
+    let length = size_of_val(&request) as libc::socklen_t;
+    let (level, option) = (libc::IPPROTO_IP, libc::IP_MULTICAST_IF);
+    // SAFETY: the kernel reads `length` bytes of what outlives the call.
+    let set =
+        unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const request).cast(), length) };
+    if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// What the kernel says of a packet, as far as its socket has asked for it.
+#[derive(Debug, Default)]
+pub(super) struct Message {
+    /// Its bytes in the buffer.
+    pub(super) length: usize,
+    pub(super) source: Option<IpAddr>,
+    pub(super) destination: Option<IpAddr>,
+    /// Index of the receiving interface, or 0 if it was not reported.
+    pub(super) interface: u32,
+    /// TTL or hop limit.
+    pub(super) hop_limit: Option<u8>,
+    /// When it came in, by the wall clock.
+    pub(super) came_at: Option<Duration>,
+}
+
+/// Reads a packet without waiting for one. For each advert: what crates do for any message takes three times as long.
+pub(super) fn receive(socket: &Socket, buffer: &mut [u8]) -> nix::Result<Message> {
+    // More than all of the messages below take together, aligned as they are.
+    let mut control = [0_u64; 32];
+    // SAFETY: both are integers, arrays of them and pointers, for all of which zeros are valid.
+    let (mut from, mut header): (libc::sockaddr_in6, libc::msghdr) = unsafe { std::mem::zeroed() };
+    let mut part = libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: buffer.len() };
+    (header.msg_name, header.msg_namelen) = ((&raw mut from).cast(), size_of_val(&from) as libc::socklen_t);
+    (header.msg_iov, header.msg_iovlen) = (&raw mut part, 1);
+    (header.msg_control, header.msg_controllen) = (control.as_mut_ptr().cast(), size_of_val(&control) as _);
+    // SAFETY: the header names memory of the lengths that it says, all of which outlives the call.
+    let length = unsafe { libc::recvmsg(socket.as_raw_fd(), &raw mut header, libc::MSG_DONTWAIT) };
+    let length = Errno::result(length)?.cast_unsigned();
+    let source = match i32::from(from.sin6_family) {
+        libc::AF_INET6 => Some(from.sin6_addr.s6_addr.into()),
+        // SAFETY: that of IPv4 is shorter, and any bytes are one.
+        libc::AF_INET => Some(ipv4(unsafe { (*(&raw const from).cast::<libc::sockaddr_in>()).sin_addr })),
+        _ => None,
+    };
+    let mut message = Message { length, source, ..Message::default() };
+    // SAFETY: the kernel has set `msg_controllen` to what it has written, which these two calls keep to.
+    let mut next = unsafe { libc::CMSG_FIRSTHDR(&raw const header) };
+    while !next.is_null() {
+        // SAFETY: there is a whole header, and each kind of message has contents of the type that is asked for.
+        unsafe {
+            match ((*next).cmsg_level, (*next).cmsg_type) {
+                (libc::SOL_SOCKET, libc::SCM_TIMESTAMPNS) => {
+                    let at: Option<libc::timespec> = contents(next);
+                    message.came_at =
+                        at.map(|at| Duration::new(at.tv_sec.cast_unsigned() as _, at.tv_nsec as _));
+                }
+                (libc::IPPROTO_IP, libc::IP_PKTINFO) => {
+                    if let Some(info) = contents::<libc::in_pktinfo>(next) {
+                        message.destination = Some(ipv4(info.ipi_addr));
+                        message.interface = info.ipi_ifindex.cast_unsigned();
+                    }
+                }
+                (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO) => {
+                    if let Some(info) = contents::<libc::in6_pktinfo>(next) {
+                        message.destination = Some(info.ipi6_addr.s6_addr.into());
+                        message.interface = info.ipi6_ifindex;
+                    }
+                }
+                (libc::IPPROTO_IP, libc::IP_TTL) | (libc::IPPROTO_IPV6, libc::IPV6_HOPLIMIT) => {
+                    message.hop_limit = contents(next).and_then(|left: libc::c_int| u8::try_from(left).ok());
+                }
+                _ => {}
+            }
+            next = libc::CMSG_NXTHDR(&raw const header, next);
+        }
+    }
+    Ok(message)
+}
+
+fn ipv4(address: libc::in_addr) -> IpAddr {
+    address.s_addr.to_ne_bytes().into()
+}
+
+/// What a control message holds, unless it was cut short.
+///
+/// # Safety
+/// There is a header, with as many bytes behind it as it says, and `T` is plain numbers.
+#[inline]
+unsafe fn contents<T: Copy>(message: *const libc::cmsghdr) -> Option<T> {
+    // SAFETY: as the caller says; the contents need not be aligned.
+    unsafe {
+        let is_whole = (*message).cmsg_len >= libc::CMSG_LEN(size_of::<T>() as u32) as _;
+        is_whole.then(|| libc::CMSG_DATA(message).cast::<T>().read_unaligned())
+    }
+}
+
+/// `IFF_UP` and `IFF_RUNNING`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LinkAnswer {
+    pub(super) up: bool,
+    pub(super) running: bool,
+}
+
+/// What `SIOCGIFFLAGS` says of an interface.
+pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<LinkAnswer> {
+    let mut request = interface_request(name);
+    ask_interface(socket, libc::SIOCGIFFLAGS, &mut request)?;
+    // SAFETY: the kernel has just filled in the flags, and any bytes are a number.
+    let flags = i32::from(unsafe { request.ifr_ifru.ifru_flags });
+    Ok(LinkAnswer { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
+}
+
+/// Whether the driver says that there is a link (`ETHTOOL_GLINK`).
+pub(super) fn ethtool_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
+    const SIOCETHTOOL: libc::c_ulong = 0x8946;
+    const GET_LINK: u32 = 0xa;
+    // `struct ethtool_value`: a command and its answer.
+    let mut value = [GET_LINK, 0];
+    let mut request = interface_request(name);
+    request.ifr_ifru.ifru_data = value.as_mut_ptr().cast();
+    ask_interface(socket, SIOCETHTOOL, &mut request)?;
+    Ok(value[1] != 0)
+}
+
+/// Whether the status register of the PHY says that there is a link.
+pub(super) fn mii_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
+    const GET_PHY: libc::c_ulong = 0x8947;
+    const GET_REGISTER: libc::c_ulong = 0x8948;
+    const STATUS: u16 = 1;
+    const LINK: u16 = 0x4;
+    let mut request = interface_request(name);
+    ask_interface(socket, GET_PHY, &mut request)?;
+    let mut link = false;
+    // A loss is held until it is read, so only the second answer is of now.
+    for _ in 0..2 {
+        // SAFETY: `struct mii_ioctl_data` (PHY, register, value in, value out: 16 bits each) lies within the union,
+        // whose alignment is that of a pointer, and any bytes are numbers.
+        let data = unsafe { &mut *(&raw mut request.ifr_ifru).cast::<[u16; 4]>() };
+        data[1] = STATUS;
+        ask_interface(socket, GET_REGISTER, &mut request)?;
+        // SAFETY: as above.
+        let data = unsafe { &*(&raw const request.ifr_ifru).cast::<[u16; 4]>() };
+        link = data[3] & LINK != 0;
+    }
+    Ok(link)
+}
+
+fn interface_request(name: &IfName) -> libc::ifreq {
+    // SAFETY: plain integers, arrays of them and pointers, for all of which zeros are valid.
+    let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
+    // A name is at most 15 bytes long, so a zero follows it.
+    for (to, from) in request.ifr_name.iter_mut().zip(name.as_str().bytes()) {
+        *to = from.cast_signed() as libc::c_char;
+    }
+    request
+}
+
+fn ask_interface(socket: &OwnedFd, what: libc::c_ulong, request: &mut libc::ifreq) -> io::Result<()> {
+    // SAFETY: `request` is an interface request for each command that is used here, and what it points to outlives
+    // the call.
+    let result = unsafe { libc::ioctl(socket.as_raw_fd(), what as libc::Ioctl, request) };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}

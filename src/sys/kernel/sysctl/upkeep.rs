@@ -1,0 +1,124 @@
+//! When settings are looked at again that others may have changed: udev applies `sysctl.d` to a new interface a moment
+//! after it was made, others do so whenever they like.
+
+use std::time::Duration;
+
+use vrrpd_model::units::{Backoff, Instant};
+
+use crate::kernel::retry::Retry;
+
+/// Soon after a change of ours, then each minute.
+const LOOKS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
+
+/// The next look, and how far the one under way has come.
+#[derive(Debug)]
+pub(super) struct Upkeep {
+    looks: Backoff,
+    at: Option<Instant>,
+    /// The kernel said that something changed; in a fight that is answered ever less often.
+    retry: Retry,
+    /// How many settings the look under way has seen.
+    seen: usize,
+    /// Something was put back in it.
+    changed: bool,
+}
+
+impl Default for Upkeep {
+    fn default() -> Self {
+        Self { looks: LOOKS, at: None, retry: Retry::default(), seen: 0, changed: false }
+    }
+}
+
+impl Upkeep {
+    /// We changed something: others may do so at this moment as well.
+    pub(super) fn begin(&mut self, now: Instant) {
+        self.looks.reset();
+        self.at = Some(now + self.looks.next_pause());
+    }
+
+    /// The kernel tells of a change.
+    pub(super) fn hint(&mut self, now: Instant) {
+        self.retry.lost(now);
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.at.into_iter().chain(self.retry.deadline()).min()
+    }
+
+    /// The next few of `count` settings to look at; a look that has come to its end is followed by a pause.
+    pub(super) fn slice(&mut self, now: Instant, count: usize) -> std::ops::Range<usize> {
+        /// Read at once, some 4 µs each: adverts are due between them.
+        const SLICE: usize = 64;
+        let from = self.seen.min(count);
+        let to = (from + SLICE).min(count);
+        self.seen = to;
+        if to == count {
+            self.seen = 0;
+            self.at = Some(now + self.looks.next_pause());
+        }
+        from..to
+    }
+
+    /// What came of it.
+    pub(super) fn looked(&mut self, now: Instant, changed: bool) {
+        self.changed |= changed;
+        if self.seen > 0 {
+            return;
+        }
+        if std::mem::take(&mut self.changed) {
+            self.retry.begin(now);
+        } else {
+            self.retry.calm();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn look(upkeep: &mut Upkeep, now: Instant, changed: bool) {
+        assert!(upkeep.deadline().is_some_and(|at| at <= now));
+        assert_eq!(upkeep.slice(now, 3), 0..3);
+        upkeep.looked(now, changed);
+    }
+
+    #[test]
+    fn a_look_comes_soon_then_each_minute() {
+        let mut upkeep = Upkeep::default();
+        assert_eq!(upkeep.deadline(), None);
+        upkeep.begin(Instant::ZERO);
+        let looks = (0..12).map(|_| {
+            let at = upkeep.deadline().unwrap();
+            look(&mut upkeep, at, false);
+            at.as_nanos() / 1_000_000
+        });
+        let looks: Vec<u64> = looks.collect();
+        assert_eq!(looks[..4], [250, 750, 1_750, 3_750]);
+        assert_eq!(looks[11] - looks[10], 60_000);
+    }
+
+    #[test]
+    fn who_changes_it_again_and_again_waits_ever_longer_for_the_answer() {
+        let (mut upkeep, mut now) = (Upkeep::default(), Instant::ZERO);
+        for pause in [0, 1, 2, 4, 8, 16, 32] {
+            upkeep.hint(now);
+            now = now + Duration::from_secs(pause);
+            assert_eq!(upkeep.retry.deadline(), Some(now));
+            look(&mut upkeep, now, true);
+        }
+    }
+
+    #[test]
+    fn many_settings_are_looked_at_a_few_at_a_time() {
+        let mut upkeep = Upkeep::default();
+        upkeep.begin(Instant::ZERO);
+        let at = upkeep.deadline().unwrap();
+        for slice in [0..64, 64..128, 128..150] {
+            assert_eq!(upkeep.deadline(), Some(at));
+            assert_eq!(upkeep.slice(at, 150), slice);
+            upkeep.looked(at, false);
+        }
+        assert!(upkeep.deadline() > Some(at));
+    }
+}

@@ -1,0 +1,118 @@
+//! The programs by which the kernel keeps packets from a receive socket (classic BPF).
+
+use socket2::SockFilter;
+use vrrpd_model::units::Family;
+use vrrpd_proto::engine::{Listen, ListenTo};
+
+use super::VRRP;
+use super::unwanted::{Wanted, judges_checksums};
+
+const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
+const LOAD_BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
+const LOAD_BEHIND: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
+const LENGTH_OF_HEADER: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
+const SKIP_UNLESS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
+const LOAD_HALF: u16 = (libc::BPF_LD | libc::BPF_H | libc::BPF_ABS) as u16;
+const LOAD_LENGTH: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_LEN) as u16;
+const ADD: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_K) as u16;
+const TIMES: u16 = (libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K) as u16;
+const SHIFT_RIGHT: u16 = (libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K) as u16;
+const MODULO: u16 = (libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K) as u16;
+const SKIP: u16 = (libc::BPF_JMP | libc::BPF_JA) as u16;
+// With the second register.
+const KEEP: u16 = (libc::BPF_MISC | libc::BPF_TAX) as u16;
+const KEEP_NUMBER: u16 = (libc::BPF_LDX | libc::BPF_IMM) as u16;
+const LOAD_KEPT: u16 = (libc::BPF_MISC | libc::BPF_TXA) as u16;
+const ADD_KEPT: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X) as u16;
+const SKIP_UNLESS_KEPT: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u16;
+const PASS: SockFilter = SockFilter::new(RETURN, 0, 0, u32::MAX);
+const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
+
+/// What the kernel lets through to a socket: everything, or what these virtual routers may take.
+pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
+    let mut program = Vec::new();
+    if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
+        program.extend(no_group());
+    }
+    if let Some(only) = only {
+        if judges_checksums(listen) {
+            program.extend(not_garbled());
+        }
+        match listen.family {
+            Family::V4 => program
+                .extend([SockFilter::new(LENGTH_OF_HEADER, 0, 0, 0), SockFilter::new(LOAD_BEHIND, 0, 0, 1)]),
+            Family::V6 => program.push(SockFilter::new(LOAD_BYTE, 0, 0, 1)),
+        }
+        let pass = |vrid: u8| [SockFilter::new(SKIP_UNLESS, 0, 1, vrid.into()), PASS];
+        program.extend((1..=u8::MAX).filter(|vrid| only.has(*vrid)).flat_map(pass));
+    }
+    program.push(if only.is_some() { DROP } else { PASS });
+    program
+}
+
+/// A raw IPv6 socket without an address hears every group that anybody on this host has joined, whatever it was told.
+fn no_group() -> [SockFilter; 3] {
+    /// Where the destination begins in the IPv6 header.
+    const DESTINATION: u32 = (libc::SKF_NET_OFF + 24).cast_unsigned();
+    /// Of every multicast address (RFC 4291 §2.7).
+    const FIRST_BYTE: u32 = 0xff;
+    [SockFilter::new(LOAD_BYTE, 0, 0, DESTINATION), SockFilter::new(SKIP_UNLESS, 0, 1, FIRST_BYTE), DROP]
+}
+
+/// Drops an IPv4 packet that [`is_garbled`](vrrpd_proto::packet::vrrp::is_garbled), and goes on behind its end with every other one. So
+/// it does with what it cannot be sure of: IP options, padding, a trailer, more addresses than it sums up.
+///
+/// It is put together from its end, since each jump has to know how far that is.
+fn not_garbled() -> Vec<SockFilter> {
+    /// Bytes of an IP header without options.
+    const HEADER: u32 = 20;
+    /// Bytes of a message with 20 addresses: there are no loops, and no jumps over more than 255 steps.
+    const LONGEST: u32 = 96;
+    /// A sum of words that holds its own checksum is a multiple of this (RFC 1071).
+    const ONES: u32 = 0xffff;
+    let step = |code, value| SockFilter::new(code, 0, 0, value);
+    let add_word = |at| {
+        [at, at + 2].into_iter().flat_map(move |at| [step(LOAD_HALF, at), step(ADD_KEPT, 0), step(KEEP, 0)])
+    };
+    let over = |steps: &[SockFilter]| u8::try_from(steps.len()).expect("`LONGEST` is short enough");
+    let is_right = |skipped| [step(MODULO, ONES), SockFilter::new(SKIP_UNLESS, skipped, 0, 0)];
+
+    // Source, destination, length and protocol.
+    let mut with_pseudo_header: Vec<_> = add_word(12).chain(add_word(16)).collect();
+    with_pseudo_header.extend([
+        step(LOAD_LENGTH, 0),
+        step(ADD, VRRP.cast_unsigned() - HEADER),
+        step(ADD_KEPT, 0),
+    ]);
+    with_pseudo_header.extend(is_right(1).into_iter().chain([DROP]));
+    let alone = [step(LOAD_KEPT, 0)].into_iter().chain(is_right(over(&with_pseudo_header)));
+    let verdict: Vec<_> = alone.chain(with_pseudo_header).collect();
+
+    let mut program = vec![step(SKIP, over(&verdict).into())];
+    for at in (HEADER..HEADER + LONGEST).step_by(4).rev() {
+        let ends_here = [step(LOAD_LENGTH, 0), SockFilter::new(SKIP_UNLESS, over(&program), 0, at + 4)];
+        program.splice(..0, add_word(at).chain(ends_here));
+    }
+    program.insert(0, step(KEEP_NUMBER, 0));
+    program.extend(verdict);
+
+    let is_as_long_as_it_says = [
+        step(KEEP_NUMBER, HEADER + 8),
+        // Version 2 ends with a password.
+        step(LOAD_BYTE, HEADER),
+        step(SHIFT_RIGHT, 4),
+        SockFilter::new(SKIP_UNLESS, 0, 1, 2),
+        step(KEEP_NUMBER, HEADER + 16),
+        // The addresses.
+        step(LOAD_BYTE, HEADER + 3),
+        step(TIMES, 4),
+        step(ADD_KEPT, 0),
+        step(KEEP, 0),
+        step(LOAD_LENGTH, 0),
+        SockFilter::new(SKIP_UNLESS_KEPT, 0, over(&program), 0),
+    ];
+    program.splice(..0, is_as_long_as_it_says);
+    let has_no_options = [step(LOAD_BYTE, 0), SockFilter::new(SKIP_UNLESS, 0, over(&program), 0x45)];
+    program.splice(..0, has_no_options);
+    program
+}

@@ -1,0 +1,213 @@
+//! One receive socket: what is bound, and what one packet of it is.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
+use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
+use tracing::debug;
+use vrrpd_model::units::{Family, IfIndex};
+use vrrpd_proto::engine::{Listen, ListenTo};
+use vrrpd_proto::packet::Datagram;
+
+use super::filter::filter;
+use super::send_ipv6::scope;
+use super::unwanted::{self, Unwanted, Wanted};
+use super::{AUTHENTICATION_HEADER, Contents, Received, VRRP, if_known};
+use crate::kernel::sys::{Message, receive};
+use crate::kernel::{clock, device};
+
+/// Packets thrown away at most before a new socket is bound.
+const STRAYS_MOST: usize = 1000;
+
+/// A raw socket that hears what one [`Listen`] describes.
+pub(super) struct ReceiveSocket {
+    socket: Socket,
+    pub(super) listen: Listen,
+    /// Errors in a row, for [`super::receive_set`] to give up on it.
+    pub(super) errors: u32,
+    unwanted: Unwanted,
+    /// The kernel keeps packets away that nobody here wants.
+    is_guarded: bool,
+}
+
+/// What was received, apart from its bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival {
+    /// How many bytes.
+    pub(super) length: usize,
+    /// From the kernel's time stamp until it was read.
+    pub(super) waited: Duration,
+    pub(super) header: Header,
+}
+
+/// What is known of its IP header.
+#[derive(Clone, Copy)]
+pub(super) enum Header {
+    /// The bytes hold it.
+    Ipv4,
+    /// From the control messages.
+    Ipv6 { source: Ipv6Addr, destination: Ipv6Addr, hop_limit: Option<u8> },
+}
+
+impl Arrival {
+    /// Together with its bytes.
+    #[inline]
+    pub(super) fn of(self, listen: Listen, bytes: &[u8]) -> Received<'_> {
+        let contents = match self.header {
+            Header::Ipv4 => Contents::Ipv4(bytes),
+            Header::Ipv6 { source, destination, hop_limit } => Contents::Ipv6(Datagram {
+                hop_limit,
+                ..Datagram::new(source.into(), destination.into(), bytes)
+            }),
+        };
+        Received { listen, contents, waited: self.waited }
+    }
+}
+
+impl ReceiveSocket {
+    pub(super) fn open(listen: Listen) -> io::Result<Self> {
+        let address = match (listen.to, listen.family) {
+            (ListenTo::Group(group), _) => group,
+            (ListenTo::Unicast, Family::V4) => Ipv4Addr::UNSPECIFIED.into(),
+            (ListenTo::Unicast, Family::V6) => Ipv6Addr::UNSPECIFIED.into(),
+        };
+        let protocol = Protocol::from(if listen.sealed { AUTHENTICATION_HEADER } else { VRRP });
+        let socket = match address {
+            IpAddr::V4(_) => Socket::new(Domain::IPV4, Type::RAW, Some(protocol))?,
+            IpAddr::V6(_) => Socket::new(Domain::IPV6, Type::RAW, Some(protocol))?,
+        };
+        socket.set_nonblocking(true)?;
+        match address {
+            IpAddr::V4(_) => prepare_v4(&socket)?,
+            IpAddr::V6(_) => prepare_v6(&socket)?,
+        }
+        if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
+            socket.attach_filter(&filter(listen, None))?;
+        }
+        // Without a time stamp a packet counts from its reading.
+        let stamped = setsockopt(&socket, sockopt::ReceiveTimestampns, &true);
+        if_known("SO_TIMESTAMPNS", stamped.map_err(io::Error::from))?;
+        bind(&socket, address, listen.interface)?;
+        let socket = Self { socket, listen, errors: 0, unwanted: Unwanted::NONE, is_guarded: false };
+        socket.discard_strays();
+        socket.join()?;
+        Ok(socket)
+    }
+
+    /// One packet, if there is one.
+    #[inline]
+    pub(super) fn receive(&self, buffer: &mut [u8]) -> nix::Result<Arrival> {
+        let Message { length, source, destination, hop_limit, came_at, .. } = receive(&self.socket, buffer)?;
+        let waited = came_at.map_or(Duration::ZERO, |came| clock::unix_time().saturating_sub(came));
+        let ipv6 = |address| match address {
+            Some(IpAddr::V6(address)) => address,
+            Some(IpAddr::V4(_)) | None => Ipv6Addr::UNSPECIFIED,
+        };
+        let header = match self.listen.family {
+            Family::V4 => Header::Ipv4,
+            Family::V6 => Header::Ipv6 { source: ipv6(source), destination: ipv6(destination), hop_limit },
+        };
+        Ok(Arrival { length, waited, header })
+    }
+
+    /// Looks at a packet that was received: a flood of those that none of `wanted` would take is kept away from now on. Answers
+    /// whether that has just begun.
+    #[inline]
+    pub(super) fn guard(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
+        let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_guarded) else {
+            return false;
+        };
+        let more =
+            if wanted.has(vrid) { self.unwanted.garbled(|| arrival.of(self.listen, packet)) } else { 1 };
+        self.is_guarded =
+            more > 0 && self.unwanted.is_flood(clock::now(), more) && self.let_through(Some(wanted));
+        self.is_guarded
+    }
+
+    /// Hears everything again.
+    pub(super) fn open_up(&mut self) {
+        if self.is_guarded {
+            self.is_guarded = !self.let_through(None);
+        }
+    }
+
+    fn let_through(&self, only: Option<&Wanted>) -> bool {
+        let set = self.socket.attach_filter(&filter(self.listen, only));
+        set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot change what is heard")).is_ok()
+    }
+
+    /// Room for what waits; the kernel has its own idea of the least, and doubles it for its bookkeeping.
+    pub(super) fn set_buffer(&self, bytes: u32) -> io::Result<()> {
+        self.socket.set_recv_buffer_size(usize::try_from(bytes).unwrap_or(usize::MAX))
+    }
+
+    /// What came before the socket was bound belongs to nobody.
+    fn discard_strays(&self) {
+        for _ in 0..STRAYS_MOST {
+            if recv(self.socket.as_raw_fd(), &mut [0; 1], MsgFlags::MSG_DONTWAIT) == Err(Errno::EAGAIN) {
+                break;
+            }
+        }
+    }
+
+    fn join(&self) -> io::Result<()> {
+        let index = self.listen.interface.map_or(0, IfIndex::get);
+        match self.listen.to {
+            ListenTo::Group(IpAddr::V4(group)) => {
+                self.socket.join_multicast_v4_n(&group, &InterfaceIndexOrAddress::Index(index))
+            }
+            ListenTo::Group(IpAddr::V6(group)) => self.socket.join_multicast_v6(&group, index),
+            ListenTo::Unicast => Ok(()),
+        }
+    }
+}
+
+impl AsFd for ReceiveSocket {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}
+
+fn prepare_v4(socket: &Socket) -> io::Result<()> {
+    // Else it would hear groups that other sockets joined, if it were bound to none.
+    if_known("IP_MULTICAST_ALL", socket.set_multicast_all_v4(false))?;
+    if_known("IP_FREEBIND", socket.set_freebind_v4(true))
+}
+
+fn prepare_v6(socket: &Socket) -> io::Result<()> {
+    // Since Linux 4.20 and 4.15.
+    if_known("IPV6_MULTICAST_ALL", socket.set_multicast_all_v6(false))?;
+    if_known("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
+    // Without these two nobody could tell an advert from a forged one.
+    socket.set_recv_hoplimit_v6(true)?;
+    setsockopt(socket, sockopt::Ipv6RecvPacketInfo, &true)?;
+    Ok(())
+}
+
+fn bind(socket: &Socket, address: IpAddr, interface: Option<IfIndex>) -> io::Result<()> {
+    if let Some(interface) = interface {
+        bind_device(socket, interface)?;
+    }
+    let address = match address {
+        IpAddr::V4(_) => SocketAddr::new(address, 0),
+        IpAddr::V6(address) => SocketAddrV6::new(address, 0, 0, scope(address, interface)).into(),
+    };
+    socket.bind(&address.into())
+}
+
+/// The kernel binds by name, and names can change hands: binds until the name is the same afterwards.
+fn bind_device(socket: &Socket, interface: IfIndex) -> io::Result<()> {
+    let mut name = device::name(interface)?;
+    loop {
+        socket.bind_device(Some(name.as_bytes()))?;
+        let after = device::name(interface)?;
+        if after == name {
+            return Ok(());
+        }
+        name = after;
+    }
+}

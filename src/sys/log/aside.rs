@@ -1,0 +1,129 @@
+//! An outlet with a thread of its own: a disk that is slow or hangs must make nobody wait.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+use vrrpd_host::resources::blocking;
+
+use super::lossy::Outlet;
+
+/// Lines that may wait, at most 4 MB; of more the later ones are lost.
+const ROOM: usize = 1000;
+/// A line and a path: the thread needs no more.
+const STACK: usize = 128 * 1024;
+
+/// Takes lines for another outlet.
+pub(super) struct Aside<O> {
+    lines: SyncSender<Vec<u8>>,
+    /// Lines that were taken and that the other one refused.
+    refused: Arc<AtomicU64>,
+    /// Gives the other one back when everything has been written.
+    over: Receiver<O>,
+}
+
+impl<O: Outlet + Send + 'static> Aside<O> {
+    /// # Errors
+    /// The thread cannot be created. `outlet` is returned with the error.
+    pub(super) fn new(outlet: O) -> Result<Self, (O, io::Error)> {
+        let (lines, waiting) = sync_channel::<Vec<u8>>(ROOM);
+        let (end, over) = sync_channel(1);
+        let refused = Arc::<AtomicU64>::default();
+        let count = refused.clone();
+        let work = move |mut outlet: O| {
+            for line in waiting {
+                if !outlet.offer(&line) {
+                    count.fetch_add(1, Ordering::Relaxed);
+                }
+            }
+            // Nobody may want it any more.
+            drop(end.send(outlet));
+        };
+        blocking::spawn_dedicated(
+            thread::Builder::new().name("log".to_owned()).stack_size(STACK),
+            outlet,
+            work,
+        )?;
+        Ok(Self { lines, refused, over })
+    }
+
+    /// The other outlet, when everything has been written within `patience`.
+    pub(super) fn end(self, patience: Duration) -> Option<O> {
+        drop(self.lines);
+        self.over.recv_timeout(patience).ok()
+    }
+}
+
+impl<O> Outlet for Aside<O> {
+    fn offer(&mut self, line: &[u8]) -> bool {
+        self.lines.try_send(line.to_vec()).is_ok()
+    }
+
+    fn take_refused(&mut self) -> u64 {
+        self.refused.swap(0, Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Mutex, PoisonError};
+
+    use super::super::lossy::Lossy;
+    use super::*;
+
+    /// Writes when the lock is free, and never the word `no`.
+    #[derive(Debug)]
+    struct Disk(Arc<Mutex<Vec<String>>>);
+
+    impl Outlet for Disk {
+        fn offer(&mut self, line: &[u8]) -> bool {
+            let line = String::from_utf8(line.to_vec()).unwrap();
+            let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let takes = line != "no";
+            written.extend(takes.then_some(line));
+            takes
+        }
+    }
+
+    #[test]
+    fn a_disk_that_hangs_makes_nobody_wait_and_what_it_lost_is_counted() {
+        let written = Arc::new(Mutex::new(Vec::new()));
+        let mut log = Lossy::new(Aside::new(Disk(written.clone())).unwrap());
+        let notice = |lost| format!("{lost} lost");
+        let hangs = written.lock().unwrap();
+        // One more may be in the hands of the thread.
+        (0..ROOM + 10).for_each(|number| log.say(number.to_string().as_bytes(), notice));
+        drop(hangs);
+        let until = std::time::Instant::now() + Duration::from_secs(10);
+        while written.lock().unwrap().len() < ROOM {
+            assert!(std::time::Instant::now() < until);
+            thread::yield_now();
+        }
+        log.say(b"later", notice);
+        assert!(log.into_inner().end(Duration::from_secs(10)).is_some());
+        let written = written.lock().unwrap();
+        let lost = ROOM + 10 - (written.len() - 2);
+        assert!((9..=10).contains(&lost), "{lost}");
+        assert_eq!(written[written.len() - 2..], [format!("{lost} lost"), "later".to_owned()]);
+        assert!(written[..ROOM].iter().enumerate().all(|(number, line)| *line == number.to_string()));
+    }
+
+    #[test]
+    fn a_line_that_the_disk_refused_is_told_with_the_next() {
+        let written = Arc::new(Mutex::new(Vec::new()));
+        let mut aside = Aside::new(Disk(written.clone())).unwrap();
+        assert!(aside.offer(b"no"));
+        let until = std::time::Instant::now() + Duration::from_secs(10);
+        while aside.refused.load(Ordering::Relaxed) == 0 {
+            assert!(std::time::Instant::now() < until);
+            thread::yield_now();
+        }
+        let mut log = Lossy::new(aside);
+        log.say(b"yes", |lost| format!("{lost} lost"));
+        assert!(log.into_inner().end(Duration::from_secs(10)).is_some());
+        assert_eq!(*written.lock().unwrap(), ["1 lost", "yes"]);
+    }
+}

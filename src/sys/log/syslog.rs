@@ -1,0 +1,181 @@
+//! The system log: messages to `/dev/log` (RFC 3164), which takes datagrams or, with syslog-ng's `unix-stream`, a stream.
+
+use std::io::{self, ErrorKind, Write};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::path::{Path, PathBuf};
+
+use nix::poll::PollTimeout;
+
+use super::lossy::{Outlet, has_room};
+
+/// A connection to the system log that is made again when the log was restarted.
+pub(super) struct Syslog {
+    path: PathBuf,
+    connection: Option<Connection>,
+}
+
+impl Syslog {
+    /// Where the system log listens.
+    pub(super) const PATH: &'static str = "/dev/log";
+
+    pub(super) fn new(path: &Path) -> Self {
+        Self { path: path.to_owned(), connection: Connection::open(path).ok() }
+    }
+
+    fn send(&mut self, line: &[u8]) -> io::Result<()> {
+        self.connection.as_mut().ok_or(ErrorKind::NotConnected)?.send(line)
+    }
+}
+
+impl Outlet for Syslog {
+    fn offer(&mut self, line: &[u8]) -> bool {
+        match self.send(line) {
+            Ok(()) => true,
+            // The log is there but slow: a new connection would be no faster.
+            Err(error) if is_full(&error) => false,
+            // It may have come back as the other kind.
+            Err(_) => {
+                self.connection = Connection::open(&self.path).ok();
+                self.send(line).is_ok()
+            }
+        }
+    }
+
+    fn wait(&self, patience: PollTimeout) {
+        self.connection.iter().for_each(|connection| {
+            has_room(connection, patience);
+        });
+    }
+}
+
+fn is_full(error: &io::Error) -> bool {
+    error.kind() == ErrorKind::WouldBlock || error.raw_os_error() == Some(libc::ENOBUFS)
+}
+
+/// What the log listens with.
+enum Connection {
+    Datagrams(UnixDatagram),
+    Stream {
+        socket: UnixStream,
+        /// The end of a message that the log has begun to take: nothing may come in between.
+        rest: Vec<u8>,
+    },
+}
+
+impl AsFd for Connection {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        match self {
+            Self::Datagrams(socket) => socket.as_fd(),
+            Self::Stream { socket, .. } => socket.as_fd(),
+        }
+    }
+}
+
+impl Connection {
+    /// Ends a message in a stream, as with syslog(3).
+    const END: u8 = 0;
+
+    fn open(path: &Path) -> io::Result<Self> {
+        let datagrams = UnixDatagram::unbound()?;
+        datagrams.set_nonblocking(true)?;
+        match datagrams.connect(path) {
+            Ok(()) => Ok(Self::Datagrams(datagrams)),
+            Err(error) if error.raw_os_error() == Some(libc::EPROTOTYPE) => {
+                let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None)?;
+                // A log whose queue of callers is full must make nobody wait.
+                socket.set_nonblocking(true)?;
+                socket.connect(&socket2::SockAddr::unix(path)?)?;
+                Ok(Self::Stream { socket: socket.into(), rest: Vec::new() })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn send(&mut self, line: &[u8]) -> io::Result<()> {
+        match self {
+            Self::Datagrams(socket) => socket.send(line).map(drop),
+            Self::Stream { socket, rest } => {
+                while !rest.is_empty() {
+                    let written = socket.write(rest)?;
+                    rest.drain(..written);
+                }
+                let message = [line, &[Self::END]].concat();
+                let written = socket.write(&message)?;
+                *rest = message[written..].to_vec();
+                Ok(())
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader};
+    use std::net::Shutdown;
+    use std::os::unix::net::UnixListener;
+
+    use super::*;
+
+    fn received(log: &UnixDatagram) -> String {
+        let mut buffer = [0; 256];
+        let length = log.recv(&mut buffer).unwrap();
+        String::from_utf8(buffer[..length].to_vec()).unwrap()
+    }
+
+    #[test]
+    fn a_restarted_log_is_found_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        let mut syslog = Syslog::new(&path);
+        assert!(!syslog.offer(b"too early"), "nobody listens yet");
+        let first = UnixDatagram::bind(&path).unwrap();
+        assert!(syslog.offer(b"one"));
+        assert_eq!(received(&first), "one");
+        // Dropping it would not do: a child that another test starts may hold it for a moment.
+        first.shutdown(Shutdown::Both).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        assert!(!syslog.offer(b"nobody is there"));
+        let second = UnixDatagram::bind(&path).unwrap();
+        assert!(syslog.offer(b"two"));
+        assert_eq!(received(&second), "two");
+    }
+
+    #[test]
+    fn a_log_that_listens_with_a_stream_gets_whole_messages_and_may_change_its_kind() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        let datagrams = UnixDatagram::bind(&path).unwrap();
+        let mut syslog = Syslog::new(&path);
+        datagrams.shutdown(Shutdown::Both).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        let log = UnixListener::bind(&path).unwrap();
+        assert!(syslog.offer(b"0"), "it is found again");
+        let (stream, _) = log.accept().unwrap();
+        let line = [b'x'; 3000];
+        let taken = (0..100_000).take_while(|_| syslog.offer(&line)).count();
+        assert!((1..100_000).contains(&taken), "a log that does not read makes nobody wait");
+        let mut messages = BufReader::new(stream).split(0).map(Result::unwrap);
+        assert_eq!(messages.next().unwrap(), b"0");
+        assert!((0..taken / 2).all(|_| messages.next().unwrap() == line));
+        assert!(syslog.offer(b"later"), "and works again once it is read");
+        drop(syslog);
+        let rest: Vec<Vec<u8>> = messages.collect();
+        assert_eq!(rest.last().unwrap(), b"later");
+        assert!(rest[..rest.len() - 1].iter().all(|message| *message == line), "none is torn");
+        drop(log);
+        std::fs::remove_file(&path).unwrap();
+    }
+
+    #[test]
+    fn a_log_that_does_not_read_makes_nobody_wait() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        let log = UnixDatagram::bind(&path).unwrap();
+        let mut syslog = Syslog::new(&path);
+        let taken = (0..100_000).take_while(|_| syslog.offer(b"line")).count();
+        assert!(taken < 100_000, "the queue of a socket is finite");
+        assert_eq!(received(&log), "line");
+        assert!(syslog.offer(b"line"), "and works again once it is read");
+    }
+}

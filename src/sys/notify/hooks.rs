@@ -1,0 +1,321 @@
+//! The hooks as processes.
+
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::pin::pin;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tracing::warn;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::InstanceId;
+use vrrpd_proto::notify::{Call, calls};
+use vrrpd_proto::vrrp::{Notice, NoticeKind};
+
+use super::lane::{Lane, Turn};
+use super::queue::{HookId, Queue, Step};
+use crate::script::{Group, ScriptPermissions, Starter};
+
+/// Runs the hooks of all instances.
+///
+/// A hook is never killed for running long; only [`Self::kill_all`] ends it.
+#[derive(Debug)]
+pub struct Hooks {
+    permissions: ScriptPermissions,
+    queue: Queue<Call>,
+    steps: Vec<Step<Call>>,
+    /// Hooks whose turn it is, and since when.
+    ready: VecDeque<(Instant, HookId, Call)>,
+    /// How many of them each instance has.
+    ready_of: HashMap<InstanceId, usize>,
+    groups: HashMap<HookId, (Group, Call)>,
+    starter: Starter,
+    /// Those that were ordered a moment ago and may need the processor.
+    fresh: HashSet<HookId>,
+    settled: (UnboundedSender<HookId>, UnboundedReceiver<HookId>),
+    ended: JoinSet<HookId>,
+}
+
+/// A hook that ended, or makes room for another one; to be given to [`Hooks::ended`].
+#[derive(Debug)]
+pub struct HookEnded(News);
+
+#[derive(Debug)]
+enum News {
+    /// It runs on without needing the processor.
+    Settled(HookId),
+    Ended(HookId),
+}
+
+impl Default for Hooks {
+    fn default() -> Self {
+        Self::new(ScriptPermissions::default())
+    }
+}
+
+impl Hooks {
+    /// Fresh hooks at a time: those of a thousand new masters must not keep the processor from their adverts. No more are
+    /// lost with a worker that dies, whose successor takes them for started.
+    const MOST_FRESH: usize = 4;
+    /// Whatever runs for longer is taken to wait for something.
+    const FRESH: Duration = Duration::from_millis(5);
+    /// The same for one that cannot be started, since its file server is dead.
+    const STARTING: Duration = Duration::from_secs(1);
+    /// Processes ordered at a time; adverts that are due go out between.
+    const BURST: usize = 2;
+    /// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
+    const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
+
+    /// Runs what `permissions` allows.
+    pub fn new(permissions: ScriptPermissions) -> Self {
+        Self {
+            permissions,
+            queue: Queue::default(),
+            steps: Vec::new(),
+            ready: VecDeque::new(),
+            ready_of: HashMap::new(),
+            groups: HashMap::new(),
+            starter: Starter::default(),
+            fresh: HashSet::new(),
+            settled: unbounded_channel(),
+            ended: JoinSet::new(),
+        }
+    }
+
+    /// The decisions of a new configuration; hooks under way go on.
+    pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
+        self.permissions = permissions;
+    }
+
+    /// Takes a change of an instance; its hooks start when [`Self::due`] is called next, or when it is their turn, with `variable` in their
+    /// environment.
+    pub fn notice(
+        &mut self,
+        now: Instant,
+        instance: InstanceId,
+        notice: &Notice,
+        variable: Option<(String, String)>,
+    ) {
+        let mut calls = calls(notice);
+        calls.iter_mut().for_each(|call| call.variables.extend(variable.clone()));
+        calls.retain(|call| self.permissions.get(&call.command).is_ok());
+        match notice.kind {
+            NoticeKind::Entered(_) | NoticeKind::Deleted => {
+                self.queue.state(now, instance, calls, &mut self.steps);
+            }
+            NoticeKind::Stopped => self.queue.stop(now, instance, calls, &mut self.steps),
+            NoticeKind::HeardLowerPriority => {
+                if let Some(call) = calls.pop() {
+                    self.queue.heard_lower(instance, call, &mut self.steps);
+                }
+            }
+            NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => {
+                self.queue.state(now, alerts_of(instance), calls, &mut self.steps);
+            }
+            NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}
+        }
+        self.take_steps(now, &notice.name);
+    }
+
+    /// Whether hooks of this instance wait or run.
+    pub fn has_some(&self, instance: InstanceId) -> bool {
+        self.queue.has_some(instance)
+    }
+
+    /// When [`Self::due`] must be called; in the past while hooks are ready to be started.
+    pub fn deadline(&self) -> Option<Instant> {
+        let ready = self.ready.front().map(|(since, ..)| *since).filter(|_| self.has_room());
+        ready.or_else(|| self.queue.deadline())
+    }
+
+    /// Starts hooks whose turn it is, a few at a time; just before the last of an instance, `tells` hears of it.
+    ///
+    /// Must be called within a runtime.
+    pub fn due(&mut self, now: Instant, mut tells: impl FnMut(InstanceId)) {
+        self.queue.due(now, &mut self.steps);
+        self.take_steps(now, "");
+        for _ in 0..Self::BURST {
+            if !self.has_room() {
+                return;
+            }
+            let Some((_, id, call)) = self.ready.pop_front() else { return };
+            if let Some(instance) = self.queue.instance(id) {
+                self.not_ready_any_more(instance);
+            }
+            self.queue.instance(id).filter(|instance| !self.wait(*instance)).into_iter().for_each(&mut tells);
+            if !self.start(id, call) {
+                self.ended(now, HookEnded(News::Ended(id)));
+            }
+        }
+    }
+
+    fn has_room(&self) -> bool {
+        self.fresh.len() < Self::MOST_FRESH
+    }
+
+    /// Waits for the next end of a hook, or for room for another one; for ever while none runs. Nothing is lost when this
+    /// is dropped.
+    pub async fn next(&mut self) -> HookEnded {
+        loop {
+            tokio::select! {
+                biased;
+                Some(id) = self.settled.1.recv() => return HookEnded(News::Settled(id)),
+                Some(ended) = self.ended.join_next() => {
+                    // None of our tasks panics or is cancelled.
+                    let Ok(id) = ended else { continue };
+                    return HookEnded(News::Ended(id));
+                }
+            }
+        }
+    }
+
+    /// Takes the end of a hook; those that waited for it are ready now.
+    pub fn ended(&mut self, now: Instant, ended: HookEnded) {
+        let id = match ended.0 {
+            News::Settled(id) => {
+                self.fresh.remove(&id);
+                return;
+            }
+            News::Ended(id) => id,
+        };
+        self.fresh.remove(&id);
+        self.groups.remove(&id);
+        self.queue.ended(now, id, &mut self.steps);
+        self.take_steps(now, "");
+    }
+
+    /// The longest time that [`Self::stop`] can return.
+    pub fn longest_stop(child_wait_time: Duration) -> Duration {
+        child_wait_time.max(Self::MIN_TIME_AT_STOP) + Lane::<Call>::PATIENCE_AT_STOP
+    }
+
+    /// Begins the shutdown. Returns how long to wait, so that a script that starts late also gets `child_wait_time`.
+    pub fn stop(&mut self, now: Instant, child_wait_time: Duration) -> Duration {
+        self.queue.stop_all(now, &mut self.steps);
+        self.take_steps(now, "");
+        if self.queue.has_waiting() {
+            Self::longest_stop(child_wait_time)
+        } else {
+            child_wait_time.max(Self::MIN_TIME_AT_STOP)
+        }
+    }
+
+    /// Whether a script has yet to be started, or a script of the shutdown is still running.
+    pub fn is_stopping(&self) -> bool {
+        self.queue.is_stopping() || !self.ready.is_empty() || !self.fresh.is_empty()
+    }
+
+    /// Whether hooks of the last state of an instance have not been started.
+    pub fn wait(&self, instance: InstanceId) -> bool {
+        self.queue.waits(instance) || self.ready_of.contains_key(&instance)
+    }
+
+    /// Whether no hook waits or runs.
+    #[cfg(test)]
+    pub fn is_idle(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// Kills every running script with its children, and logs each script that is killed or was never started.
+    pub fn kill_all(&self) {
+        for (group, call) in self.groups.values() {
+            let script = call.command.argv.join(" ");
+            warn!(instance = &*call.instance, "Script {script} still runs after child_wait_time; killing it");
+            group.end(Signal::SIGKILL);
+        }
+        for (.., call) in &self.ready {
+            let script = call.command.argv.join(" ");
+            warn!(
+                instance = &*call.instance,
+                "Script {script} could not start within child_wait_time - not run"
+            );
+        }
+    }
+
+    /// `name` is the instance of a notice; only those can drop states.
+    fn take_steps(&mut self, now: Instant, name: &str) {
+        for step in self.steps.drain(..) {
+            match step {
+                Step::Start(id, turn, call) => {
+                    if turn == Turn::Beside {
+                        let script = call.command.argv.join(" ");
+                        warn!(
+                            instance = &*call.instance,
+                            "Script {script} starts beside hooks that still run"
+                        );
+                    }
+                    self.queue
+                        .instance(id)
+                        .into_iter()
+                        .for_each(|of| *self.ready_of.entry(of).or_default() += 1);
+                    self.ready.push_back((now, id, call));
+                }
+                Step::Dropped(states) => warn!(
+                    instance = name,
+                    "Hooks run too long: not telling the oldest state of those that wait ({states})"
+                ),
+            }
+        }
+    }
+
+    fn not_ready_any_more(&mut self, instance: InstanceId) {
+        if let Entry::Occupied(mut count) = self.ready_of.entry(instance) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
+    }
+
+    /// Has a process started; false when it may not run.
+    fn start(&mut self, id: HookId, call: Call) -> bool {
+        let Ok(permission) = self.permissions.get(&call.command) else { return false };
+        let configured = call.command.argv.iter().skip(1);
+        let args = configured.chain(&call.appended).cloned().collect();
+        let (group, permission, starter) = (Group::default(), permission.clone(), self.starter.clone());
+        let (script, instance, variables) =
+            (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
+        self.groups.insert(id, (group.clone(), call));
+        self.fresh.insert(id);
+        let settled = self.settled.0.clone();
+        self.ended.spawn(async move {
+            // An error says that nobody runs hooks any more.
+            let settle = || {
+                let _ = settled.send(id);
+            };
+            let mut starts = pin!(starter.start_retrying(group, permission, args, variables));
+            let started = match timeout(Self::STARTING, &mut starts).await {
+                Ok(started) => started,
+                Err(_) => {
+                    settle();
+                    starts.await
+                }
+            };
+            match started {
+                Ok(mut leader) => {
+                    if timeout(Self::FRESH, leader.ended()).await.is_err() {
+                        settle();
+                        // How a hook ended changes nothing.
+                        drop(leader.ended().await);
+                    }
+                }
+                Err(error) => warn!(instance = &*instance, "Script {script} cannot be started: {error}"),
+            }
+            id
+        });
+        true
+    }
+}
+
+/// Whose turn counts for alerts of an instance: they wait for each other, and no hook of a state waits for them.
+/// Instances are numbered from below.
+fn alerts_of(instance: InstanceId) -> InstanceId {
+    InstanceId(!instance.0)
+}
+
+#[cfg(test)]
+#[path = "hooks_tests.rs"]
+mod tests;

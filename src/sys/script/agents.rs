@@ -1,0 +1,285 @@
+//! Calls of the agents of services: OCF agents (API 1.1), what is called like one, and units of systemd.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::sync::Mutex;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::JoinSet;
+use tracing::{info, warn};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::{Agent, VrrpService};
+use vrrpd_proto::takeover::services::{CallId, CallResult, How, Order, RunningCall, Task};
+use vrrpd_proto::track::Outcome;
+
+use super::complaint::Complaint;
+use super::exit_reason::ExitReason;
+use super::orphan::Orphan;
+use super::runner::{heard_out, outcome};
+use super::spawn::Group;
+use super::starter::Starter;
+use super::{ScriptPermission, systemd};
+
+/// Where agents find their library.
+const ROOT: &str = "/usr/lib/ocf";
+/// Environment variable with the pid of the worker that started an agent.
+pub const WORKER_VARIABLE: &str = "VRRPD_WORKER";
+/// Environment variable with the name of the service.
+pub const SERVICE_VARIABLE: &str = "OCF_RESOURCE_INSTANCE";
+/// Exit status with which a fence agent reports that a node is off.
+const NODE_IS_OFF: i32 = 2;
+
+/// The agent calls in progress.
+#[derive(Debug)]
+pub struct Agents {
+    calls: HashMap<CallId, Group>,
+    starter: Starter,
+    started: (UnboundedSender<AgentEvent>, UnboundedReceiver<AgentEvent>),
+    ended: JoinSet<Finished>,
+    /// The outcome of the last status call for each node.
+    known: HashMap<String, Outcome>,
+    /// Locked, for each node, while the fence agent of a previous worker runs.
+    fence_orphans: HashMap<String, Arc<Mutex<()>>>,
+}
+
+impl Default for Agents {
+    fn default() -> Self {
+        Self {
+            calls: HashMap::new(),
+            starter: Starter::default(),
+            started: unbounded_channel(),
+            ended: JoinSet::new(),
+            known: HashMap::new(),
+            fence_orphans: HashMap::new(),
+        }
+    }
+}
+
+/// Progress of a call.
+#[derive(Debug, PartialEq, Eq)]
+pub enum AgentEvent {
+    /// The agent runs with this pid.
+    Started(CallId, i32),
+    /// The call is over.
+    Ended(CallId, CallResult),
+}
+
+/// What is executed for a call.
+pub(super) struct Called {
+    pub(super) label: Label,
+    pub(super) program: PathBuf,
+    pub(super) args: Vec<String>,
+    pub(super) variables: Vec<(String, String)>,
+    /// The agent's standard input.
+    pub(super) input: Option<File>,
+    /// The node that a fence agent acts on.
+    pub(super) node: Option<String>,
+}
+
+/// How a call appears in the log.
+#[derive(Debug)]
+pub(super) struct Label {
+    /// For example "service db".
+    pub(super) subject: String,
+    pub(super) action: String,
+    pub(super) logs: Logs,
+}
+
+impl Label {
+    fn of_service(service: &VrrpService, task: Task) -> Self {
+        let logs = if task == Task::Probe { Logs::Nothing } else { Logs::Failures };
+        Self { subject: format!("service {}", service.name), action: task.to_string(), logs }
+    }
+}
+
+/// Which results of a call are logged.
+#[derive(Debug)]
+pub(super) enum Logs {
+    /// None: most nonzero statuses of a probe are normal, and the takeover logs the others.
+    Nothing,
+    Failures,
+    /// A failure that differs from the outcome of the last status call for this node.
+    Changes(String),
+}
+
+#[derive(Debug)]
+struct Finished {
+    id: CallId,
+    label: Label,
+    result: CallResult,
+}
+
+impl Agents {
+    /// Does what a takeover orders of its agents; `variable` is one more for a service of this name. Must be called within a
+    /// runtime.
+    pub fn perform(&mut self, order: Order, variable: impl FnOnce(&str) -> Option<(String, String)>) {
+        match order {
+            Order::Call(id, service, task) => self.call(id, &service, task, variable(&service.name)),
+            Order::End(id, how) => self.end(id, how),
+            // Those are for instances.
+            Order::Release | Order::Withhold => {}
+        }
+    }
+
+    pub(super) fn end(&self, id: CallId, how: How) {
+        if let Some(group) = self.calls.get(&id) {
+            group.end(match how {
+                How::Politely => Signal::SIGTERM,
+                How::ByForce => Signal::SIGKILL,
+            });
+        }
+    }
+
+    fn call(&mut self, id: CallId, service: &VrrpService, task: Task, variable: Option<(String, String)>) {
+        let label = Label::of_service(service, task);
+        if matches!(task, Task::Start | Task::Stop) {
+            info!("{}: {task}", label.subject);
+        }
+        let (program, args) = agent_command(service, task);
+        let variables = variables(service, task).into_iter().chain(variable).collect();
+        self.start(id, Called { label, program, args, variables, input: None, node: None });
+    }
+
+    /// Must be called within a runtime.
+    pub(super) fn start(&mut self, id: CallId, called: Called) {
+        let Called { label, program, args, mut variables, input, node } = called;
+        let group = Group::default();
+        self.calls.insert(id, group.clone());
+        let permission = ScriptPermission::for_agent(program);
+        variables.push((WORKER_VARIABLE.to_owned(), std::process::id().to_string()));
+        let (starter, started) = (self.starter.clone(), self.started.0.clone());
+        let fence_orphan = node.and_then(|node| self.fence_orphans.get(&node).cloned());
+        self.ended.spawn(async move {
+            if let Some(running) = fence_orphan {
+                drop(running.lock().await);
+            }
+            let stderr = Complaint::<ExitReason>::open().ok();
+            let errors = stderr.as_ref().and_then(Complaint::writer);
+            let result = match starter.start_with(group, permission, args, variables, [input, errors]).await {
+                Ok(mut leader) => {
+                    // The receiver lives as long as this task.
+                    let _ = started.send(AgentEvent::Started(id, leader.pid()));
+                    let (status, reason) = heard_out(leader.ended(), stderr).await;
+                    CallResult::Ended(status.map_or(Outcome::NotStarted, outcome), reason)
+                }
+                Err(error) => not_started(&label, &error),
+            };
+            Finished { id, label, result }
+        });
+    }
+
+    /// Ends a call whose agent cannot be started. Must be called within a runtime.
+    pub(super) fn fail(&mut self, id: CallId, label: Label, error: &io::Error) {
+        let result = not_started(&label, error);
+        self.ended.spawn(async move { Finished { id, label, result } });
+    }
+
+    /// Continues a start or stop of a previous worker as if this one had called it. Must be called within a runtime.
+    pub fn adopt(&mut self, call: &RunningCall, orphan: Orphan) {
+        let (id, label) = (call.id, Label::of_service(&call.service, call.task));
+        info!("{}: waiting for the {} that the previous worker began", label.subject, label.action);
+        self.calls.insert(id, orphan.group());
+        self.ended.spawn(async move { Finished { id, label, result: orphan.result().await } });
+    }
+
+    /// Lets a fence agent of a previous worker finish within `timeout`; further calls for `node` wait for it. Killing it could
+    /// leave the node powered off halfway through a reboot. Must be called within a runtime.
+    pub fn adopt_fence(&mut self, node: &str, orphan: Orphan, timeout: Duration) {
+        info!("fence {node}: waiting for the agent that the previous worker started");
+        let running = self.fence_orphans.entry(node.to_owned()).or_default().clone().try_lock_owned();
+        let (node, group) = (node.to_owned(), orphan.group());
+        tokio::spawn(async move {
+            if tokio::time::timeout(timeout, orphan.result()).await.is_err() {
+                warn!("fence {node}: the agent of the previous worker timed out; killing it");
+                group.end(Signal::SIGKILL);
+            }
+            drop(running);
+        });
+    }
+
+    /// Waits for the next start or end of an agent; for ever while no call is in progress. Cancel-safe.
+    pub async fn next(&mut self) -> AgentEvent {
+        loop {
+            tokio::select! {
+                biased;
+                Some(started) = self.started.1.recv() => return started,
+                Some(ended) = self.ended.join_next() => {
+                    // These tasks neither panic nor get cancelled.
+                    let Ok(Finished { id, label, result }) = ended else { continue };
+                    self.calls.remove(&id);
+                    self.log(label, &result);
+                    return AgentEvent::Ended(id, result);
+                }
+            }
+        }
+    }
+
+    fn log(&mut self, Label { subject, action, logs }: Label, result: &CallResult) {
+        let CallResult::Ended(outcome, reason) = result else { return };
+        let is_logged = match logs {
+            Logs::Nothing => false,
+            Logs::Failures => *outcome != Outcome::Exited(0),
+            Logs::Changes(node) => {
+                self.known.insert(node, *outcome) != Some(*outcome)
+                    && !matches!(outcome, Outcome::Exited(0 | NODE_IS_OFF))
+            }
+        };
+        if is_logged {
+            let reason = reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+            warn!("{subject}: {action} {outcome}{reason}");
+        }
+    }
+}
+
+/// A shortage of local resources says nothing about the service or the node, so the call is repeated.
+fn not_started(label: &Label, error: &io::Error) -> CallResult {
+    if shortage::is_shortage(error) {
+        shortage::report(format_args!("{}: cannot start the agent, retrying", label.subject), error);
+        return CallResult::Postponed;
+    }
+    CallResult::Ended(Outcome::NotStarted, Some(error.to_string()))
+}
+
+/// The program and arguments that perform `task` on `service`.
+pub fn agent_command(service: &VrrpService, task: Task) -> (PathBuf, Vec<String>) {
+    match &service.agent {
+        Agent::Systemd(unit) => systemd::command(unit, task),
+        Agent::Ocf { .. } | Agent::Program(_) => (service.agent.program(), vec![task.to_string()]),
+    }
+}
+
+fn variables(service: &VrrpService, task: Task) -> Vec<(String, String)> {
+    let timeout = task.timeout(service);
+    let param =
+        |name: &str| service.params.iter().find(|param| param.0 == name).map(|param| param.1.as_str());
+    let mut variables = vec![
+        ("OCF_ROOT", ROOT.to_owned()),
+        ("OCF_RA_VERSION_MAJOR", "1".to_owned()),
+        ("OCF_RA_VERSION_MINOR", "1".to_owned()),
+        (SERVICE_VARIABLE, service.name.clone()),
+        ("OCF_CHECK_LEVEL", param("OCF_CHECK_LEVEL").unwrap_or("0").to_owned()),
+        ("OCF_RESKEY_CRM_meta_timeout", timeout.as_millis().to_string()),
+    ];
+    let interval = if task == Task::Monitor { service.interval.as_millis() } else { 0 };
+    variables.push(("OCF_RESKEY_CRM_meta_interval", interval.to_string()));
+    // The agents' shell library reads `trace_ra` and `trace_dir` as parameters, but the file name only from this variable.
+    variables.extend(param("trace_file").map(|file| ("OCF_TRACE_FILE", file.to_owned())));
+    match &service.agent {
+        Agent::Systemd(_) => return Vec::new(),
+        Agent::Ocf { provider, kind } => {
+            variables.push(("OCF_RESOURCE_PROVIDER", provider.clone()));
+            variables.push(("OCF_RESOURCE_TYPE", kind.clone()));
+        }
+        Agent::Program(path) => {
+            let kind = path.rsplit('/').next().unwrap_or_default();
+            variables.push(("OCF_RESOURCE_TYPE", kind.to_owned()));
+        }
+    }
+    let given = service.params.iter().map(|(name, value)| (format!("OCF_RESKEY_{name}"), value.clone()));
+    variables.into_iter().map(|(name, value)| (name.to_owned(), value)).chain(given).collect()
+}

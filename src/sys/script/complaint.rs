@@ -1,0 +1,211 @@
+//! The standard error of a check or an agent, of which one line is kept to explain a failure.
+//!
+//! The child gets no SIGPIPE when the worker is gone, and may open `/dev/stderr` whatever its user is.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
+use std::time::Duration;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::stat::{Mode, fchmod};
+use nix::unistd::read;
+use tokio::net::unix::pipe::Receiver;
+use tokio::time::sleep;
+
+/// Permissions of the pipe. Other pipes have 0600, so a successor recognizes this one among the descriptors of an agent.
+pub const STDERR_MODE: u32 = 0o666;
+/// Characters of a line that are shown.
+const SHOWN: usize = 200;
+/// Bytes that a pipe holds.
+const PIPE: usize = 65_536;
+/// Pause after a full pipe was read, so that a flood does not take the processor from the adverts.
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// Selects one line from output of any length.
+pub(super) trait Excerpt: Default {
+    /// Takes the next bytes of the output.
+    fn push(&mut self, bytes: &[u8]);
+    /// The selected line, made [`printable`].
+    fn into_line(self) -> Option<String>;
+}
+
+/// The first line that is not empty.
+#[derive(Debug, Default)]
+pub(super) struct FirstLine(Vec<u8>);
+
+impl Excerpt for FirstLine {
+    fn push(&mut self, bytes: &[u8]) {
+        const KEPT: usize = 1024;
+        self.0.extend(bytes.iter().take(KEPT.saturating_sub(self.0.len())));
+    }
+
+    fn into_line(self) -> Option<String> {
+        first_line(&self.0)
+    }
+}
+
+/// A pipe that is read while the child runs.
+#[derive(Debug)]
+pub(super) struct Complaint<E> {
+    reader: Receiver,
+    /// The child's end. It is open for reading too, so the pipe has a reader for as long as it has a writer.
+    theirs: File,
+    excerpt: E,
+}
+
+impl<E: Excerpt> Complaint<E> {
+    /// Creates a pipe for a new child. Needs the runtime.
+    pub(super) fn open() -> io::Result<Self> {
+        let (reader, writer) = io::pipe()?;
+        fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
+        let theirs = format!("/proc/self/fd/{}", writer.as_raw_fd());
+        let theirs = File::options().read(true).write(true).open(theirs)?;
+        Ok(Self { reader: Receiver::from_owned_fd(OwnedFd::from(reader))?, theirs, excerpt: E::default() })
+    }
+
+    /// Resumes reading a pipe that a previous worker created, given the child's end. Needs the runtime.
+    pub(super) fn adopt(theirs: File) -> io::Result<Self> {
+        // A separate open file description, because the child's end must keep blocking.
+        let path = format!("/proc/self/fd/{}", theirs.as_raw_fd());
+        let reader = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+        Ok(Self { reader: Receiver::from_file(reader)?, theirs, excerpt: E::default() })
+    }
+
+    /// What the child gets.
+    pub(super) fn writer(&self) -> Option<File> {
+        self.theirs.try_clone().ok()
+    }
+
+    /// Reads the pipe until `exit` completes. Returns its result and the selected line.
+    pub(super) async fn read_until<T>(mut self, exit: impl Future<Output = T>) -> (T, Option<String>) {
+        let mut exit = std::pin::pin!(exit);
+        let result = tokio::select! {
+            biased;
+            result = &mut exit => result,
+            () = self.listen() => exit.await,
+        };
+        (result, self.finish())
+    }
+
+    /// Reads for ever. Cancel-safe.
+    async fn listen(&mut self) {
+        while self.reader.readable().await.is_ok() {
+            if drain(&mut self.excerpt, |buffer| self.reader.try_read(buffer)) {
+                sleep(PAUSE).await;
+            }
+        }
+    }
+
+    /// Reads the rest after the child has exited. Processes that it left behind may go on writing.
+    fn finish(mut self) -> Option<String> {
+        // Not `try_read`: the runtime may not have noticed the last write yet.
+        drain(&mut self.excerpt, |buffer| Ok(read(&self.reader, buffer)?));
+        // Those processes would otherwise block for ever once the pipe is full.
+        let flags = fcntl(&self.theirs, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
+        let flags = flags.map(|flags| FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK));
+        // It cannot fail for a pipe.
+        let _ = flags.and_then(|flags| fcntl(&self.theirs, flags));
+        self.excerpt.into_line()
+    }
+}
+
+/// Reads at most the capacity of a pipe. Returns whether there may be more.
+fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> bool {
+    let mut buffer = [0; 4096];
+    for _ in 0..PIPE / buffer.len() {
+        let Ok(length @ 1..) = read(&mut buffer) else { return false };
+        excerpt.push(&buffer[..length]);
+    }
+    true
+}
+
+fn first_line(text: &[u8]) -> Option<String> {
+    String::from_utf8_lossy(text).lines().map(str::trim).find(|line| !line.is_empty()).map(printable)
+}
+
+/// Truncates a long line, and escapes control characters, line separators and bidirectional overrides.
+pub(super) fn printable(line: &str) -> String {
+    let mut shown = String::new();
+    for c in line.chars().take(SHOWN) {
+        let needs_escape = c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if needs_escape { shown.extend(c.escape_default()) } else { shown.push(c) }
+    }
+    if line.chars().nth(SHOWN).is_some() {
+        shown.push_str("...");
+    }
+    shown
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use tempfile::TempDir;
+    use tokio::time::timeout;
+    use vrrpd_model::config::Command;
+
+    use super::*;
+    use crate::script::spawn::Group;
+    use crate::script::starter::Starter;
+    use crate::script::{ScriptPermissions, write_executable};
+
+    const LIMIT: Duration = Duration::from_secs(10);
+
+    /// Runs `text` with the folder as its argument: how it exited, and what it complained of.
+    async fn run(folder: &Path, text: &str) -> (Option<i32>, Option<String>) {
+        let script = folder.join("check.sh");
+        write_executable(&script, text);
+        let argv = vec![script.to_str().unwrap().to_owned()];
+        let mut permissions = ScriptPermissions::default();
+        let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
+        let args = vec![folder.to_str().unwrap().to_owned()];
+        let complaint = Complaint::<FirstLine>::open().unwrap();
+        let leader = Starter::default().start(Group::default(), permission, args, complaint.writer()).await;
+        let mut leader = leader.unwrap();
+        let ended = timeout(LIMIT, complaint.read_until(leader.ended())).await;
+        let (status, line) = ended.expect("it ends in time");
+        (status.unwrap().code(), line)
+    }
+
+    #[tokio::test]
+    async fn megabytes_hold_nobody_up_and_the_first_line_is_kept() {
+        let folder = TempDir::new().unwrap();
+        let text = "#!/bin/sh\necho no such process >&2\nhead -c 5000000 /dev/zero >&2 && exit 3\n";
+        let said = Some("no such process".to_owned());
+        assert_eq!(run(folder.path(), text).await, (Some(3), said));
+    }
+
+    #[tokio::test]
+    async fn what_is_left_in_the_background_neither_waits_nor_dies_for_want_of_a_reader() {
+        let folder = TempDir::new().unwrap();
+        let gate = folder.path().join("gate");
+        nix::unistd::mkfifo(&gate, Mode::S_IRWXU).unwrap();
+        let text = "#!/bin/sh\n(read x <$1/gate; head -c 200000 /dev/zero >&2; echo x >&2; echo lives >$1/gate) &\n\
+                    echo left >&2\nexit 1\n";
+        assert_eq!(run(folder.path(), text).await, (Some(1), Some("left".to_owned())));
+        let rest = tokio::task::spawn_blocking(move || {
+            fs::write(&gate, "go\n").unwrap();
+            fs::read_to_string(&gate).unwrap()
+        });
+        assert_eq!(timeout(LIMIT, rest).await.expect("it does not wait").unwrap(), "lives\n");
+    }
+
+    #[test]
+    fn the_first_line_is_cut_and_steers_no_terminal() {
+        let long = "x".repeat(300);
+        let cases: [(&[u8], Option<&str>); 6] = [
+            (b"", None),
+            (b"\n  \n", None),
+            (b"\nno such process\nmore", Some("no such process")),
+            (b"a\x1b[31mb\x07", Some("a\\u{1b}[31mb\\u{7}")),
+            (b"gr\xfcn", Some("gr\u{fffd}n")),
+            (long.as_bytes(), Some(&format!("{}...", &long[..200]))),
+        ];
+        for (text, want) in cases {
+            assert_eq!(first_line(text).as_deref(), want, "{text:?}");
+        }
+    }
+}

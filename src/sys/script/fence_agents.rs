@@ -1,0 +1,102 @@
+//! Calls of the agents that switch nodes off (`fence_*`): options by their standard input, where no list of processes shows a
+//! password.
+
+use std::fs::File;
+use std::io::{self, Seek, Write};
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use vrrpd_model::config::FenceNode;
+use vrrpd_model::units::any_bytes::bytes_of;
+use vrrpd_proto::takeover::fence::{Order, Task};
+use vrrpd_proto::takeover::services::{CallId, How};
+
+use super::agents::{Agents, Called, Label, Logs};
+
+/// Environment variable with the name of the node that a fence agent acts on.
+pub const NODE_VARIABLE: &str = "VRRPD_FENCE";
+
+impl Agents {
+    /// Does what is ordered of fence agents. Must be called within a runtime.
+    pub fn fence(&mut self, order: Order) {
+        match order {
+            Order::Call(id, node, task) => self.call_for(id, &node, task, options(&node, task)),
+            Order::End(id, how) => self.end(id, how),
+            Order::Late(id) => self.end(id, How::Politely),
+        }
+    }
+
+    fn call_for(&mut self, id: CallId, node: &FenceNode, task: Task, options: io::Result<File>) {
+        let logs = if task == Task::Status { Logs::Changes(node.name.clone()) } else { Logs::Failures };
+        let label = Label { subject: format!("fence {}", node.name), action: task.to_string(), logs };
+        let input = match options {
+            Ok(input) => input,
+            // Without its options the agent might act on the wrong node.
+            Err(error) => return self.fail(id, label, &error),
+        };
+        let called = Called {
+            label,
+            program: node.program(),
+            args: Vec::new(),
+            variables: vec![(NODE_VARIABLE.to_owned(), node.name.clone())],
+            input: Some(input),
+            node: Some(node.name.clone()),
+        };
+        self.start(id, called);
+    }
+}
+
+/// What the agent reads.
+fn options(node: &FenceNode, task: Task) -> io::Result<File> {
+    let mut file = File::from(memfd_create(c"fence options", MFdFlags::MFD_CLOEXEC)?);
+    writeln!(file, "action={task}")?;
+    for (name, value) in &node.params {
+        file.write_all(&[name.as_bytes(), b"=", &bytes_of(value), b"\n"].concat())?;
+    }
+    file.rewind()?;
+    Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use vrrpd_model::config::FenceAction;
+    use vrrpd_proto::takeover::services::CallResult;
+    use vrrpd_proto::track::Outcome;
+
+    use super::*;
+    use crate::script::{AgentEvent, Orphan};
+
+    fn node() -> FenceNode {
+        FenceNode {
+            name: "node1".to_owned(),
+            agent: "/bin/true".to_owned(),
+            action: FenceAction::Off,
+            params: Vec::new(),
+            timeout: Duration::from_secs(5),
+        }
+    }
+
+    #[tokio::test]
+    async fn an_agent_whose_options_cannot_be_written_is_not_started() {
+        let mut agents = Agents::default();
+        agents.call_for(CallId(7), &node(), Task::Off, Err(io::Error::other("no memfd")));
+        let result = CallResult::Ended(Outcome::NotStarted, Some("no memfd".to_owned()));
+        assert_eq!(agents.next().await, AgentEvent::Ended(CallId(7), result));
+        agents.call_for(CallId(8), &node(), Task::Off, Err(io::Error::from_raw_os_error(libc::EMFILE)));
+        assert_eq!(agents.next().await, AgentEvent::Ended(CallId(8), CallResult::Postponed));
+    }
+
+    #[tokio::test]
+    async fn a_call_waits_for_the_agent_of_a_previous_worker_until_its_timeout() {
+        let mut sleeper = tokio::process::Command::new("sleep").arg("60").process_group(0).spawn().unwrap();
+        let orphan = Orphan::new(sleeper.id().unwrap().cast_signed(), None, std::future::pending());
+        let (began, timeout) = (std::time::Instant::now(), Duration::from_millis(200));
+        let mut agents = Agents::default();
+        agents.adopt_fence("node1", orphan, timeout);
+        agents.fence(Order::Call(CallId(7), node().into(), Task::Off));
+        assert!(matches!(agents.next().await, AgentEvent::Started(CallId(7), _)));
+        assert!(began.elapsed() >= timeout);
+        assert_eq!(sleeper.wait().await.unwrap().code(), None, "it was killed");
+    }
+}

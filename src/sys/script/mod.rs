@@ -1,0 +1,37 @@
+//! Children: who they run as, whether they may run, how they start and end.
+//!
+//! In: commands of the model, orders to run and to kill. Out: [`vrrpd_proto::track::Outcome`]s.
+//! Never here: when a check is due, what its outcome means, the order of hooks and of services.
+
+mod agent_environment;
+mod agents;
+#[cfg(test)]
+mod check_and_start_tests;
+mod complaint;
+#[cfg(test)]
+mod executable;
+mod exit_reason;
+mod fence_agents;
+mod inherited;
+mod orphan;
+mod permission;
+mod role;
+mod runner;
+mod spawn;
+mod starter;
+mod systemd;
+
+pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
+pub use complaint::STDERR_MODE;
+#[cfg(test)]
+pub(crate) use executable::{own_account, write_executable};
+pub use fence_agents::NODE_VARIABLE;
+pub use inherited::{do_without_huge_pages, open_as_many_as_allowed};
+pub use orphan::Orphan;
+pub use permission::{ScriptPermission, ScriptPermissions};
+pub use role::{SCRIPT_ROLE, script_role};
+pub use runner::{Progress, Runner};
+pub use spawn::{Group, Leader};
+pub use starter::Starter;
+pub use systemd::{SYSTEMD_ROLE, release_units, systemd_role};
+pub use vrrpd_host::{AccountError, Identity};

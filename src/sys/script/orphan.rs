@@ -1,0 +1,43 @@
+//! An agent that a previous worker started, and that is therefore not a child of this process.
+
+use std::fs::File;
+use std::process::ExitStatus;
+
+use futures_util::future::BoxFuture;
+use vrrpd_proto::takeover::services::CallResult;
+
+use super::complaint::Complaint;
+use super::exit_reason::ExitReason;
+use super::runner::{heard_out, outcome};
+use super::spawn::Group;
+
+/// A running agent of a previous worker.
+pub struct Orphan {
+    group: Group,
+    stderr: Option<Complaint<ExitReason>>,
+    exit: BoxFuture<'static, Option<ExitStatus>>,
+}
+
+impl Orphan {
+    /// `stderr` is the agent's end of its pipe. `exit` completes when the agent has exited, with its status if the kernel
+    /// provides it. Needs the runtime.
+    pub fn new(
+        pid: i32,
+        stderr: Option<File>,
+        exit: impl Future<Output = Option<ExitStatus>> + Send + 'static,
+    ) -> Self {
+        let stderr = stderr.and_then(|pipe| Complaint::adopt(pipe).ok());
+        Self { group: Group::led_by(pid), stderr, exit: Box::pin(exit) }
+    }
+
+    pub(super) fn group(&self) -> Group {
+        self.group.clone()
+    }
+
+    /// Waits for the exit of the agent, and reads its standard error meanwhile so that it never blocks.
+    pub(super) async fn result(self) -> CallResult {
+        let (status, reason) = heard_out(self.exit, self.stderr).await;
+        self.group.leader_exited();
+        status.map_or(CallResult::Unknown, |status| CallResult::Ended(outcome(status), reason))
+    }
+}

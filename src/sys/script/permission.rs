@@ -1,0 +1,299 @@
+//! Which commands of a configuration may run, decided once and not in the worker's time.
+
+use std::borrow::Cow;
+use std::path::PathBuf;
+
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+use vrrpd_host::{AccountError, BadProgram, Identity, Program, find_program};
+use vrrpd_model::config::{
+    Account, Command, GlobalDefs, Model, NotifyScripts, Test, TimedCommand, VirtualServer,
+};
+
+use super::spawn::SHELL;
+
+/// What is needed to run a command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScriptPermission {
+    /// The file to execute.
+    #[serde(with = "vrrpd_host::any_path")]
+    pub program: PathBuf,
+    /// What it is called by: programs of several names, such as busybox, go by it.
+    #[serde(with = "vrrpd_host::any_path")]
+    pub called: PathBuf,
+    /// Who it runs as.
+    pub identity: Identity,
+    /// Whether it is a service or fence agent, which runs in the environment that Pacemaker would provide.
+    #[serde(skip)]
+    pub(super) is_agent: bool,
+}
+
+impl ScriptPermission {
+    /// The permission for a service or fence agent, which runs as the daemon's user.
+    pub(super) fn for_agent(program: PathBuf) -> Self {
+        Self { called: program.clone(), program, identity: Identity::own(), is_agent: true }
+    }
+}
+
+/// The decisions for all commands of a configuration.
+///
+/// User databases may be slow (LDAP), so the supervisor makes this and hands it to the worker with the model.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ScriptPermissions {
+    /// `script_user`.
+    default_account: Option<Account>,
+    /// Who that is, or who it is without; `None` while nothing needs it.
+    default: Option<Result<Identity, AccountError>>,
+    script_security: bool,
+    /// `set_supplementary_groups`.
+    supplementary_groups: bool,
+    /// `use_symlink_paths`: a script finds itself by the path that was written.
+    symlink_paths: bool,
+    known: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
+    /// `startup_script` and `shutdown_script`, which no worker runs.
+    of_daemon: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
+    /// Whom commands run as and FIFOs are made for.
+    accounts: FxHashMap<Account, Result<Identity, AccountError>>,
+}
+
+impl ScriptPermissions {
+    /// Decides for every command of `model`, and finds everybody whom it names.
+    pub fn of(model: &Model) -> Self {
+        let mut made = Self::without_commands(&model.global);
+        let notify = model.instances.iter().map(|instance| instance.notify.as_ref());
+        let hooks = notify.chain(model.sync_groups.iter().map(|group| group.notify.as_ref())).flat_map(hooks);
+        let checks = model.scripts.iter().filter_map(|script| executed(&script.test));
+        let readers = model.global.fifos.iter().filter_map(|fifo| fifo.reader.as_ref());
+        let balancing = model.virtual_servers.iter().flat_map(VirtualServer::commands);
+        for command in checks.chain(hooks.chain(readers).chain(balancing).map(Cow::Borrowed)) {
+            if !made.known.contains_key(&*command) {
+                made.find(command.account.as_ref());
+                let verdict = made.decide(&command);
+                made.known.insert(command.into_owned(), verdict);
+            }
+        }
+        let process = &model.global.process;
+        for TimedCommand { command, .. } in process.startup.iter().chain(&process.shutdown) {
+            made.find(command.account.as_ref());
+            let verdict = made.decide(command);
+            made.of_daemon.insert(command.clone(), verdict);
+        }
+        model.global.fifos.iter().for_each(|fifo| made.find(fifo.account.as_ref()));
+        made
+    }
+
+    /// Asks for an account once, however many commands name it: each answer may take seconds.
+    fn find(&mut self, account: Option<&Account>) {
+        match account {
+            None => self.default = Some(self.owner(None)),
+            Some(account) if !self.accounts.contains_key(account) => {
+                self.accounts.insert(account.clone(), self.look_up(Some(account)));
+            }
+            Some(_) => {}
+        }
+    }
+
+    fn without_commands(global: &GlobalDefs) -> Self {
+        let GlobalDefs { script_security, supplementary_groups, symlink_paths, .. } = *global;
+        let (known, of_daemon, accounts) = (FxHashMap::default(), FxHashMap::default(), FxHashMap::default());
+        let default_account = global.script_user.clone();
+        Self {
+            default_account,
+            default: None,
+            script_security,
+            supplementary_groups,
+            symlink_paths,
+            known,
+            of_daemon,
+            accounts,
+        }
+    }
+
+    /// Whom a command runs as or a FIFO is made for.
+    ///
+    /// # Errors
+    /// When the host does not know the account.
+    pub fn owner(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
+        match account {
+            Some(account) => self.accounts.get(account).cloned(),
+            None => self.default.clone(),
+        }
+        .unwrap_or_else(|| self.look_up(account.or(self.default_account.as_ref())))
+    }
+
+    /// Queries the user database. Scripts of other users always get their supplementary groups. Scripts of the daemon's
+    /// own user inherit the daemon's groups unless the configuration requests the listed ones.
+    fn look_up(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
+        let identity = match account {
+            Some(account) => Identity::of(&account.user, account.group.as_deref())?,
+            None => Identity::of_nobody_named(),
+        };
+        let requested =
+            self.supplementary_groups || account.is_some_and(Account::requests_supplementary_groups);
+        Ok(match (identity.has_own_ids(), requested) {
+            (true, true) => identity.with_listed_groups(),
+            (true, false) => Identity::own(),
+            (false, _) => identity,
+        })
+    }
+
+    /// The commands that are disabled, with the reason; in no order.
+    pub fn refusals(&self) -> impl Iterator<Item = (&Command, &BadProgram)> {
+        self.known.iter().filter_map(|(command, verdict)| Some((command, verdict.as_ref().err()?)))
+    }
+
+    /// Whether a command runs as root although its file was not judged (no `enable_script_security`).
+    pub fn runs_unchecked_as_root(&self) -> bool {
+        let as_root = |(command, verdict): (&Command, &Result<ScriptPermission, BadProgram>)| {
+            // A shell that only asks the network runs no file.
+            let asks = command.argv.last().and_then(|word| word.strip_prefix('<')).is_some_and(asks_network);
+            !asks && verdict.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
+        };
+        !self.script_security && self.known.iter().any(as_root)
+    }
+
+    /// Whether any command runs.
+    pub fn run_anything(&self) -> bool {
+        self.known.values().any(Result::is_ok)
+    }
+
+    /// Whether a command runs as another user than this process does.
+    pub fn run_as_others(&self) -> bool {
+        let own = Identity::own().uid;
+        self.known.values().flatten().any(|permission| permission.identity.uid != own)
+    }
+
+    /// Tells the operator, in keepalived's words where it has them, what is disabled and what is dangerous.
+    pub fn log(&self) {
+        for (command, refusal) in self.refusals() {
+            warn!("Script {} {refusal} - disabling", command.argv.join(" "));
+        }
+        if self.runs_unchecked_as_root() {
+            warn!("SECURITY VIOLATION - scripts are being executed but script_security not enabled.");
+        }
+    }
+
+    /// The decision for one command; one that is not known yet is decided now.
+    ///
+    /// # Errors
+    /// Says why the command is disabled.
+    pub fn get(&mut self, command: &Command) -> Result<&ScriptPermission, &BadProgram> {
+        if let Some(verdict) = self.of_daemon.get(command) {
+            return verdict.as_ref();
+        }
+        if !self.known.contains_key(command) {
+            let verdict = self.decide(command);
+            if let Err(refusal) = &verdict {
+                warn!("Script {} {refusal} - disabling", command.argv.join(" "));
+            }
+            self.known.insert(command.clone(), verdict);
+        }
+        self.known[command].as_ref()
+    }
+
+    fn decide(&self, command: &Command) -> Result<ScriptPermission, BadProgram> {
+        let identity = self.owner(command.account.as_ref())?;
+        let word = command.argv.first().map_or("", String::as_str);
+        let Program { written, real } = find_program(word, &identity, self.script_security)?;
+        let program = if self.symlink_paths { written.clone() } else { real };
+        Ok(ScriptPermission { program, called: written, identity, is_agent: false })
+    }
+}
+
+/// As ourselves, whoever else this host knows, with nothing decided yet.
+impl Default for ScriptPermissions {
+    fn default() -> Self {
+        Self { default: Some(Ok(Identity::own())), ..Self::without_commands(&GlobalDefs::default()) }
+    }
+}
+
+/// The command that a check executes, if it does more than open a file.
+pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
+    match test {
+        Test::Run(command) => Some(Cow::Borrowed(command)),
+        Test::Readable(path) if asks_network(path) => {
+            let argv = vec![SHELL.to_owned(), "-c".to_owned(), format!("<{path}")];
+            Some(Cow::Owned(Command { argv, account: None }))
+        }
+        Test::Readable(_) => None,
+    }
+}
+
+/// Where the shell is bash, opening such a path asks whether something listens there.
+fn asks_network(path: &str) -> bool {
+    path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/")
+}
+
+fn hooks(scripts: &NotifyScripts) -> impl Iterator<Item = &Command> {
+    let NotifyScripts {
+        master,
+        backup,
+        fault,
+        stop,
+        deleted,
+        reports_deleted: _,
+        every,
+        master_rx_lower_pri,
+        alert,
+        priority_changes: _,
+        smtp_alert: _,
+    } = scripts;
+    [master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert]
+        .into_iter()
+        .filter_map(Option::as_deref)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+    use std::fs;
+    use std::os::unix::ffi::OsStrExt as _;
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    fn command(argv: &[&str], user: Option<&str>) -> Command {
+        let account = user.map(|user| Account { user: user.to_owned(), group: None });
+        Command { argv: argv.iter().map(|word| (*word).to_owned()).collect(), account }
+    }
+
+    #[test]
+    fn decisions_survive_the_way_to_the_worker() {
+        let mut made = ScriptPermissions::default();
+        let (good, missing) = (command(&["/bin/true"], Some("daemon")), command(&["/nonexistent"], None));
+        // A path of the host need not be text, though what a file says is.
+        let folder = tempfile::tempdir().unwrap();
+        let (link, program) =
+            (folder.path().join("link"), folder.path().join(OsStr::from_bytes(b"pr\xfcfen")));
+        fs::copy("/bin/true", &program).unwrap();
+        symlink(&program, &link).unwrap();
+        let strange = command(&[link.to_str().unwrap()], None);
+        assert_eq!(made.get(&strange).map(|permission| &permission.program), Ok(&program));
+        assert_eq!(made.get(&good).map(|permission| permission.identity.uid), Ok(1));
+        assert!(made.get(&missing).is_err());
+        let sent = postcard::to_stdvec(&made).unwrap();
+        let mut read: ScriptPermissions = postcard::from_bytes(&sent).unwrap();
+        assert_eq!(read.known, made.known);
+        assert_eq!(read.get(&good), made.get(&good));
+        assert_eq!(read.refusals().map(|(command, _)| command).collect::<Vec<_>>(), [&missing]);
+    }
+
+    #[test]
+    fn an_unknown_account_disables_the_command() {
+        let mut made = ScriptPermissions::default();
+        let refusal = made.get(&command(&["/bin/true"], Some("nobody-of-this-name"))).unwrap_err();
+        assert_eq!(refusal.to_string(), "cannot be run: user `nobody-of-this-name` does not exist");
+    }
+
+    #[test]
+    fn only_root_without_script_security_is_unchecked() {
+        let cases = [(false, "root", true), (false, "daemon", false), (true, "root", false)];
+        for (script_security, user, want) in cases {
+            let global = GlobalDefs { script_security, ..GlobalDefs::default() };
+            let mut made = ScriptPermissions::without_commands(&global);
+            made.get(&command(&["/bin/true"], Some(user))).unwrap();
+            assert_eq!(made.runs_unchecked_as_root(), want, "{script_security} {user}");
+        }
+    }
+}

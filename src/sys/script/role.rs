@@ -1,0 +1,174 @@
+//! `vrrpd __script UID GID GROUPS [FILES] [huge-pages] [agent] -- PROGRAM NAME ARG...`: changes the user, then executes
+//! PROGRAM under the name NAME with a limit of FILES open files. `agent` selects the environment of service and fence agents.
+//!
+//! A child that changes its user between fork and exec must be forked, which copies the page tables of a process that
+//! may be large and stalls its timers. This small detour through our own executable lets the worker spawn it instead. It
+//! also lets signals through, which a daemon that starts holds back.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use nix::unistd::{Gid, Uid, dup2_stdout, setgid, setgroups, setuid};
+use vrrpd_host::init_script;
+use vrrpd_host::resources::shortage;
+
+use super::inherited::Inherited;
+use super::{Identity, ScriptPermission, agent_environment};
+
+/// First argument that asks for this role.
+pub const SCRIPT_ROLE: &str = "__script";
+
+/// Argument that marks the program as a service or fence agent.
+const AGENT: &str = "agent";
+
+/// Exit status when the program cannot be executed, as in a shell.
+const CANNOT_EXECUTE: u8 = 126;
+/// Exit status when the arguments make no sense.
+const MISUSED: u8 = 125;
+
+/// Carries out the words after [`SCRIPT_ROLE`]; returns the status to exit with if the program did not replace this
+/// process. That happens when it cannot be executed, and for the `monitor` action of an LSB init script.
+pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
+    let Some(Wish { identity, inherited, is_agent, words }) = parse(args) else { return MISUSED };
+    let report = match (!identity.is_own()).then(take_report_pipe).transpose() {
+        Ok(report) => report,
+        Err(error) => return failed(&error, Some(io::stdout())),
+    };
+    super::spawn::leave_to_the_oom_killer(&"self");
+    // One that cannot be had is no reason to run nothing.
+    let _ = inherited.take();
+    // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
+    if !identity.is_own() && become_user(&identity).is_err() && !identity.has_own_ids() {
+        return CANNOT_EXECUTE;
+    }
+    // Only a failure comes back. `exec` also gives SIGPIPE its default action again.
+    let [program, name, args @ ..] = &words[..] else { return MISUSED };
+    if is_agent && args == ["monitor"] && init_script::is_init_script(program.as_ref()) {
+        let mut command = Command::new(program);
+        agent_environment::prepare(command.arg("status"));
+        return command.status().map_or_else(|error| failed(&error, report), init_script::monitor_status);
+    }
+    let exec = |command: &mut Command| {
+        if is_agent {
+            agent_environment::prepare(command);
+        }
+        command.args(args).exec()
+    };
+    let mut error = exec(Command::new(program).arg0(name));
+    if error.raw_os_error() == Some(libc::ENOEXEC) {
+        error = exec(Command::new(super::spawn::SHELL).arg(program));
+    }
+    failed(&error, report)
+}
+
+/// For another user's program, standard output is a pipe to the daemon. Moves it to a descriptor that `execve` closes.
+fn take_report_pipe() -> io::Result<File> {
+    let pipe = io::stdout().as_fd().try_clone_to_owned()?;
+    dup2_stdout(File::options().write(true).open("/dev/null")?)?;
+    Ok(pipe.into())
+}
+
+/// Reports a resource shortage to the daemon, which cannot tell this role's exit status from the program's.
+fn failed(error: &io::Error, report: Option<impl Write>) -> u8 {
+    if let Some(mut report) = report
+        && let Some(errno) = error.raw_os_error().filter(|_| shortage::is_shortage(error))
+    {
+        // The daemon may have exited.
+        let _ = report.write_all(&errno.to_be_bytes()).and_then(|()| report.flush());
+    }
+    CANNOT_EXECUTE
+}
+
+/// What the arguments ask for.
+#[derive(Debug, PartialEq, Eq)]
+struct Wish {
+    identity: Identity,
+    inherited: Inherited,
+    is_agent: bool,
+    /// Program, name, its arguments.
+    words: Vec<OsString>,
+}
+
+/// The arguments that make this role execute the program of `permission` with the `inherited` settings.
+pub(super) fn arguments(permission: &ScriptPermission, inherited: Inherited) -> Vec<OsString> {
+    let ScriptPermission { program, called: name, identity, .. } = permission;
+    let groups: Vec<String> = identity.groups.iter().map(u32::to_string).collect();
+    let words = [SCRIPT_ROLE.into(), identity.uid.to_string(), identity.gid.to_string(), groups.join(",")];
+    let words = words.into_iter().map(OsString::from).chain(inherited.words());
+    let words = words.chain(permission.is_agent.then(|| AGENT.into()));
+    words.chain(["--".into(), program.into(), name.into()]).collect()
+}
+
+fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Wish> {
+    let mut args = args.into_iter();
+    let uid = number(&args.next()?)?;
+    let gid = number(&args.next()?)?;
+    let groups = args.next()?;
+    let groups = groups.to_str()?.split(',').filter(|group| !group.is_empty());
+    let groups = groups.map(|group| group.parse().ok()).collect::<Option<Vec<u32>>>()?;
+    let mut options: Vec<OsString> = args.by_ref().take_while(|word| word != "--").collect();
+    let is_agent = options.pop_if(|word| word == AGENT).is_some();
+    let inherited = Inherited::read(&options)?;
+    let words: Vec<OsString> = args.collect();
+    (words.len() > 1).then_some(Wish { identity: Identity { uid, gid, groups }, inherited, is_agent, words })
+}
+
+fn number(word: &OsStr) -> Option<u32> {
+    word.to_str()?.parse().ok()
+}
+
+/// Groups first: afterwards the right to change them is gone.
+fn become_user(identity: &Identity) -> io::Result<()> {
+    let groups: Vec<Gid> = identity.groups.iter().copied().map(Gid::from_raw).collect();
+    setgroups(&groups)?;
+    setgid(Gid::from_raw(identity.gid))?;
+    setuid(Uid::from_raw(identity.uid))?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arguments_say_what_parse_reads() {
+        for (groups, files, huge_pages, is_agent) in [
+            (vec![], None, true, false),
+            (vec![1], Some(1024), false, true),
+            (vec![1, 4712], Some(u64::MAX), true, true),
+        ] {
+            let inherited = Inherited { files, huge_pages };
+            let identity = Identity { uid: 1, gid: 2, groups };
+            let (program, called) = ("/bin/true".into(), "yes".into());
+            let permission = ScriptPermission { program, called, identity: identity.clone(), is_agent };
+            let arguments = arguments(&permission, inherited);
+            assert_eq!(arguments[0], SCRIPT_ROLE);
+            let words = vec!["/bin/true".into(), "yes".into()];
+            assert_eq!(
+                parse(arguments.into_iter().skip(1)),
+                Some(Wish { identity, inherited, is_agent, words })
+            );
+        }
+    }
+
+    #[test]
+    fn words_that_make_no_sense_run_nothing() {
+        for line in [
+            "",
+            "1",
+            "1 2",
+            "1 2 3",
+            "1 2 3 -- /bin/true",
+            "x 2 3 -- /bin/true true",
+            "1 2 x -- /bin/true true",
+            "1 2 3 x -- /bin/true true",
+            "1 2 3 4 5 -- /bin/true true",
+        ] {
+            assert_eq!(script_role(line.split_whitespace().map(OsString::from)), MISUSED, "{line}");
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! The start of a child, for checks and hooks alike.
+
+use std::borrow::Cow;
+use std::ffi::{OsStr, OsString};
+use std::fmt::Display;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+use std::process::{ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::{Arc, LazyLock};
+
+use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::unistd::Pid;
+use tokio::io::AsyncReadExt;
+use tokio::process::{Child, Command};
+use tokio::time::sleep;
+use vrrpd_host::resources::shortage;
+use vrrpd_model::units::any_bytes::word_of;
+
+use super::inherited::Inherited;
+use super::{ScriptPermission, role};
+
+/// Runs files that are no executable format of the kernel.
+pub(super) const SHELL: &str = "/bin/sh";
+/// Ourselves, also after the file was replaced by an upgrade.
+pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
+/// Variables that would steer a shell or the loader of another user's program.
+const DANGEROUS: [&str; 3] = ["IFS", "LD_PRELOAD", "LD_LIBRARY_PATH"];
+
+/// A child that leads a process group of its own.
+#[derive(Debug)]
+pub struct Leader {
+    child: Child,
+    group: Group,
+}
+
+/// The process group of a child, which may have yet to be started.
+#[derive(Clone, Debug, Default)]
+pub struct Group {
+    fate: Arc<Fate>,
+}
+
+/// What those who signal a group, the one who starts its leader and the one who waits for that know of each other.
+#[derive(Debug, Default)]
+struct Fate {
+    /// Its number; 0 until it has one.
+    id: AtomicI32,
+    /// The last signal that told it to end, so that what outlives its leader is killed; 0 for none.
+    told_to_end: AtomicI32,
+    /// Its leader is gone, so its number may belong to others.
+    over: AtomicBool,
+}
+
+impl Group {
+    /// The group of a running process that is not our child.
+    pub(super) fn led_by(pid: i32) -> Self {
+        let group = Self::default();
+        group.begin(pid);
+        group
+    }
+
+    /// Kills the rest of the group if it was sent a signal. Must directly follow the exit of the leader, before the group's id
+    /// can be reused.
+    pub(super) fn leader_exited(&self) {
+        self.fate.over.store(true, Ordering::SeqCst);
+        if self.told_to_end().is_some() {
+            self.send(Signal::SIGKILL);
+        }
+    }
+
+    /// Tells all its processes to end; once the leader has, the rest is killed. Nothing happens after that. One that has yet
+    /// to be started ends as soon as it is.
+    pub fn end(&self, signal: Signal) {
+        if !self.fate.over.load(Ordering::SeqCst) {
+            self.fate.told_to_end.store(signal as i32, Ordering::SeqCst);
+            self.send(signal);
+        }
+    }
+
+    /// That no process is left is no error.
+    fn send(&self, signal: Signal) {
+        match self.fate.id.load(Ordering::SeqCst) {
+            // Which would be our own group.
+            0 => {}
+            id => drop(killpg(Pid::from_raw(id), signal)),
+        }
+    }
+
+    /// Its leader has been started.
+    fn begin(&self, id: i32) {
+        self.fate.id.store(id, Ordering::SeqCst);
+        if let Some(signal) = self.told_to_end() {
+            self.send(signal);
+        }
+    }
+
+    fn told_to_end(&self) -> Option<Signal> {
+        Signal::try_from(self.fate.told_to_end.load(Ordering::SeqCst)).ok()
+    }
+}
+
+/// Whether a child would inherit that signals are blocked: its own role lets them through.
+fn holds_signals_back() -> bool {
+    SigSet::thread_get_mask().is_ok_and(|mask| mask.iter().next().is_some())
+}
+
+/// `OOMScoreAdjust` of the unit is for the daemon: of its children the kernel may end any. `process` is its number, or
+/// `self`.
+pub(super) fn leave_to_the_oom_killer(process: &dyn Display) {
+    static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
+        fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.trim_start().starts_with('-'))
+    });
+    if *PROTECTED {
+        // One that has ended needs none.
+        let _ = fs::write(format!("/proc/{process}/oom_score_adj"), "0");
+    }
+}
+
+impl Leader {
+    /// Starts the permitted program with `args` and with its standard streams on `/dev/null`. Retries for as long as the host
+    /// lacks the resources.
+    ///
+    /// # Errors
+    /// The program cannot be started for another reason.
+    pub async fn start(permission: &ScriptPermission, args: &[String]) -> io::Result<Self> {
+        loop {
+            let args = args.iter().map(String::as_str);
+            let start = async {
+                Self::start_in(Group::default(), permission, args, &[], [None, None])?.executed().await
+            };
+            match start.await {
+                Err(error) if shortage::is_shortage(&error) => {
+                    let script = permission.called.display();
+                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+                }
+                started => return started,
+            }
+            sleep(shortage::RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Waits until the script role has executed the program of another user.
+    ///
+    /// # Errors
+    /// A resource shortage made `execve` fail. That is where the kernel enforces the user's `RLIMIT_NPROC`.
+    pub(super) async fn executed(mut self) -> io::Result<Self> {
+        let Some(mut report) = self.child.stdout.take() else { return Ok(self) };
+        let Ok(errno) = report.read_i32().await else { return Ok(self) };
+        self.group.fate.id.store(0, Ordering::SeqCst);
+        self.child.wait().await?;
+        Err(io::Error::from_raw_os_error(errno))
+    }
+
+    /// The same as the leader of this group, with these variables in its environment, with something to read and somebody who
+    /// hears what it complains of.
+    ///
+    /// # Errors
+    /// The system's reason, when no process could be started.
+    pub(super) fn start_in<'a>(
+        group: Group,
+        permission: &ScriptPermission,
+        args: impl IntoIterator<Item = &'a str>,
+        variables: &[(String, String)],
+        files: [Option<&File>; 2],
+    ) -> io::Result<Self> {
+        let args: Vec<Cow<'_, OsStr>> = args.into_iter().map(word_of).collect();
+        let args: Vec<&OsStr> = args.iter().map(|word| &**word).collect();
+        let child = Self::spawn_cleared(permission, &args, variables, files)?;
+        let id = child.id().and_then(|id| i32::try_from(id).ok());
+        let id = id.ok_or_else(|| io::Error::other("the child has no number"))?;
+        group.begin(id);
+        leave_to_the_oom_killer(&id);
+        Ok(Self { child, group })
+    }
+
+    fn spawn_cleared(
+        permission: &ScriptPermission,
+        args: &[&OsStr],
+        variables: &[(String, String)],
+        files: [Option<&File>; 2],
+    ) -> io::Result<Child> {
+        let inherited = Inherited::of_children();
+        let differs = inherited != Inherited::default();
+        // `posix_spawn` cannot set an agent's umask. The executable of the unit tests has no script role.
+        let needs_environment = permission.is_agent && !cfg!(test);
+        if !permission.identity.is_own() || holds_signals_back() || differs || needs_environment {
+            let words = role::arguments(permission, inherited);
+            let words: Vec<&OsStr> =
+                words.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
+            let output = if permission.identity.is_own() { Stdio::null() } else { Stdio::piped() };
+            return Self::spawn(Path::new(OWN_EXECUTABLE), None, &words, variables, files, output);
+        }
+        match Self::spawn(
+            &permission.program,
+            Some(&permission.called),
+            args,
+            variables,
+            files,
+            Stdio::null(),
+        ) {
+            Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
+                let program = permission.program.as_os_str();
+                let words: Vec<&OsStr> = [program].into_iter().chain(args.iter().copied()).collect();
+                Self::spawn(Path::new(SHELL), None, &words, variables, files, Stdio::null())
+            }
+            started => started,
+        }
+    }
+
+    /// Only what `posix_spawn` can do: a fork would copy our page tables while adverts are due.
+    fn spawn(
+        program: &Path,
+        name: Option<&Path>,
+        args: &[&OsStr],
+        variables: &[(String, String)],
+        files: [Option<&File>; 2],
+        output: Stdio,
+    ) -> io::Result<Child> {
+        let mut command = Command::new(program);
+        if let Some(name) = name {
+            command.arg0(name);
+        }
+        command.args(args).process_group(0);
+        let [input, errors] = files.map(|file| file.map(File::try_clone).transpose());
+        command
+            .stdin(input?.map_or_else(Stdio::null, Stdio::from))
+            .stdout(output)
+            .stderr(errors?.map_or_else(Stdio::null, Stdio::from));
+        for name in DANGEROUS {
+            command.env_remove(name);
+        }
+        command.envs(variables.iter().map(|(name, value)| (name, value)));
+        command.spawn()
+    }
+
+    pub(super) fn pid(&self) -> i32 {
+        self.group.fate.id.load(Ordering::SeqCst)
+    }
+
+    /// A handle to its group.
+    pub fn group(&self) -> Group {
+        self.group.clone()
+    }
+
+    /// Waits for the end of the leader; the rest of its group lives on unless it was told to end.
+    pub async fn ended(&mut self) -> io::Result<ExitStatus> {
+        let status = self.child.wait().await;
+        self.group.leader_exited();
+        status
+    }
+}

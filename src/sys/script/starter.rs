@@ -1,0 +1,105 @@
+//! Processes begun beside the event loop: how long that takes is for the processor and for the file server of the program
+//! to say, and no advert waits for them.
+
+use std::fs::File;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::{sleep, timeout};
+use vrrpd_host::resources::{blocking, shortage};
+
+use super::ScriptPermission;
+use super::spawn::{Group, Leader};
+
+/// Starts one process after the other, in the order in which they were asked for.
+#[derive(Clone, Debug)]
+pub struct Starter {
+    turn: Arc<Semaphore>,
+    /// Held by the script that is being retried. Later scripts queue for it, which preserves their order.
+    retrying: Arc<Mutex<()>>,
+}
+
+impl Default for Starter {
+    fn default() -> Self {
+        Self { turn: Arc::new(Semaphore::new(1)), retrying: Arc::default() }
+    }
+}
+
+impl Starter {
+    /// How long one whose program does not come, from a dead file server, holds up those behind it.
+    const PATIENCE: Duration = Duration::from_secs(1);
+
+    /// Starts the cleared program as the leader of `group`; what it writes to its standard error goes to `errors`. Needs the
+    /// runtime.
+    ///
+    /// # Errors
+    /// The system's reason, when no process could be started.
+    pub(crate) async fn start(
+        &self,
+        group: Group,
+        permission: ScriptPermission,
+        args: Vec<String>,
+        errors: Option<File>,
+    ) -> io::Result<Leader> {
+        self.start_with(group, permission, args, Vec::new(), [None, errors]).await
+    }
+
+    /// The same with these variables in its environment, and with something to read and a place for its complaints.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub(crate) async fn start_with(
+        &self,
+        group: Group,
+        permission: ScriptPermission,
+        args: Vec<String>,
+        variables: Vec<(String, String)>,
+        files: [Option<File>; 2],
+    ) -> io::Result<Leader> {
+        let turn = timeout(Self::PATIENCE, self.turn.acquire()).await;
+        let start = move || {
+            let args = args.iter().map(String::as_str);
+            Leader::start_in(group, &permission, args, &variables, files.each_ref().map(Option::as_ref))
+        };
+        let started = blocking::try_spawn(start)?.await;
+        drop(turn);
+        started?.executed().await
+    }
+
+    /// Starts a notify script. While the host lacks the resources for that, it retries: a state change is reported only once.
+    ///
+    /// # Errors
+    /// The script cannot be started for another reason.
+    pub async fn start_retrying(
+        &self,
+        group: Group,
+        permission: ScriptPermission,
+        args: Vec<String>,
+        variables: Vec<(String, String)>,
+    ) -> io::Result<Leader> {
+        let is_queued = self.retrying.try_lock().is_err();
+        let mut place = if is_queued { Some(self.retrying.lock().await) } else { None };
+        loop {
+            let start = self.start_with(
+                group.clone(),
+                permission.clone(),
+                args.clone(),
+                variables.clone(),
+                [None, None],
+            );
+            match start.await {
+                Err(error) if shortage::is_shortage(&error) => {
+                    let script = permission.called.display();
+                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+                }
+                started => return started,
+            }
+            if place.is_none() {
+                place = Some(self.retrying.lock().await);
+            }
+            sleep(shortage::RETRY_INTERVAL).await;
+        }
+    }
+}
