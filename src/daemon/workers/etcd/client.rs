@@ -5,17 +5,34 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::ToStore;
+use vrrpd_proto::takeover::lease::etcd::login::{self, Login};
 use vrrpd_proto::takeover::lease::etcd::{self, Reply, Subject};
-use vrrpd_proto::takeover::lease::login::{self, Login};
 use vrrpd_proto::takeover::lease::{Finding, Question};
 use vrrpd_sys::kernel;
 
-use super::secrets::Credentials;
+use super::secrets::{Credentials, PasswordError};
 use super::transport::Transport;
 use crate::daemon::ipc::etcd::{Report, Request};
 
 /// Minimum time between rejected logins. Each costs etcd about 100 ms of CPU time.
 const LOGIN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Why the client could not log in.
+#[derive(Clone, Debug, thiserror::Error)]
+enum LoginError {
+    #[error("etcd requires a login: set `user` and `password_file` in the lease")]
+    NoCredentials,
+    #[error("etcd rejected the login of user {name} with the password in {path}: {reason}")]
+    Rejected { name: String, path: String, reason: String },
+    #[error(transparent)]
+    Password(PasswordError),
+}
+
+impl From<LoginError> for etcd::Error {
+    fn from(error: LoginError) -> Self {
+        Self::Transport(Box::new(error))
+    }
+}
 
 /// The session of one client process.
 pub(super) struct Client {
@@ -25,7 +42,7 @@ pub(super) struct Client {
     passwords: VecDeque<String>,
     token: Option<String>,
     /// When and why the latest login was rejected.
-    rejection: Option<(Instant, String)>,
+    rejection: Option<(Instant, LoginError)>,
     reports: Vec<Report>,
 }
 
@@ -46,7 +63,7 @@ impl Client {
         let ToStore { takeover, store, node, question, mark, timeouts, .. } = &request.query;
         self.transport.begin(store, &request.addresses, *timeouts, matches!(question, Question::Renew(_)));
         let subject = Subject { takeover, node, ttl: store.ttl, mark: mark.as_deref() };
-        etcd::ask_with_token(*question, subject, &mut |path, body| self.post(path, &body))
+        etcd::run(*question, subject, &mut |path, body| self.post(path, &body))
     }
 
     /// Whether the certificates or the password were rejected, so that reading the files again may help.
@@ -69,7 +86,7 @@ impl Client {
         self.reports.drain(..).chain(self.transport.take_reports()).collect()
     }
 
-    fn post(&mut self, path: &str, body: &str) -> Result<Reply, String> {
+    fn post(&mut self, path: &str, body: &str) -> Result<Reply, etcd::Error> {
         let reply = self.transport.post(path, body, self.token.as_deref())?;
         if !login::is_needed(&reply) {
             return Ok(reply);
@@ -78,14 +95,14 @@ impl Client {
         self.transport.post(path, body, self.token.as_deref())
     }
 
-    fn log_in(&mut self) -> Result<(), String> {
+    fn log_in(&mut self) -> Result<(), etcd::Error> {
         self.token = None;
         let Some(Credentials { user, password: from_file }) = &self.credentials else {
-            return Err("etcd requires a login: set `user` and `password_file` in the lease".to_owned());
+            return Err(LoginError::NoCredentials.into());
         };
-        let is_recent = |(at, _): &&(Instant, String)| kernel::now().since(*at) < LOGIN_RETRY_INTERVAL;
+        let is_recent = |(at, _): &&(Instant, LoginError)| kernel::now().since(*at) < LOGIN_RETRY_INTERVAL;
         if let Some((_, error)) = self.rejection.as_ref().filter(is_recent) {
-            return Err(error.clone());
+            return Err(error.clone().into());
         }
         let (name, path) = (&user.name, &user.password_file);
         let mut reason = String::new();
@@ -113,11 +130,11 @@ impl Client {
             return Ok(());
         }
         let error = match from_file {
-            Ok(_) => format!("etcd rejected the login of user {name} with the password in {path}: {reason}"),
-            Err(error) => error.clone(),
+            Ok(_) => LoginError::Rejected { name: name.clone(), path: path.clone(), reason },
+            Err(error) => LoginError::Password(error.clone()),
         };
         self.rejection = Some((kernel::now(), error.clone()));
-        Err(error)
+        Err(error.into())
     }
 }
 
@@ -154,7 +171,8 @@ mod tests {
 
     fn client(server: SocketAddr, from_file: Result<&str, &str>, previous: Option<&str>) -> Client {
         let user = StoreUser { name: "vrrpd".to_owned(), password_file: "/password".to_owned() };
-        let password = from_file.map(str::to_owned).map_err(str::to_owned);
+        let password =
+            from_file.map(str::to_owned).map_err(|path| PasswordError::NotText { path: path.to_owned() });
         Client::new(transport(&[server]), Some(Credentials { user, password }), previous.map(str::to_owned))
     }
 
@@ -174,18 +192,19 @@ mod tests {
     fn a_rejected_login_names_its_cause_and_is_retried_after_a_pause() {
         let (server, password) = etcd("old");
         let mut client = client(server, Ok("new"), None);
-        let error = client.post(KEEPALIVE, "{}").unwrap_err();
+        let error = client.post(KEEPALIVE, "{}").unwrap_err().to_string();
         assert!(
             error.contains("user vrrpd") && error.contains("/password") && client.is_rejected(),
             "{error}"
         );
         *password.lock().unwrap() = "new";
-        client.rejection = Some((kernel::now() + Duration::from_secs(60), error.clone()));
-        assert_eq!(client.post(KEEPALIVE, "{}"), Err(error.clone()));
-        client.rejection = Some((kernel::now() - LOGIN_RETRY_INTERVAL, error));
+        client.rejection.as_mut().unwrap().0 = kernel::now() + Duration::from_secs(60);
+        assert_eq!(client.post(KEEPALIVE, "{}").unwrap_err().to_string(), error);
+        client.rejection.as_mut().unwrap().0 = kernel::now() - LOGIN_RETRY_INTERVAL;
         assert!(client.post(KEEPALIVE, "{}").is_ok() && !client.is_rejected());
 
-        let error = Client::new(transport(&[server]), None, None).post(KEEPALIVE, "{}").unwrap_err();
+        let error =
+            Client::new(transport(&[server]), None, None).post(KEEPALIVE, "{}").unwrap_err().to_string();
         assert!(error.contains("set `user` and `password_file`"), "{error}");
     }
 

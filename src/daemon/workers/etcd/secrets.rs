@@ -2,7 +2,9 @@
 //! process gives up its privileges; when they have changed another process reads them.
 
 use std::fs::{File, Metadata, OpenOptions, read};
+use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_config::decode_password;
@@ -29,7 +31,16 @@ pub(super) struct Secrets {
 pub(super) struct Credentials {
     pub(super) user: StoreUser,
     /// An error matters only when etcd asks for a login.
-    pub(super) password: Result<String, String>,
+    pub(super) password: Result<String, PasswordError>,
+}
+
+/// Why the password file is unusable.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum PasswordError {
+    #[error("cannot read {path}: {error}")]
+    Unreadable { path: String, error: Arc<io::Error> },
+    #[error("{path} is empty or not Unicode text")]
+    NotText { path: String },
 }
 
 /// Files that are watched without the right to read them.
@@ -49,9 +60,10 @@ impl Secrets {
         let tls = access.is_encrypted.then(|| Verified::new(&access.tls)).transpose()?;
         let credentials = access.user.clone().map(|user| {
             let path = &user.password_file;
-            let password =
-                read(path).map_err(|error| format!("cannot read {path}: {error}")).and_then(|bytes| {
-                    decode_password(bytes).ok_or_else(|| format!("{path} is empty or not Unicode text"))
+            let password = read(path)
+                .map_err(|error| PasswordError::Unreadable { path: path.clone(), error: error.into() })
+                .and_then(|bytes| {
+                    decode_password(bytes).ok_or_else(|| PasswordError::NotText { path: path.clone() })
                 });
             Credentials { user, password }
         });

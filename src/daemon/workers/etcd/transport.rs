@@ -10,8 +10,8 @@ use std::time::Duration;
 use serde_json::Value;
 use vrrpd_model::config::{HostPort, LeaseStore};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::takeover::lease::etcd::{self, Reply};
-use vrrpd_proto::takeover::lease::{Timeouts, login};
+use vrrpd_proto::takeover::lease::Timeouts;
+use vrrpd_proto::takeover::lease::etcd::{self, Reply, login};
 use vrrpd_sys::checker::{Verified, http_answer};
 use vrrpd_sys::kernel;
 
@@ -50,8 +50,30 @@ enum Failure {
     /// One side did not accept the other's certificate or TLS version.
     #[error("{0}")]
     Tls(String),
-    #[error("{0}")]
-    Response(String),
+    #[error("the response is not HTTP")]
+    NotHttp,
+    #[error(transparent)]
+    Response(etcd::Error),
+}
+
+/// No endpoint responded to a request.
+#[derive(Debug, thiserror::Error)]
+struct Unreachable {
+    /// The most informative failure, if any endpoint was tried.
+    attempt: Option<(Endpoint, Failure)>,
+    /// Why a host name has no address.
+    lookup: Option<String>,
+}
+
+impl fmt::Display for Unreachable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.attempt, &self.lookup) {
+            (Some((endpoint, failure)), Some(lookup)) => write!(f, "{endpoint}: {failure}; {lookup}"),
+            (Some((endpoint, failure)), None) => write!(f, "{endpoint}: {failure}"),
+            (None, Some(lookup)) => f.write_str(lookup),
+            (None, None) => f.write_str("timed out"),
+        }
+    }
 }
 
 /// The endpoints of one etcd cluster.
@@ -123,7 +145,7 @@ impl Transport {
     }
 
     /// Sends a request and returns the first valid response. Each endpoint gets two attempts, if the deadline allows.
-    pub(super) fn post(&mut self, path: &str, body: &str, token: Option<&str>) -> Result<Reply, String> {
+    pub(super) fn post(&mut self, path: &str, body: &str, token: Option<&str>) -> Result<Reply, etcd::Error> {
         self.has_tls_error = false;
         self.resolver.collect(Duration::ZERO);
         self.update_endpoints();
@@ -151,9 +173,7 @@ impl Transport {
                 attempts = 0;
             }
         }
-        let error = error.map(|(endpoint, failure)| format!("{endpoint}: {failure}"));
-        let causes: Vec<String> = error.into_iter().chain(self.resolver.error()).collect();
-        Err(if causes.is_empty() { "timed out".to_owned() } else { causes.join("; ") })
+        Err(etcd::Error::Transport(Box::new(Unreachable { attempt: error, lookup: self.resolver.error() })))
     }
 
     /// Returns the endpoint for the next attempt and counts it. When all have failed, waits for a lookup to find others.
@@ -227,8 +247,7 @@ impl Transport {
             }
             None => connection.request(request.as_bytes())?,
         };
-        let (status, page) =
-            http_answer(&response).ok_or_else(|| Failure::Response("the response is not HTTP".to_owned()))?;
+        let (status, page) = http_answer(&response).ok_or(Failure::NotHttp)?;
         // A streaming response can contain several JSON values. The first one answers the request.
         let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);
         let text = || Value::String(String::from_utf8_lossy(page).into_owned());

@@ -72,7 +72,7 @@ fn a_query_ends_before_the_worker_gives_up_on_it() {
     let servers = silent.each_ref().map(|listener| listener.local_addr().unwrap());
     let (ttl, began) = (Duration::from_secs(6), kernel::now());
     let mut transport = begin(LeaseStore { ttl, ..store(&servers) }, Resolver::new(), &HostAddresses::new());
-    let error = transport.post(RANGE, "{}", None).unwrap_err();
+    let error = transport.post(RANGE, "{}", None).unwrap_err().to_string();
     let took = kernel::now().since(began);
     assert!(took >= transport.timeouts.total() && took < transport.timeouts.hang(), "{took:?}");
     assert!(error.starts_with(&transport.endpoints[4].to_string()), "{error}");
@@ -92,7 +92,7 @@ fn a_long_ttl_tolerates_slow_responses() {
 fn the_error_of_a_running_member_is_reported_rather_than_that_of_a_dead_one() {
     let dead = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let running = server(503, r#"{"error":"etcdserver: no leader"}"#);
-    let error = transport(&[running, dead]).post(RANGE, "{}", None).unwrap_err();
+    let error = transport(&[running, dead]).post(RANGE, "{}", None).unwrap_err().to_string();
     assert_eq!(error, format!("{running}: etcdserver: no leader"));
 }
 

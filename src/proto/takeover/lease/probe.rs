@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::Instant;
 
-use super::lease::NO_RESPONSE;
+use super::machine::NO_RESPONSE;
 use super::{Answer, Finding, Lease, LeaseId, Obstacle, Question, QuestionId, Timeouts};
 
 /// Time between successful probes.
@@ -93,7 +93,7 @@ impl Probe {
         next: &mut u32,
         fresh: impl FnOnce() -> LeaseId,
     ) -> Option<(QuestionId, Question)> {
-        let takeover = &lease.name;
+        let takeover = lease.name();
         if !may_probe(lease) {
             (self.pending, self.next_at, self.free) = (None, now, 0);
             (self.is_paused, self.has_failed) = (true, lease.is_silent());
@@ -113,7 +113,7 @@ impl Probe {
             return None;
         }
         let id = QuestionId::fresh(next);
-        self.pending = Some((id, now + Timeouts::for_ttl(lease.ttl).response()));
+        self.pending = Some((id, now + Timeouts::for_ttl(lease.ttl()).response()));
         Some((id, Question::Probe(fresh())))
     }
 

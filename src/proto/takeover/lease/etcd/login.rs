@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::error::{self, Kind};
-use super::etcd::{Reply, refused};
+use super::api::Reply;
+use super::error::{self, Error, Kind};
 
 /// The path of the login request.
 pub const PATH: &str = "/v3/auth/authenticate";
@@ -19,11 +19,6 @@ pub enum Login {
     Rejected(String),
 }
 
-/// Whether the user's roles do not cover all keys of the request.
-pub(super) fn is_denied((_, body): &Reply) -> bool {
-    error::kind(body) == Some(Kind::PermissionDenied)
-}
-
 /// Whether the request must be repeated with a new token.
 pub fn is_needed((_, body): &Reply) -> bool {
     error::kind(body) == Some(Kind::LoginRequired)
@@ -36,8 +31,8 @@ pub fn is_needed((_, body): &Reply) -> bool {
 pub fn log_in(
     name: &str,
     password: &str,
-    post: impl FnOnce(&str, &str) -> Result<Reply, String>,
-) -> Result<Login, String> {
+    post: impl FnOnce(&str, &str) -> Result<Reply, Error>,
+) -> Result<Login, Error> {
     let reply = post(PATH, &json!({"name": name, "password": password}).to_string())?;
     if error::kind(&reply.1) == Some(Kind::AuthDisabled) {
         return Ok(Login::NotNeeded);
@@ -45,7 +40,10 @@ pub fn log_in(
     // The token becomes an HTTP header, so it must not contain line breaks.
     let is_valid = |token: &&str| reply.0 == 200 && token.bytes().all(|byte| byte.is_ascii_graphic());
     let token = reply.1["token"].as_str().filter(is_valid).map(str::to_owned);
-    Ok(token.map_or_else(|| Login::Rejected(refused(Ok(reply))), Login::Accepted))
+    Ok(token.map_or_else(
+        || Login::Rejected(Error::from_response(reply.0, &reply.1).to_string()),
+        Login::Accepted,
+    ))
 }
 
 #[cfg(test)]
@@ -66,7 +64,7 @@ mod tests {
                 assert_eq!(request, r#"{"name":"vrrpd","password":"a \"word\""}"#);
                 Ok((status, body))
             });
-            assert_eq!(login, Ok(expected));
+            assert_eq!(login.unwrap(), expected);
         }
     }
 }

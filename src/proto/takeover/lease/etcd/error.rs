@@ -11,9 +11,63 @@ use serde_json::Value;
 const PERMISSION_DENIED: u64 = 7;
 const UNAUTHENTICATED: u64 = 16;
 
-/// The errors that vrrpd distinguishes.
+/// Limit on the characters of an error text from the server.
+const MAX_MESSAGE_LENGTH: usize = 200;
+
+/// Why a request to etcd failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The caller's HTTP client got no usable response, or could not log in.
+    #[error(transparent)]
+    Transport(Box<dyn std::error::Error + Send + Sync>),
+    /// etcd responded with an error.
+    #[error("{}{}", .message.clone().unwrap_or_else(|| format!("HTTP status {}", .status)), suffix(.detail))]
+    Response { status: u16, kind: Option<Kind>, message: Option<String>, detail: Option<String> },
+    #[error("an answer that is none of etcd's")]
+    NotEtcd,
+    #[error("it belongs to another etcd than before")]
+    OtherCluster,
+    #[error("a lease without a time")]
+    NoTtl,
+    #[error("the lease has just ended")]
+    LeaseExpired,
+    #[error("no word of the lease")]
+    NoKeepAliveResult,
+    #[error("a key below {prefix} is none of vrrpd's")]
+    ForeignKey { prefix: String },
+}
+
+impl Error {
+    pub(super) fn from_response(status: u16, body: &Value) -> Self {
+        let kind = kind(body);
+        let message = message(body).map(|text| sanitize(text, MAX_MESSAGE_LENGTH));
+        let detail = if message.is_some() {
+            kind.and_then(Kind::explanation).map(str::to_owned)
+        } else {
+            // Some errors are plain text.
+            let line = body.as_str().and_then(|text| text.lines().next()).map(str::trim);
+            line.filter(|line| !line.is_empty()).map(|line| sanitize(line, MAX_MESSAGE_LENGTH))
+        };
+        Self::Response { status, kind, message, detail }
+    }
+
+    pub(super) fn is(&self, expected: Kind) -> bool {
+        matches!(self, Self::Response { kind, .. } if *kind == Some(expected))
+    }
+}
+
+fn suffix(detail: &Option<String>) -> String {
+    detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default()
+}
+
+/// Makes untrusted text fit for a log line: removes control characters and limits its length.
+pub(super) fn sanitize(text: &str, max_length: usize) -> String {
+    text.chars().filter(|c| !c.is_control()).take(max_length).collect()
+}
+
+/// The error responses that vrrpd distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub enum Kind {
     /// The lease has expired or was revoked.
     LeaseNotFound,
     /// A lease with this ID has been granted before.
@@ -49,7 +103,7 @@ fn status(body: &Value) -> &Value {
 }
 
 /// Returns etcd's error message, if `body` has one.
-pub(super) fn message(body: &Value) -> Option<&str> {
+fn message(body: &Value) -> Option<&str> {
     let status = status(body);
     status["error"].as_str().or_else(|| status["message"].as_str())
 }
@@ -68,7 +122,7 @@ pub(super) fn kind(body: &Value) -> Option<Kind> {
 
 impl Kind {
     /// Returns the cause and the remedy, where etcd's message does not make them clear.
-    pub(super) fn explanation(self) -> Option<&'static str> {
+    fn explanation(self) -> Option<&'static str> {
         match self {
             Self::NoSpace => Some(
                 "etcd is full (alarm NOSPACE) and grants no lease; compact and defragment it, then run `etcdctl alarm disarm`",

@@ -1,0 +1,176 @@
+//! Challenges in etcd: the keys by which higher-priority nodes request the lease holder to step down.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Priority;
+
+use super::api::{Api, Compare, Op, Range, RangeResponse, Txn};
+use super::error::{Error, Kind};
+use super::holder;
+use super::subject::Subject;
+use crate::takeover::lease::{Asker, Claim, Finding, LeaseId};
+
+/// Ends the value of a challenge for which an operator command is waiting.
+const MANUAL_SUFFIX: &str = " ordered";
+/// How long etcd keeps a challenge that is not repeated.
+const CHALLENGE_TTL: Duration = Duration::from_secs(4);
+
+/// Writes this node's challenge if the lease has a holder, and returns the holder.
+pub(super) fn write(
+    api: &mut Api<'_>,
+    subject: Subject<'_>,
+    id: LeaseId,
+    challenge: Claim,
+) -> Result<Finding, Error> {
+    match api.grant(id, CHALLENGE_TTL) {
+        // The lease exists if an earlier attempt timed out but took effect.
+        Err(error) if !error.is(Kind::LeaseExists) => return Err(error),
+        _ => {}
+    }
+    let holder_key = subject.holder_key();
+    let suffix = if challenge.is_ordered { MANUAL_SUFFIX } else { "" };
+    let value = format!("{} {}{suffix}", challenge.priority, subject.node);
+    let put = Op::put(&(subject.challenge_prefix() + subject.node), &value, Some(id));
+    let txn = api.txn(&Txn {
+        compare: vec![Compare::exists(&holder_key)],
+        success: vec![put, Op::Get(Range::key(&holder_key))],
+        failure: Vec::new(),
+    })?;
+    Ok(if txn.succeeded { holder::response(&txn.into_range()?, subject) } else { Finding::Free })
+}
+
+/// Returns the challenger in `range` that would win a VRRP election.
+pub(super) fn strongest(range: &RangeResponse, subject: Subject<'_>) -> Option<Asker> {
+    parse(range, subject).max_by_key(|challenger| (challenger.claim.priority, challenger.address))
+}
+
+/// Returns the challenger for which a free lease is reserved, unless this node is a challenger too. Without the reservation a
+/// `nopreempt` backup could acquire the lease first when the holder steps down. Challengers compete by priority.
+pub(super) fn reservation(range: &RangeResponse, subject: Subject<'_>) -> Option<Asker> {
+    let is_challenger =
+        parse(range, subject).any(|challenger| challenger.address.to_string() == subject.node);
+    strongest(range, subject).filter(|_| !is_challenger)
+}
+
+/// Returns the challengers in `range`, ignoring malformed values.
+fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Asker> {
+    range.kvs.iter().filter(move |entry| holder::is_challenge(entry, subject)).filter_map(|entry| {
+        let value = entry.value.decode()?;
+        let (priority, address) = value.split_once(' ')?;
+        let manual = address.strip_suffix(MANUAL_SUFFIX);
+        let claim = Claim { priority: Priority::new(priority.parse().ok()?)?, is_ordered: manual.is_some() };
+        Some(Asker { address: manual.unwrap_or(address).parse().ok()?, claim })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine as _;
+    use base64::prelude::BASE64_STANDARD;
+
+    use super::*;
+    use crate::takeover::lease::{Question, etcd};
+
+    const TTL: Duration = Duration::from_secs(6);
+
+    /// What comes of a question when the requests are answered so; the last one, as it was sent.
+    fn come_of(question: Question, answers: &[(u16, String)]) -> (Finding, String) {
+        let subject = Subject { takeover: "web", node: "10.0.0.2", ttl: TTL, mark: None };
+        let (mut answers, mut last) = (answers.iter(), String::new());
+        let (finding, _) = etcd::run(question, subject, &mut |_, body| {
+            last = body;
+            let (status, text) = answers.next().unwrap();
+            Ok((*status, serde_json::from_str(text).unwrap()))
+        });
+        assert!(answers.next().is_none());
+        (finding, last)
+    }
+
+    fn base64(text: &str) -> String {
+        BASE64_STANDARD.encode(text)
+    }
+
+    fn found(key: &str, value: &str, lease: u32) -> String {
+        format!(r#"{{"key":"{}","value":"{}","lease":"{lease}"}}"#, base64(key), base64(value))
+    }
+
+    fn asker(last: u8, priority: u8, is_ordered: bool) -> Asker {
+        let claim = Claim { priority: Priority::clamped(priority.into()), is_ordered };
+        Asker { address: [10, 0, 0, last].into(), claim }
+    }
+
+    #[test]
+    fn a_request_is_found_by_who_has_the_lease_and_by_nobody_else() {
+        let holder = found("/vrrpd/web/holder", "10.0.0.1", 77);
+        let request = |words: &str| found("/vrrpd/web/holder/10.0.0.2", words, 78);
+        let other = found("/vrrpd/web/holder/10.0.0.3", "150 10.0.0.3", 80);
+        let (asker, ordered) = (asker(2, 200, false), asker(2, 200, true));
+        let held_by = Finding::HeldBy("10.0.0.1".to_owned());
+        for (lease, kvs, want) in [
+            (77, format!("{holder},{}", request("200 10.0.0.2")), Finding::Wanted(TTL, asker)),
+            (77, format!("{holder},{other},{}", request("200 10.0.0.2")), Finding::Wanted(TTL, asker)),
+            (77, format!("{holder},{}", request("200 10.0.0.2 ordered")), Finding::Wanted(TTL, ordered)),
+            (77, holder.clone(), Finding::Ours(TTL)),
+            (77, request("200 10.0.0.2"), Finding::Free),
+            (79, format!("{holder},{}", request("200 10.0.0.2")), held_by.clone()),
+            // Whoever wrote that.
+            (77, format!("{holder},{}", request("0 10.0.0.2")), Finding::Ours(TTL)),
+            (77, format!("{holder},{}", request("256 10.0.0.2")), Finding::Ours(TTL)),
+            (77, format!("{holder},{}", request("200")), Finding::Ours(TTL)),
+            (77, format!("{holder},{}", request("200 \u{1b}")), Finding::Ours(TTL)),
+        ] {
+            let alive = r#"{"result":{"header":{},"TTL":"6"}}"#.to_owned();
+            let range = format!(r#"{{"header":{{}},"kvs":[{kvs}]}}"#);
+            let renewed = come_of(Question::Renew(LeaseId(lease)), &[(200, alive), (200, range)]);
+            assert_eq!(renewed.0, want, "{kvs}");
+        }
+        let request = Question::Request(LeaseId(78), asker.claim);
+        let granted = (200, r#"{"header":{},"ID":"78","TTL":"5"}"#.to_owned());
+        let there = (412, r#"{"error":"etcdserver: lease already exists"}"#.to_owned());
+        let range = format!(r#"{{"response_range":{{"header":{{}},"kvs":[{holder}]}}}}"#);
+        let held = (200, format!(r#"{{"succeeded":true,"responses":[{{"response_put":{{}}}},{range}]}}"#));
+        let free = (200, r#"{"header":{}}"#.to_owned());
+        for (answers, want) in [
+            ([granted.clone(), held.clone()], held_by.clone()),
+            ([there, held], held_by),
+            ([granted, free], Finding::Free),
+        ] {
+            let (finding, asked) = come_of(request, &answers);
+            assert_eq!(finding, want);
+            assert!(asked.contains(&base64("200 10.0.0.2")) && asked.contains(r#""lease":"78""#), "{asked}");
+        }
+    }
+
+    /// What node 2 makes of a free lease.
+    #[test]
+    fn a_free_lease_is_for_who_has_asked_for_it() {
+        let request =
+            |last: u8| found(&format!("/vrrpd/web/holder/10.0.0.{last}"), &format!("200 10.0.0.{last}"), 78);
+        for (kvs, want) in [
+            (String::new(), Finding::Free),
+            (request(3), Finding::HeldBy("10.0.0.3".to_owned())),
+            (format!("{},{}", request(2), request(3)), Finding::Free),
+        ] {
+            let range = format!(r#"{{"header":{{}},"kvs":[{kvs}]}}"#);
+            assert_eq!(come_of(Question::Look, &[(200, range)]).0, want, "{kvs}");
+        }
+    }
+
+    /// As etcd says to a role that has `/vrrpd/web/holder` alone, which was enough before anybody asked.
+    #[test]
+    fn a_role_for_one_key_is_enough_to_serve() {
+        let denied = || (403, r#"{"error":"etcdserver: permission denied","code":7}"#.to_owned());
+        let range = format!(r#"{{"header":{{}},"kvs":[{}]}}"#, found("/vrrpd/web/holder", "10.0.0.2", 77));
+        let (finding, last) = come_of(Question::Look, &[denied(), (200, range.clone())]);
+        assert_eq!(finding, Finding::HeldBy("10.0.0.2".to_owned()));
+        assert!(!last.contains("range_end"), "{last}");
+        let alive = (200, r#"{"result":{"header":{},"TTL":"6"}}"#.to_owned());
+        let (finding, _) = come_of(Question::Renew(LeaseId(77)), &[alive, denied(), (200, range)]);
+        assert_eq!(finding, Finding::Ours(TTL));
+        let granted = (200, r#"{"header":{},"ID":"77","TTL":"6"}"#.to_owned());
+        let taken = (200, r#"{"succeeded":true}"#.to_owned());
+        let (finding, last) = come_of(Question::Take(LeaseId(77)), &[granted, denied(), taken]);
+        assert_eq!(finding, Finding::Ours(TTL));
+        assert!(!last.contains("delete"), "{last}");
+    }
+}

@@ -1,0 +1,142 @@
+//! Fencing records in etcd: one key per node that may be running services.
+//!
+//! A record is attached to no lease, so it outlives its node. Its value is the ID of the lease under which it was written, and
+//! every deletion is conditional on that value, so a delayed request cannot delete a newer record.
+
+use super::api::{Api, Compare, KeyValue, Op, Range, RangeResponse, Relation, Txn};
+use super::error::Error;
+use super::subject::Subject;
+use crate::takeover::lease::{LeaseId, Mark};
+
+pub(super) fn list(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Vec<Mark>, Error> {
+    parse(&api.range(&Range::prefix(&subject.record_prefix()))?, subject)
+}
+
+/// Returns the operation that writes this node's fencing record, if the takeover has fencing.
+pub(super) fn put_own(subject: Subject<'_>, id: LeaseId) -> Option<Op> {
+    subject.mark.map(|node| Op::put(&(subject.record_prefix() + node), &id.0.to_string(), None))
+}
+
+/// Writes this node's fencing record if the node holds lease `id`. Returns all records.
+pub(super) fn write(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<Mark>, Error> {
+    let Some(put) = put_own(subject, id) else { return list(api, subject) };
+    let is_holder = Compare::lease(&subject.holder_key(), Relation::Equal, id);
+    parse(&api.txn(&change(subject, vec![is_holder], put))?.into_range()?, subject)
+}
+
+/// Deletes the fencing record that was written under lease `id`. Returns the remaining records.
+pub(super) fn delete(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<Mark>, Error> {
+    let records = list(api, subject)?;
+    let Some(record) = records.iter().find(|record| record.lease == id) else { return Ok(records) };
+    let mut txn = deletion(subject, &record.node, id);
+    // Another node that still holds the lease is running services. This node's own lease may be left over from a crash.
+    if subject.mark != Some(&record.node) {
+        txn.compare.push(Compare::lease(&subject.holder_key(), Relation::NotEqual, id));
+    }
+    parse(&api.txn(&txn)?.into_range()?, subject)
+}
+
+/// Deletes this node's fencing record before lease `id` is released. Its services have stopped by then.
+pub(super) fn delete_own(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<(), Error> {
+    subject.mark.map_or(Ok(()), |node| api.txn(&deletion(subject, node, id)).map(drop))
+}
+
+fn deletion(subject: Subject<'_>, node: &str, id: LeaseId) -> Txn {
+    let key = subject.record_prefix() + node;
+    change(subject, vec![Compare::has_value(&key, &id.0.to_string())], Op::Delete(Range::key(&key)))
+}
+
+/// Returns a transaction that runs `op` if all of `compare` holds, and then reads the fencing records in either case.
+fn change(subject: Subject<'_>, compare: Vec<Compare>, op: Op) -> Txn {
+    let all = || Op::Get(Range::prefix(&subject.record_prefix()));
+    Txn { compare, success: vec![op, all()], failure: vec![all()] }
+}
+
+/// Parses fencing records. A malformed one is an error rather than ignored, because its node may need fencing.
+fn parse(range: &RangeResponse, subject: Subject<'_>) -> Result<Vec<Mark>, Error> {
+    let prefix = subject.record_prefix();
+    let record = |entry: &KeyValue| {
+        let node = entry.key.decode()?.strip_prefix(&prefix)?.to_owned();
+        Some(Mark { node, lease: LeaseId(entry.value.decode()?.parse().ok()?) })
+    };
+    let records: Option<Vec<Mark>> = range.kvs.iter().map(record).collect();
+    records.ok_or(Error::ForeignKey { prefix })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use base64::Engine as _;
+    use base64::prelude::BASE64_STANDARD;
+    use serde_json::Value;
+
+    use super::*;
+    use crate::takeover::lease::{Finding, Question, etcd};
+
+    const SUBJECT: Subject<'_> =
+        Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), mark: Some("node1") };
+
+    fn base64(text: &str) -> String {
+        BASE64_STANDARD.encode(text)
+    }
+
+    /// Returns a range response with a fencing record for each pair of node name and value.
+    fn range(nodes: &[(&str, &str)]) -> String {
+        let kv = |(node, value): &(&str, &str)| {
+            let key = base64(&format!("/vrrpd/web/mark/{node}"));
+            format!(r#"{{"key":"{key}","value":"{}"}}"#, base64(value))
+        };
+        let kvs: Vec<String> = nodes.iter().map(kv).collect();
+        format!(r#"{{"header":{{}},"kvs":[{}]}}"#, kvs.join(","))
+    }
+
+    fn ask_of(question: Question, answers: &[(&str, String)]) -> (Finding, Vec<String>) {
+        let (mut answers, mut said) = (answers.iter(), Vec::new());
+        let (found, _) = etcd::run(question, SUBJECT, &mut |path, body| {
+            let (asked, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
+            assert_eq!(path, *asked);
+            serde_json::from_str::<Value>(&body).unwrap_or_else(|error| panic!("{error}: {body}"));
+            said.push(body);
+            Ok((200, serde_json::from_str(text).unwrap()))
+        });
+        assert_eq!(answers.next(), None);
+        (found, said)
+    }
+
+    #[test]
+    fn marks_are_read_with_the_lease_that_they_came_with() {
+        let long = "n".repeat(63);
+        let (found, _) = ask_of(Question::Marks, &[("/v3/kv/range", range(&[("node1", "7"), (&long, "8")]))]);
+        let marks =
+            [("node1", 7), (&*long, 8)].map(|(node, id)| Mark { node: node.into(), lease: LeaseId(id) });
+        assert_eq!(found, Finding::Marked(marks.into()));
+        assert_eq!(ask_of(Question::Marks, &[("/v3/kv/range", range(&[]))]).0, Finding::Marked(Vec::new()));
+        for odd in [range(&[("node1", "x")]), "{}".to_owned()] {
+            let (found, _) = ask_of(Question::Marks, &[("/v3/kv/range", odd.clone())]);
+            assert!(matches!(found, Finding::Unknown(_)), "{odd}");
+        }
+    }
+
+    #[test]
+    fn a_mark_is_deleted_only_while_it_is_the_one_that_was_meant() {
+        let both = range(&[("node1", "7"), ("node2", "8")]);
+        let left = format!(r#"{{"responses":[{{}},{{"response_range":{}}}]}}"#, range(&[("node1", "7")]));
+        let (found, said) =
+            ask_of(Question::Unmark(LeaseId(8)), &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)]);
+        assert_eq!(found, Finding::Marked(vec![Mark { node: "node1".into(), lease: LeaseId(7) }]));
+        assert!(
+            said[1].contains(&base64("/vrrpd/web/mark/node2")) && said[1].contains("NOT_EQUAL"),
+            "{said:?}"
+        );
+        let left = format!(r#"{{"responses":[{{}},{{"response_range":{}}}]}}"#, range(&[("node2", "8")]));
+        let (_, said) =
+            ask_of(Question::Unmark(LeaseId(7)), &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)]);
+        assert!(!said[1].contains("NOT_EQUAL"), "nothing runs here, whatever became of the lease: {said:?}");
+        let (found, _) = ask_of(Question::Unmark(LeaseId(9)), &[("/v3/kv/range", both)]);
+        assert!(
+            matches!(found, Finding::Marked(marks) if marks.len() == 2),
+            "nothing is asked to be deleted"
+        );
+    }
+}

@@ -1,0 +1,37 @@
+//! Reads and interprets the key that names the lease holder.
+
+use super::api::{Api, KeyValue, Range, RangeResponse};
+use super::error::{Error, Kind, sanitize};
+use super::subject::Subject;
+use crate::takeover::lease::Finding;
+
+/// Limit on the characters of a holder's name. Any etcd client may have written it.
+const MAX_NAME_LENGTH: usize = 64;
+
+/// Reads the holder key and all challenges. A role that covers only the holder key suffices for nodes that never challenge.
+pub(super) fn read(api: &mut Api<'_>, subject: Subject<'_>) -> Result<RangeResponse, Error> {
+    let key = subject.holder_key();
+    match api.range(&Range::through_prefix(&key, &subject.challenge_prefix())) {
+        Err(error) if error.is(Kind::PermissionDenied) => api.range(&Range::key(&key)),
+        result => result,
+    }
+}
+
+pub(super) fn is_challenge(entry: &KeyValue, subject: Subject<'_>) -> bool {
+    entry.key.decode().is_some_and(|key| key.starts_with(&subject.challenge_prefix()))
+}
+
+/// Returns the holder key's entry in a range that may also contain challenges.
+pub(super) fn entry<'r>(range: &'r RangeResponse, subject: Subject<'_>) -> Option<&'r KeyValue> {
+    range.kvs.iter().find(|entry| !is_challenge(entry, subject))
+}
+
+/// Returns which node holds the lease according to `range`, or that it is free.
+pub(super) fn response(range: &RangeResponse, subject: Subject<'_>) -> Finding {
+    entry(range, subject).map_or(Finding::Free, |entry| {
+        let name = entry.value.decode().filter(|name| !name.is_empty());
+        Finding::HeldBy(
+            name.map_or_else(|| "an unknown node".to_owned(), |name| sanitize(&name, MAX_NAME_LENGTH)),
+        )
+    })
+}

@@ -1,0 +1,288 @@
+//! Runs one lease query as a sequence of etcd requests.
+
+use std::time::Duration;
+
+use super::api::{Api, Compare, Op, Post, Range, RangeResponse, Relation, Txn};
+use super::error::{Error, Kind};
+use super::subject::Subject;
+use super::{challenges, fencing_records, holder};
+use crate::takeover::lease::{Finding, LeaseId, Question};
+
+/// A query's response, with the fencing token if this node holds the lease.
+type Outcome = (Finding, Option<u64>);
+
+/// Runs a query, using `post` to send each HTTP request. If this node holds the lease, also returns the fencing token: the
+/// revision that created the holder key, which increases with every change of holder.
+pub fn run(query: Question, subject: Subject<'_>, post: Post<'_>) -> Outcome {
+    try_run(query, subject, &mut Api(post))
+        .unwrap_or_else(|error| (Finding::Unknown(error.to_string()), None))
+}
+
+fn try_run(query: Question, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outcome, Error> {
+    let response = match query {
+        Question::Take(id) => return acquire(api, subject, id),
+        Question::Renew(id) => return renew(api, subject, id),
+        Question::Look => read_holder(api, subject)?,
+        Question::Request(id, challenge) => challenges::write(api, subject, id, challenge)?,
+        Question::Marks => Finding::Marked(fencing_records::list(api, subject)?),
+        Question::Mark(id) => Finding::Marked(fencing_records::write(api, subject, id)?),
+        Question::Unmark(id) => Finding::Marked(fencing_records::delete(api, subject, id)?),
+        Question::Probe(id) => probe(api, subject, id)?,
+        Question::Return(id) => {
+            fencing_records::delete_own(api, subject, id)?;
+            api.revoke(id)?;
+            Finding::Free
+        }
+    };
+    Ok((response, None))
+}
+
+fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Finding, Error> {
+    let range = holder::read(api, subject)?;
+    Ok(match (holder::response(&range, subject), challenges::reservation(&range, subject)) {
+        (Finding::Free, Some(challenger)) => Finding::HeldBy(challenger.address.to_string()),
+        (response, _) => response,
+    })
+}
+
+fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome, Error> {
+    let ttl = grant(api, id, subject.ttl)?;
+    let key = subject.holder_key();
+    let mut txn = Txn {
+        compare: vec![Compare::is_absent(&key)],
+        success: holder_writes(subject, id),
+        failure: vec![Op::Get(Range::key(&key))],
+    };
+    txn.success.push(Op::Delete(Range::prefix(&subject.challenge_prefix())));
+    let result = match api.txn(&txn) {
+        // The user's role may cover only the holder key.
+        Err(error) if error.is(Kind::PermissionDenied) => {
+            txn.success.pop();
+            api.txn(&txn)?
+        }
+        result => result?,
+    };
+    if result.succeeded {
+        return Ok((Finding::Ours(ttl), result.header.revision.get()));
+    }
+    // A transaction that is repeated after a lost response finds its own key.
+    Ok(confirm(&result.into_range()?, subject, id, Some(ttl)))
+}
+
+fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome, Error> {
+    let ttl = api.keep_alive(id)?;
+    // The key can be gone while the lease lives, and only a read, which needs a quorum, shows that.
+    let range = holder::read(api, subject)?;
+    Ok(match (confirm(&range, subject, id, ttl), challenges::strongest(&range, subject)) {
+        ((Finding::Ours(ttl), token), Some(challenger)) => (Finding::Wanted(ttl, challenger), token),
+        (outcome, _) => outcome,
+    })
+}
+
+/// Reports a grant if lease `id` is alive for `ttl` and the holder key is attached to it, and the actual holder otherwise.
+fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option<Duration>) -> Outcome {
+    match (holder::entry(range, subject), ttl) {
+        (Some(entry), Some(ttl)) if entry.lease.get() == Some(id.0) => {
+            (Finding::Ours(ttl), entry.create_revision.get())
+        }
+        _ => (holder::response(range, subject), None),
+    }
+}
+
+/// Sends the requests that acquire the lease, without changing any key. Returns the current holder.
+fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Finding, Error> {
+    let holder = read_holder(api, subject)?;
+    grant(api, id, subject.ttl)?;
+    // The comparison never succeeds, but etcd checks permissions and free space for the writes first.
+    let never = Compare::lease(&subject.holder_key(), Relation::Equal, id);
+    let written =
+        api.txn(&Txn { compare: vec![never], success: holder_writes(subject, id), failure: Vec::new() });
+    // If this fails, the lease expires by itself, and no key is attached to it.
+    drop(api.revoke(id));
+    written.map(|_| holder)
+}
+
+/// Returns the operations that make this node the holder and write its fencing record.
+fn holder_writes(subject: Subject<'_>, id: LeaseId) -> Vec<Op> {
+    let holder = Op::put(&subject.holder_key(), subject.node, Some(id));
+    [holder].into_iter().chain(fencing_records::put_own(subject, id)).collect()
+}
+
+/// Grants a lease and returns its remaining time.
+fn grant(api: &mut Api<'_>, id: LeaseId, ttl: Duration) -> Result<Duration, Error> {
+    match api.grant(id, ttl) {
+        // An earlier attempt timed out but took effect, so the lease may be about to expire.
+        Err(error) if error.is(Kind::LeaseExists) => api.keep_alive(id)?.ok_or(Error::LeaseExpired),
+        result => result?.ok_or(Error::NoTtl),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::super::api::Base64;
+    use super::super::{check_response, login};
+    use super::*;
+
+    const SUBJECT: Subject<'_> =
+        Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), mark: None };
+    const SIX: Duration = Duration::from_secs(6);
+
+    /// What comes of a question when the requests are answered so, in this order.
+    fn come_of(question: Question, answers: &[(&str, u16, &str)]) -> Finding {
+        let mut answers = answers.iter();
+        let (finding, _) = run(question, SUBJECT, &mut |path, _| {
+            let (asked, status, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
+            assert_eq!(path, *asked);
+            serde_json::from_str(text)
+                .map(|value| (*status, value))
+                .map_err(|_| Error::Transport("cut off".into()))
+        });
+        assert_eq!(answers.next(), None);
+        finding
+    }
+
+    #[test]
+    fn answers_of_a_real_etcd_mean_what_they_say() {
+        const GRANT: (&str, u16, &str) = ("/v3/lease/grant", 200, r#"{"header":{},"ID":"77","TTL":"6"}"#);
+        const ALIVE: (&str, u16, &str) =
+            ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77","TTL":"6"}}"#);
+        const OVER: (&str, u16, &str) = ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77"}}"#);
+        const THERE: (&str, u16, &str) =
+            ("/v3/lease/grant", 412, r#"{"error":"etcdserver: lease already exists"}"#);
+        const HELD: &str = r#"{"header":{},"kvs":[{"value":"MTAuMC4wLjE=","lease":"77"}],"count":"1"}"#;
+        let range = |text| ("/v3/kv/range", 200, text);
+        let held_by = |node: &str| Finding::HeldBy(node.to_owned());
+        let unknown = |why: &str| Finding::Unknown(why.to_owned());
+        let taken = format!(r#"{{"header":{{}},"responses":[{{"response_range":{HELD}}}]}}"#);
+        let (ours, other) = (LeaseId(77), LeaseId(78));
+        let no_lease = r#"{"error":"etcdserver: requested lease not found","code":5}"#;
+        for (question, answers, want) in [
+            (Question::Look, vec![range(r#"{"header":{}}"#)], Finding::Free),
+            (Question::Look, vec![range(HELD)], held_by("10.0.0.1")),
+            (Question::Look, vec![range("{}")], unknown("an answer that is none of etcd's")),
+            (Question::Look, vec![range("{")], unknown("cut off")),
+            (Question::Look, vec![("/v3/kv/range", 503, "{}")], unknown("HTTP status 503")),
+            (
+                Question::Take(ours),
+                vec![GRANT, ("/v3/kv/txn", 200, r#"{"succeeded":true}"#)],
+                Finding::Ours(SIX),
+            ),
+            (Question::Take(other), vec![GRANT, ("/v3/kv/txn", 200, &taken)], held_by("10.0.0.1")),
+            (Question::Take(ours), vec![GRANT, ("/v3/kv/txn", 200, &taken)], Finding::Ours(SIX)),
+            (
+                Question::Take(ours),
+                vec![GRANT, ("/v3/kv/txn", 404, no_lease)],
+                unknown("etcdserver: requested lease not found"),
+            ),
+            (
+                Question::Take(ours),
+                vec![
+                    THERE,
+                    ("/v3/lease/keepalive", 200, r#"{"result":{"header":{},"ID":"77","TTL":"4"}}"#),
+                    ("/v3/kv/txn", 200, r#"{"succeeded":true}"#),
+                ],
+                Finding::Ours(Duration::from_secs(4)),
+            ),
+            (Question::Take(ours), vec![THERE, OVER], unknown("the lease has just ended")),
+            (
+                Question::Look,
+                vec![("/v3/kv/range", 500, "{\"error\":\"a\u{9b}2J\\u001b\\nb\"}")],
+                unknown("a2Jb"),
+            ),
+            (Question::Renew(ours), vec![ALIVE, range(HELD)], Finding::Ours(SIX)),
+            (Question::Renew(ours), vec![OVER, range(r#"{"header":{}}"#)], Finding::Free),
+            (Question::Renew(ours), vec![OVER, range(HELD)], held_by("10.0.0.1")),
+            (Question::Renew(other), vec![ALIVE, range(HELD)], held_by("10.0.0.1")),
+            (Question::Renew(ours), vec![ALIVE, ("/v3/kv/range", 504, "{}")], unknown("HTTP status 504")),
+            (Question::Return(ours), vec![("/v3/lease/revoke", 200, "{}")], Finding::Free),
+            (Question::Return(ours), vec![("/v3/lease/revoke", 404, no_lease)], Finding::Free),
+            (Question::Return(ours), vec![("/v3/lease/revoke", 500, "{}")], unknown("HTTP status 500")),
+            (Question::Return(ours), vec![("/v3/lease/revoke", 404, "{}")], unknown("HTTP status 404")),
+        ] {
+            assert_eq!(come_of(question, &answers), want, "{question:?} {answers:?}");
+        }
+    }
+
+    #[test]
+    fn a_probe_succeeds_only_if_a_grant_and_a_write_do_and_revokes_its_lease() {
+        let range = ("/v3/kv/range", 200, r#"{"header":{}}"#);
+        let granted = ("/v3/lease/grant", 200, r#"{"TTL":"6"}"#);
+        let written = ("/v3/kv/txn", 200, "{}");
+        let revoked = ("/v3/lease/revoke", 200, "{}");
+        let probe = |answers: &[_]| come_of(Question::Probe(LeaseId(77)), answers);
+        assert_eq!(probe(&[range, granted, written, revoked]), Finding::Free);
+        assert_eq!(probe(&[range, granted, written, ("/v3/lease/revoke", 504, "{}")]), Finding::Free);
+
+        let full = ("/v3/lease/grant", 429, r#"{"message":"etcdserver: mvcc: database space exceeded"}"#);
+        let denied = ("/v3/kv/txn", 403, r#"{"message":"etcdserver: permission denied"}"#);
+        for (answers, cause) in
+            [(&[range, full][..], "NOSPACE"), (&[range, granted, denied, revoked], "readwrite")]
+        {
+            let finding = probe(answers);
+            assert!(matches!(&finding, Finding::Unknown(reason) if reason.contains(cause)), "{finding:?}");
+        }
+    }
+
+    #[test]
+    fn an_error_in_a_stream_with_status_200_is_an_error() {
+        let body = json!({"error": {"grpc_code": 16, "message": "etcdserver: invalid auth token"}});
+        let reply = check_response((200, body), &mut Value::Null).unwrap();
+        assert!(reply.0 != 200 && login::is_needed(&reply), "{reply:?}");
+    }
+
+    #[test]
+    fn the_token_is_the_revision_of_the_key_and_only_for_who_has_it() {
+        let range = r#"{"header":{"revision":"90"},"kvs":[{"lease":"77","create_revision":"41"}]}"#;
+        let found = format!(r#"{{"header":{{"revision":"90"}},"responses":[{{"response_range":{range}}}]}}"#);
+        let (granted, alive) = (r#"{"TTL":"6"}"#, r#"{"result":{"TTL":"6"}}"#);
+        for (question, answers, want) in [
+            (
+                Question::Take(LeaseId(77)),
+                [granted, r#"{"header":{"revision":"41"},"succeeded":true}"#],
+                Some(41),
+            ),
+            (Question::Take(LeaseId(77)), [granted, &found], Some(41)),
+            (Question::Take(LeaseId(78)), [granted, &found], None),
+            (Question::Renew(LeaseId(77)), [alive, range], Some(41)),
+            (Question::Renew(LeaseId(78)), [alive, range], None),
+        ] {
+            let mut texts = answers.iter();
+            let mut post = |_: &str, _| Ok((200, serde_json::from_str(texts.next().unwrap()).unwrap()));
+            assert_eq!(run(question, SUBJECT, &mut post).1, want, "{question:?} {answers:?}");
+        }
+    }
+
+    #[test]
+    fn only_an_etcd_has_something_to_say() {
+        let mut cluster = Value::Null;
+        for (status, text, why) in [
+            (200, r#"{"header":{"cluster_id":"7"}}"#, None),
+            (200, r#"{"result":{"header":{"cluster_id":"7"}}}"#, None),
+            (200, r#"{"header":{"cluster_id":"8"}}"#, Some("it belongs to another etcd than before")),
+            (200, r#"{"header":{}}"#, Some("an answer that is none of etcd's")),
+            (404, r#"{"error":"etcdserver: requested lease not found","code":5}"#, None),
+            (404, r#"{"message":"etcdserver: requested lease not found","code":5}"#, None),
+            (200, "{}", Some("an answer that is none of etcd's")),
+            (200, "null", Some("an answer that is none of etcd's")),
+            (302, "null", Some("HTTP status 302")),
+            (404, "null", Some("HTTP status 404")),
+            (503, r#"{"error":"etcdserver: no leader","code":14}"#, Some("etcdserver: no leader")),
+        ] {
+            let heard = check_response((status, serde_json::from_str(text).unwrap()), &mut cluster);
+            assert_eq!(heard.err().map(|error| error.to_string()).as_deref(), why, "{status} {text}");
+        }
+    }
+
+    #[test]
+    fn texts_go_there_and_back() {
+        for (plain, coded) in
+            [("", ""), ("a", "YQ=="), ("ab", "YWI="), ("abc", "YWJj"), ("10.0.0.1", "MTAuMC4wLjE=")]
+        {
+            assert_eq!(json!(Base64::encode(plain)), coded);
+            assert_eq!(Base64::encode(plain).decode().as_deref(), Some(plain));
+        }
+        assert_eq!(serde_json::from_value::<Base64>(json!("a*")).unwrap().decode(), None);
+    }
+}

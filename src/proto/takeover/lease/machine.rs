@@ -1,0 +1,654 @@
+//! Acquires, renews and releases the lease of one instance or sync group.
+//!
+//! A higher-priority node preempts the holder by a challenge in etcd, not by adverts. A node that may not hold the VIP therefore
+//! never advertises, so switches and peers are not misled, and a node that cannot reach etcd cannot preempt.
+
+use std::fmt;
+use std::mem::discriminant;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tracing::{info, warn};
+use vrrpd_model::config::{LeaseStore, StoreLoss};
+use vrrpd_model::units::Instant;
+
+use super::state::{Hold, State, Upkeep};
+use super::{Answer, Asker, Claim, Finding, LeaseId, Question, QuestionId, Timeouts};
+
+/// Lease TTL used when the configuration sets none.
+const DEFAULT_TTL: Duration = Duration::from_secs(6);
+/// Upper limit on the TTL accepted from etcd. No configuration requests more, and a bogus TTL must not pin the VIP for ever.
+const MAX_TTL: Duration = Duration::from_secs(LeaseStore::LONGEST as u64);
+/// The VIP is removed this long before etcd can grant the lease to another node.
+const SAFETY_MARGIN: Duration = Duration::from_secs(2);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay before the next query after a response that did not yield the lease.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// Delay between queries while a live node holds the VIP, so that no failover is waiting for them.
+const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval at which a challenge is repeated. It is shorter than the challenge's lifetime in etcd.
+const CHALLENGE_INTERVAL: Duration = Duration::from_secs(2);
+/// How long after its TTL etcd may still keep an expired lease.
+const EXPIRY_SLACK: Duration = Duration::from_secs(5);
+/// With `on_store_loss keep` or `vrrp`, the VIP's lifetime is extended locally after this long without a renewal.
+const LOCAL_EXTENSION_INTERVAL: Duration = Duration::from_millis(1_200);
+/// Minimum lifetime of a VIP that is kept without etcd by `on_store_loss keep`. No other node can take over then, so the VIP
+/// should survive a stall of this host for a few seconds.
+const MIN_KEPT_LIFETIME: Duration = Duration::from_secs(8);
+/// With `on_store_loss vrrp`, how long etcd must fail before a node takes the VIP without it. A leader election is over by then.
+const LEADER_ELECTION_TIME: Duration = Duration::from_secs(2);
+
+/// The error for a query that has timed out.
+pub(super) const NO_RESPONSE: &str = "the etcd client process does not respond";
+
+/// What the node needs from its lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Intent
+pub enum Wish {
+    /// Acquire and hold the lease. When it becomes free, first wait this long, so that higher-priority nodes get it.
+    //=> Acquire
+    Serve(Duration),
+    /// Acquire the lease from a lower-priority master, which is challenged to step down first.
+    //=> Preempt
+    Replace(Duration, Claim),
+    /// Keep renewing a held or lapsed lease while services are still running here, but do not acquire it.
+    Keep,
+    /// Release the lease, so that other nodes can acquire it.
+    //=> Release
+    Leave,
+}
+
+impl Wish {
+    /// Whether the node tries to acquire the lease.
+    //=> is_acquiring
+    pub fn is_to_serve(self) -> bool {
+        matches!(self, Self::Serve(_) | Self::Replace(..))
+    }
+}
+
+/// Why a node that needs the lease does not have it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> BlockedBy
+pub enum Obstacle {
+    /// etcd has not responded to the first query yet.
+    //=> FirstQuery
+    Unasked,
+    /// The named node holds the lease.
+    Holder(String),
+    /// The named lower-priority node holds the lease and has been challenged to step down.
+    //=> ChallengedHolder
+    Asked(String),
+    /// A lower-priority node is MASTER although the lease is free. The flag is true if this node takes over after a delay.
+    //=> UnleasedMaster
+    Unused(bool),
+    /// Queries to etcd fail with this error.
+    //=> Outage
+    Silence(String),
+    /// The lease is free, and this node is waiting so that higher-priority nodes can acquire it first.
+    //=> PriorityDelay
+    Turn,
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unasked => f.write_str("the store is being asked"),
+            Self::Holder(node) => write!(f, "{node} has it"),
+            Self::Asked(node) => write!(f, "{node} has it, and is asked to leave"),
+            Self::Unused(true) => {
+                f.write_str("it is free, but a lower-priority node is MASTER without a lease")
+            }
+            Self::Unused(false) => f.write_str(
+                "it is free, but a lower-priority node is MASTER without a lease and has to stop first",
+            ),
+            Self::Silence(error) => write!(f, "the store does not answer: {error}"),
+            Self::Turn => f.write_str("it is free, and higher-priority nodes go first"),
+        }
+    }
+}
+
+/// The progress of a node that needs the lease and has no grant.
+#[derive(Clone, Debug)]
+struct Wait {
+    since: Instant,
+    blocked_by: Obstacle,
+    /// Another node has held the lease for longer than a dead node could, and a warning about that has been logged.
+    is_holder_alive: bool,
+    /// Since when a lower-priority node has been MASTER while the lease is free.
+    unleased_since: Option<Instant>,
+}
+
+impl Wait {
+    fn new(since: Instant) -> Self {
+        Self { since, blocked_by: Obstacle::Unasked, is_holder_alive: false, unleased_since: None }
+    }
+}
+
+/// The etcd query that awaits its reply.
+#[derive(Clone, Copy, Debug)]
+struct InFlight {
+    id: QuestionId,
+    query: Question,
+    sent: Instant,
+}
+
+/// The state machine for the etcd lease of one takeover.
+#[derive(Clone, Debug)]
+pub struct Lease {
+    /// Takeover name, used in log messages.
+    name: String,
+    /// The configured TTL, used for the next lease that is acquired.
+    ttl: Duration,
+    /// The TTL of the current lease. A reload does not change it.
+    granted_ttl: Duration,
+    on_loss: StoreLoss,
+    intent: Wish,
+    state: State,
+    wait: Wait,
+    in_flight: Option<InFlight>,
+    next_query_at: Instant,
+    /// The timeouts of the latest query.
+    timeouts: Timeouts,
+    /// When the latest successful renewal was sent, or the latest attempt while the VIP is held without etcd.
+    renewed: Instant,
+    /// Since when requests to etcd have failed, and the latest error. A read alone does not end it: etcd may be full.
+    outage: Option<(Instant, String)>,
+    /// When the first of the consecutive failed queries was sent. `on_store_loss vrrp` counts its delay from then.
+    failing_since: Option<Instant>,
+    /// An advert from another master has been received since the latest reply from etcd.
+    has_rival: bool,
+    challenger: Option<Asker>,
+}
+
+impl Lease {
+    /// Returns a lease that this node neither holds nor needs.
+    pub fn new(name: &str, ttl: Duration, on_loss: StoreLoss) -> Self {
+        Self {
+            name: name.to_owned(),
+            ttl,
+            granted_ttl: ttl,
+            on_loss,
+            intent: Wish::Leave,
+            state: State::Idle,
+            wait: Wait::new(Instant::ZERO),
+            in_flight: None,
+            next_query_at: Instant::ZERO,
+            timeouts: Timeouts::for_ttl(ttl),
+            renewed: Instant::ZERO,
+            outage: None,
+            failing_since: None,
+            has_rival: false,
+            challenger: None,
+        }
+    }
+
+    /// Applies a reload. `ttl` takes effect with the next lease and `on_loss` at once: a change to `release` ends any
+    /// permission that etcd has not granted.
+    pub fn reconfigure(&mut self, ttl: Duration, on_loss: StoreLoss) {
+        if on_loss == StoreLoss::Release && self.on_loss != on_loss {
+            match &mut self.state {
+                State::Held { hold, grant_expires } => hold.until = hold.until.min(*grant_expires),
+                State::HeldWithoutEtcd(_) => self.state.give_up(),
+                State::Idle | State::Unconfirmed(_) | State::Lapsed(_) => {}
+            }
+        }
+        self.ttl = ttl;
+        self.on_loss = on_loss;
+    }
+
+    /// Adopts the lease of a previous VRRP process, which could hold the VIP until `until`. That time is capped by the TTL,
+    /// because the process may have extended it without etcd. The next renewal reveals the lease's real TTL.
+    pub fn resume(&mut self, now: Instant, id: LeaseId, until: Option<Instant>) {
+        self.granted_ttl = self.ttl.min(DEFAULT_TTL);
+        let latest = now + self.ttl.saturating_sub(SAFETY_MARGIN);
+        self.state = until.map_or(State::Unconfirmed(id), |until| State::granted(id, until.min(latest)));
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn ttl(&self) -> Duration {
+        self.ttl
+    }
+
+    /// Returns until when this node may hold the VIP, or `None` if it must not hold it.
+    //=> valid_until
+    pub fn until(&self) -> Option<Instant> {
+        self.state.hold().map(|hold| hold.until)
+    }
+
+    /// Returns the earliest time at which etcd can grant this node's lease to another node.
+    //=> expires
+    pub fn ends(&self) -> Option<Instant> {
+        self.until().map(|until| until + SAFETY_MARGIN)
+    }
+
+    /// Returns the lease ID and validity that a replacement VRRP process passes to [`Self::resume`].
+    //=> resume_state
+    pub fn known(&self) -> Option<(LeaseId, Option<Instant>)> {
+        self.state.id().map(|id| (id, self.until()))
+    }
+
+    /// Returns since when and why a node that needs the lease has no grant from etcd.
+    //=> blocked_by
+    pub fn obstacle(&self) -> Option<(Instant, &Obstacle)> {
+        (self.intent.is_to_serve() && !self.is_granted()).then_some((self.wait.since, &self.wait.blocked_by))
+    }
+
+    /// Whether the node needs etcd and its queries are failing.
+    //=> is_failing
+    pub fn is_silent(&self) -> bool {
+        self.outage.is_some() && self.needs_etcd()
+    }
+
+    /// Whether etcd has granted the lease to this node, and the grant is still valid.
+    pub fn is_granted(&self) -> bool {
+        matches!(self.state, State::Held { .. })
+    }
+
+    /// Whether the node holds the VIP without a valid grant from etcd.
+    //=> is_held_without_etcd
+    pub fn is_alone(&self) -> bool {
+        matches!(self.state, State::HeldWithoutEtcd(_))
+    }
+
+    /// Whether a live node holds the lease although its adverts do not arrive here.
+    //=> is_held_by_unreachable_node
+    pub fn is_elsewhere(&self) -> bool {
+        self.wait.is_holder_alive && self.obstacle().is_some()
+    }
+
+    /// Whether a lower-priority node is MASTER although the lease is free.
+    //=> has_unleased_master
+    pub fn is_unused_by_a_worse_node(&self) -> bool {
+        matches!(self.obstacle(), Some((_, Obstacle::Unused(_))))
+    }
+
+    /// Returns the higher-priority node that requests the lease. None is reported during an etcd outage, when it could not
+    /// acquire the lease.
+    //=> challenger
+    pub fn asker(&self) -> Option<Asker> {
+        self.challenger.filter(|_| self.is_granted() && !self.is_silent())
+    }
+
+    /// Returns the etcd error that keeps this node from holding the lease, and when the errors began.
+    pub fn outage(&self) -> Option<&(Instant, String)> {
+        self.outage.as_ref().filter(|_| self.needs_etcd() && !self.is_granted())
+    }
+
+    /// Returns the timeouts of the query that [`Self::poll`] returned last.
+    pub fn timeouts(&self) -> Timeouts {
+        self.timeouts
+    }
+
+    /// Returns when [`Self::poll`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        let next = match self.in_flight {
+            Some(InFlight { sent, .. }) => Some(sent + self.timeouts.response()),
+            None => self.needs_etcd().then_some(self.next_query_at),
+        };
+        self.until().into_iter().chain(next).chain(self.local_extension_at()).min()
+    }
+
+    fn needs_etcd(&self) -> bool {
+        match self.intent {
+            Wish::Serve(_) | Wish::Replace(..) => true,
+            Wish::Keep => !matches!(self.state, State::Idle | State::Unconfirmed(_)),
+            Wish::Leave => self.state.id().is_some(),
+        }
+    }
+
+    /// Accounts for a system suspend, during which etcd's clock advanced and the monotonic clock did not. The query in flight
+    /// is abandoned, because its reply would be counted from the wrong time.
+    //=> account_for_suspend
+    pub fn slept(&mut self, time: Duration) {
+        if let Some(hold) = self.state.hold_mut() {
+            hold.until = hold.until - time;
+        }
+        if let State::Held { grant_expires, .. } = &mut self.state {
+            *grant_expires = *grant_expires - time;
+        }
+        self.in_flight = None;
+        self.failing_since = None;
+    }
+
+    /// Lets the lease lapse if it was not renewed in time. Returns true if the VIP must be removed at once.
+    //=> expire_if_due
+    pub fn ends_now(&mut self, now: Instant) -> bool {
+        let is_due = self.until().is_some_and(|until| until <= now);
+        if is_due {
+            warn!("({}) the lease was not renewed in time: its addresses go", self.name);
+            self.lose(now);
+            self.state = self.state.id().map_or(State::Idle, State::Lapsed);
+        }
+        is_due
+    }
+
+    /// Stops waiting for the query in flight, so that the next one is sent at once. At shutdown no more replies are read; the
+    /// etcd client runs queries in order, so a release still follows a grant that is under way.
+    //=> abandon_query
+    pub fn hear_no_more(&mut self, now: Instant) {
+        self.in_flight = None;
+        self.next_query_at = now;
+    }
+
+    /// Records an advert from another master, and renews early to learn which node holds the lease.
+    //=> record_rival
+    pub fn doubt(&mut self) {
+        self.has_rival = true;
+        self.next_query_at = self.next_query_at.min(self.renewed + RETRY_INTERVAL);
+    }
+
+    /// Advances the state machine and returns the query to send, if any. `new_id` returns a lease ID that has never been used.
+    //=> poll
+    pub fn go_on(
+        &mut self,
+        now: Instant,
+        intent: Wish,
+        next_id: &mut u32,
+        mut new_id: impl FnMut() -> LeaseId,
+    ) -> Option<(QuestionId, Question)> {
+        self.set_intent(now, intent);
+        let timeout = self.timeouts.response();
+        if let Some(InFlight { query, sent, .. }) =
+            self.in_flight.take_if(|query| query.sent + timeout <= now)
+        {
+            warn!("({}) no answer to {query:?}", self.name);
+            self.record_failure(now, sent, NO_RESPONSE.to_owned());
+            self.next_query_at = now;
+        }
+        if self.local_extension_at().is_some_and(|at| at <= now) {
+            self.extend_locally(now, &mut new_id);
+        }
+        if self.in_flight.is_some() || !self.needs_etcd() || now < self.next_query_at {
+            return None;
+        }
+        let query = self.next_query(new_id);
+        // After a reload, the lease that is held may be much shorter than the configured TTL.
+        let timeouts = Timeouts::for_ttl(self.ttl);
+        self.timeouts = self.until().map_or(timeouts, |until| timeouts.within(until.since(now)));
+        let id = QuestionId::fresh(next_id);
+        self.in_flight = Some(InFlight { id, query, sent: now });
+        Some((id, query))
+    }
+
+    fn set_intent(&mut self, now: Instant, intent: Wish) {
+        let is_held = self.state.hold().is_some();
+        if intent.is_to_serve() && discriminant(&intent) != discriminant(&self.intent) && !is_held {
+            self.wait = Wait::new(now);
+            self.next_query_at = now;
+            if matches!(self.state, State::Idle) {
+                // No query has been sent lately, so earlier failures are stale.
+                self.failing_since = None;
+            }
+        }
+        self.intent = intent;
+        let has_lapsed = matches!(self.state, State::Lapsed(_));
+        if (is_held && intent == Wish::Leave) || (has_lapsed && intent != Wish::Keep) {
+            info!("({}) returning the lease", self.name);
+            self.state.give_up();
+            self.hear_no_more(now);
+        }
+    }
+
+    fn next_query(&mut self, new_id: impl FnOnce() -> LeaseId) -> Question {
+        match &mut self.state {
+            State::Held { hold, .. } | State::HeldWithoutEtcd(hold) => match &mut hold.upkeep {
+                Upkeep::Renew(id) => Question::Renew(*id),
+                Upkeep::Acquire(id) => Question::Take(*id.get_or_insert_with(new_id)),
+            },
+            State::Lapsed(id) => Question::Renew(*id),
+            State::Unconfirmed(id) => Question::Return(*id),
+            State::Idle if self.wait.blocked_by == Obstacle::Turn => {
+                let id = new_id();
+                self.state = State::Unconfirmed(id);
+                Question::Take(id)
+            }
+            State::Idle => match self.intent {
+                Wish::Replace(_, challenge) => Question::Request(new_id(), challenge),
+                Wish::Serve(_) | Wish::Keep | Wish::Leave => Question::Look,
+            },
+        }
+    }
+
+    /// Whether the node holds the VIP and `on_store_loss` lets it continue without etcd.
+    fn may_continue_without_etcd(&self) -> bool {
+        self.on_loss != StoreLoss::Release
+            && self.state.hold().is_some()
+            && matches!(self.intent, Wish::Serve(_))
+    }
+
+    /// Returns when the node next takes the VIP, or extends its lifetime, without a grant from etcd.
+    fn local_extension_at(&self) -> Option<Instant> {
+        match self.until() {
+            Some(until) => self
+                .may_continue_without_etcd()
+                .then(|| until - self.local_lifetime() + LOCAL_EXTENSION_INTERVAL),
+            None => {
+                let may_start = self.on_loss == StoreLoss::Vrrp && matches!(self.intent, Wish::Serve(_));
+                self.failing_since.filter(|_| may_start).map(|since| since + LEADER_ELECTION_TIME)
+            }
+        }
+    }
+
+    /// Returns the lifetime that a local extension gives the VIP.
+    fn local_lifetime(&self) -> Duration {
+        let lifetime = self.granted_ttl.saturating_sub(SAFETY_MARGIN);
+        if self.is_alone() && self.on_loss == StoreLoss::Keep {
+            lifetime.max(MIN_KEPT_LIFETIME)
+        } else {
+            lifetime
+        }
+    }
+
+    /// Takes the VIP or extends its lifetime without etcd. The lifetime stays finite, so the VIP expires if this process dies.
+    fn extend_locally(&mut self, now: Instant, new_id: impl FnOnce() -> LeaseId) {
+        match self.state {
+            State::Idle | State::Unconfirmed(_) | State::Lapsed(_) => {
+                warn!("({}) the store does not answer: serving without a lease", self.name);
+                let upkeep = Upkeep::Acquire(Some(new_id()));
+                self.state = State::HeldWithoutEtcd(Hold { until: now, upkeep, contested_since: None });
+                self.granted_ttl = self.ttl;
+                // The query in flight concerns another lease ID.
+                self.in_flight = None;
+                self.next_query_at = now + SLOW_RETRY_INTERVAL;
+            }
+            State::Held { hold, grant_expires } if grant_expires <= now => {
+                warn!("({}) the lease was not renewed in time: serving on without it", self.name);
+                self.state = State::HeldWithoutEtcd(hold);
+                self.wait.since = now;
+            }
+            State::Held { .. } | State::HeldWithoutEtcd(_) => {}
+        }
+        let until = now + self.local_lifetime();
+        if let Some(hold) = self.state.hold_mut() {
+            hold.until = until;
+        }
+    }
+
+    /// Processes a reply from etcd. The caller must call [`Self::poll`] afterwards.
+    //=> handle_reply
+    pub fn hear(&mut self, now: Instant, reply: Answer) {
+        let Some(InFlight { query, sent, .. }) = self.in_flight.take_if(|query| query.id == reply.to) else {
+            return;
+        };
+        self.next_query_at = now + RETRY_INTERVAL;
+        let (response, challenger) = match reply.finding {
+            Finding::Wanted(ttl, challenger) => (Finding::Ours(ttl), Some(challenger)),
+            other => (other, None),
+        };
+        self.challenger = challenger;
+        // Reading a free lease proves nothing: a full etcd does that too, and then grants it to no node.
+        if matches!((query, &response), (_, Finding::HeldBy(_)) | (Question::Return(_), Finding::Free)) {
+            self.failing_since = None;
+        }
+        let has_lapsed = matches!(self.state, State::Lapsed(_));
+        let is_preempting = matches!(self.intent, Wish::Replace(..));
+        match (query, response) {
+            // The grant is no longer needed, and the next query releases it.
+            (Question::Take(_), Finding::Ours(_)) if !self.intent.is_to_serve() => {}
+            // The renewal keeps other nodes out while services stop, but does not bring the VIP back.
+            (Question::Renew(_), Finding::Ours(_)) if has_lapsed => {
+                self.next_query_at = reply.sent + RENEWAL_INTERVAL;
+            }
+            (Question::Renew(_), Finding::Free | Finding::HeldBy(_)) if has_lapsed => {
+                self.state = State::Idle
+            }
+            (Question::Take(id) | Question::Renew(id), Finding::Ours(ttl)) => {
+                self.record_grant(now, id, reply.sent, ttl.min(MAX_TTL));
+            }
+            (Question::Renew(_), Finding::Free) if self.may_continue_without_etcd() => self.reacquire(now),
+            (Question::Renew(_), Finding::Free | Finding::HeldBy(_)) => {
+                warn!("({}) the store says that the lease is not ours: its addresses go", self.name);
+                self.lose(now);
+            }
+            (Question::Return(_), Finding::Free | Finding::HeldBy(_)) => {
+                self.state = State::Idle;
+                self.next_query_at = now;
+            }
+            (Question::Request(..), Finding::Free) if is_preempting => self.record_unleased_master(now),
+            (Question::Request(..), Finding::HeldBy(node)) if is_preempting => {
+                self.record_challenge(now, node)
+            }
+            (Question::Look | Question::Request(..), Finding::Free) => self.record_free(now),
+            (Question::Take(_), Finding::HeldBy(node)) if self.state.hold().is_some() => {
+                self.contest(now, node)
+            }
+            (Question::Look | Question::Take(_) | Question::Request(..), Finding::HeldBy(node)) => {
+                self.record_holder(now, node);
+            }
+            (_, Finding::Unknown(error)) => {
+                if self.outage.is_none() {
+                    warn!("({}) the store does not answer: {error}", self.name);
+                }
+                self.record_failure(now, sent, error);
+                if self.is_alone() {
+                    self.renewed = reply.sent;
+                }
+                if self.is_alone() || matches!(query, Question::Request(..)) {
+                    self.next_query_at = now + SLOW_RETRY_INTERVAL;
+                }
+            }
+            // The etcd client never gives these responses to these queries.
+            (Question::Take(_), Finding::Free)
+            | (Question::Look | Question::Request(..) | Question::Return(_), Finding::Ours(_))
+            | (_, Finding::Wanted(..) | Finding::Marked(_)) => {}
+            // The lease never sends these queries.
+            (Question::Marks | Question::Mark(_) | Question::Unmark(_) | Question::Probe(_), _) => {}
+        }
+        self.has_rival = false;
+    }
+
+    fn record_grant(&mut self, now: Instant, id: LeaseId, sent: Instant, ttl: Duration) {
+        let until = sent + ttl.saturating_sub(SAFETY_MARGIN);
+        if until <= now {
+            return;
+        }
+        if !self.is_granted() {
+            info!("({}) the lease is ours", self.name);
+        }
+        self.state = State::granted(id, until);
+        self.granted_ttl = ttl;
+        self.wait.blocked_by = Obstacle::Turn;
+        self.wait.is_holder_alive = false;
+        self.outage = None;
+        self.failing_since = None;
+        self.renewed = sent;
+        self.next_query_at = sent + RENEWAL_INTERVAL;
+    }
+
+    fn record_failure(&mut self, now: Instant, sent: Instant, error: String) {
+        let since = self.outage.as_ref().map_or(now, |(since, _)| *since);
+        self.outage = Some((since, error.clone()));
+        self.wait.blocked_by = Obstacle::Silence(error);
+        self.failing_since.get_or_insert(sent);
+        // When etcd recovers it restarts the TTL of every lease, including that of a dead node.
+        if let Some(hold) = self.state.hold_mut() {
+            hold.contested_since = None;
+        }
+    }
+
+    /// Schedules the acquisition of a free lease. The first query needs no priority delay: the VRRP timers have just applied it.
+    fn record_free(&mut self, now: Instant) {
+        let delay = match self.intent {
+            Wish::Serve(delay) if self.wait.blocked_by != Obstacle::Unasked => delay,
+            Wish::Serve(_) | Wish::Replace(..) | Wish::Keep | Wish::Leave => Duration::ZERO,
+        };
+        self.wait.blocked_by = Obstacle::Turn;
+        self.next_query_at = now + delay;
+    }
+
+    fn record_holder(&mut self, now: Instant, node: String) {
+        if matches!(self.intent, Wish::Serve(_)) && self.outlasts_a_lease(now, self.wait.since) {
+            self.next_query_at = now + SLOW_RETRY_INTERVAL;
+            if !std::mem::replace(&mut self.wait.is_holder_alive, true) {
+                warn!("({}) {node} has the lease, and its adverts are not heard here", self.name);
+            }
+        }
+        self.wait.blocked_by = Obstacle::Holder(node);
+        self.outage = None;
+    }
+
+    /// Records that etcd has stored this node's challenge to `node`.
+    fn record_challenge(&mut self, now: Instant, node: String) {
+        if !matches!(self.wait.blocked_by, Obstacle::Asked(_)) {
+            info!("({}) {node} has the lease, and is asked to leave", self.name);
+        }
+        self.wait.blocked_by = Obstacle::Asked(node);
+        self.wait.unleased_since = None;
+        self.outage = None;
+        self.next_query_at = now + CHALLENGE_INTERVAL;
+    }
+
+    /// Handles a lower-priority master that has no lease. It may have just lost the lease, be cut off from etcd, or use another
+    /// takeover name or cluster. It is preempted only with `on_store_loss vrrp`, which tolerates a brief overlap.
+    fn record_unleased_master(&mut self, now: Instant) {
+        let since = *self.wait.unleased_since.get_or_insert(now);
+        let may_preempt = self.on_loss == StoreLoss::Vrrp;
+        if may_preempt && self.outlasts_a_lease(now, since) {
+            self.wait.blocked_by = Obstacle::Turn;
+            self.next_query_at = now;
+        } else {
+            self.wait.blocked_by = Obstacle::Unused(may_preempt);
+            self.next_query_at = now + SLOW_RETRY_INTERVAL;
+        }
+        self.outage = None;
+    }
+
+    /// Keeps the VIP and acquires a new lease, after the old one expired during an outage and no other node took it.
+    fn reacquire(&mut self, now: Instant) {
+        info!("({}) the lease has ended meanwhile: taking another one", self.name);
+        if let Some(hold) = self.state.hold_mut() {
+            hold.upkeep = Upkeep::Acquire(None);
+        }
+        self.next_query_at = now;
+    }
+
+    /// Handles etcd naming another holder while this node has the VIP. With `on_store_loss vrrp` that may be a master that died
+    /// during the outage, so this node yields only if it receives adverts or the other lease is being renewed.
+    fn contest(&mut self, now: Instant, node: String) {
+        let since = self.state.hold_mut().map_or(now, |hold| *hold.contested_since.get_or_insert(now));
+        self.next_query_at = now + SLOW_RETRY_INTERVAL;
+        if self.on_loss != StoreLoss::Vrrp || self.has_rival || self.outlasts_a_lease(now, since) {
+            warn!("({}) the store says that {node} has the lease: the addresses go", self.name);
+            self.lose(now);
+        }
+        self.wait.blocked_by = Obstacle::Holder(node);
+    }
+
+    /// Whether the lease of a node that was already dead at `since` would have expired by now.
+    fn outlasts_a_lease(&self, now: Instant, since: Instant) -> bool {
+        now.since(since) > self.ttl + EXPIRY_SLACK
+    }
+
+    fn lose(&mut self, now: Instant) {
+        self.state.give_up();
+        self.wait.since = now;
+        self.hear_no_more(now);
+    }
+}
+
+#[cfg(test)]
+#[path = "machine_tests.rs"]
+mod tests;
