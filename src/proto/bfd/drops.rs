@@ -9,8 +9,8 @@ use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{Instant, LogLimit};
 
 use super::packet::{Fault, MULTIHOP_PORT, SINGLE_HOP_PORT, State};
+use super::scope::Arrival;
 use super::session::Session;
-use super::sessions::Arrival;
 
 /// Minimum time between two log lines about the same session and reason.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -36,7 +36,7 @@ pub enum DropReason {
         /// The lowest `max_hops` that would accept the packet.
         max_hops: u8,
     },
-    /// The Authentication Present bit is set.
+    /// The BFD packet has the Authentication Present bit set.
     #[error(
         "it uses BFD authentication, which vrrpd does not support; disable authentication on the neighbor"
     )]
@@ -62,9 +62,9 @@ pub enum DropReason {
 }
 
 impl DropReason {
-    /// The reason for a packet that has the addresses and port of `session` and was dropped for `fault`.
-    pub(super) fn new(fault: Fault, session: &BfdInstance, arrival: &Arrival) -> Self {
-        match fault {
+    /// Returns why a packet that has the addresses and port of `session` was dropped with `error`.
+    pub(super) fn new(error: Fault, session: &BfdInstance, arrival: &Arrival) -> Self {
+        match error {
             Fault::Length => Self::Malformed("invalid length"),
             Fault::Version => Self::Malformed("the version is not 1"),
             Fault::Multiplier => Self::Malformed("Detect Mult is 0"),
@@ -106,18 +106,15 @@ impl DropReason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("dropped a BFD packet from {from}: {reason}")]
 pub struct Dropped {
-    /// When the packet arrived.
     pub at: Instant,
-    /// The source address of the packet.
     pub from: IpAddr,
-    /// Why the packet was dropped.
     pub reason: DropReason,
 }
 
 /// The last dropped packet of each session that is not up and has accepted no packet since.
 #[derive(Debug)]
 pub(super) struct Drops {
-    /// By the index of the session.
+    /// The last dropped packet, by session index.
     last: BTreeMap<usize, Dropped>,
     changed: bool,
     log_limit: LogLimit<(u32, &'static str)>,

@@ -1,17 +1,22 @@
-//! Intervals that are shorter by chance, so that sessions do not fall into step (RFC 5880 §6.8.7).
+//! Random reduction of BFD transmit intervals, so that sessions do not synchronize (RFC 5880 §6.8.7).
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// What a packet may leave earlier than that, to leave with others: one of so many parts of the interval.
+/// A packet may be sent this fraction of its interval (1/32) early, so that it can be batched with others.
+//=> EARLY_DIVISOR
 pub(super) const EARLY: u32 = 32;
-/// Parts of 1,024: a quarter off at most, with [`EARLY`].
+/// Maximum jitter, in 1/1024 of the interval. Together with early sending it amounts to the 25 % that the RFC
+/// allows.
+//=> MAX_JITTER
 const MOST: u64 = 256 - 1024 / EARLY as u64;
-/// With a multiplier of 1 a tenth off at least: a packet on its way at the last moment would be too late.
+/// Minimum jitter with a detect multiplier of 1, in 1/1024 of the interval. Without these 10 % a packet would
+/// arrive too late.
+//=> MIN_JITTER_AT_MULTIPLIER_1
 const LEAST_ALONE: u64 = 103;
 
-/// A source of chance that is the same for the same beginning.
+/// A deterministic pseudorandom generator for transmit jitter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Jitter(u64);
 
@@ -20,7 +25,7 @@ impl Jitter {
         Self(seed | 1)
     }
 
-    /// When to send the next packet of an `interval`, after the last one.
+    /// Returns `interval` reduced by a random jitter.
     pub(super) fn shorten(&mut self, interval: Duration, multiplier: u8) -> Duration {
         // xorshift64: good enough to keep routers out of step.
         self.0 ^= self.0 << 13;
@@ -38,6 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> jitter_shortens_an_interval_by_at_most_a_quarter
     fn no_interval_is_longer_or_a_quarter_shorter_than_agreed() {
         let mut jitter = Jitter::new(7);
         let interval = Duration::from_millis(10);

@@ -1,15 +1,15 @@
-//! The control packet (RFC 5880 §4.1): bytes to fields and back.
+//! Encodes and decodes BFD control packets (RFC 5880 §4.1).
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Bytes of a packet without authentication, which nobody here speaks.
+/// Length of a BFD control packet without authentication, which vrrpd does not support.
 pub const LENGTH: usize = 24;
-/// UDP port of sessions over one hop (RFC 5881 §4).
+/// UDP port of single-hop BFD sessions (RFC 5881 §4).
 pub const SINGLE_HOP_PORT: u16 = 3784;
-/// That of sessions over several (RFC 5883 §5).
+/// UDP port of multihop BFD sessions (RFC 5883 §5).
 pub const MULTIHOP_PORT: u16 = 4784;
 
 const VERSION: u8 = 1;
@@ -18,24 +18,25 @@ const FINAL: u8 = 0x10;
 const AUTHENTICATION: u8 = 0x04;
 const DEMAND: u8 = 0x02;
 const MULTIPOINT: u8 = 0x01;
-/// Control plane independence, which changes nothing for who receives it.
+/// Mask of the flag bits in the second byte. It includes Control Plane Independent, which receivers ignore.
 const FLAGS: u8 = 0x3f;
 
-/// How one end sees a session.
+/// The state of a BFD session at one end (RFC 5880 §6.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
-    /// Somebody has taken it out of service.
+    /// The session has been disabled administratively.
     AdminDown,
-    /// Nothing is known of the other end, or it was lost.
+    /// No packets have been received from the neighbor, or the session has failed.
     #[default]
     Down,
-    /// The other end is heard, and may not hear us.
+    /// Packets from the neighbor arrive, but it has not confirmed that it receives ours.
     Init,
-    /// Both hear each other.
+    /// Packets arrive in both directions.
     Up,
 }
 
 impl State {
+    //=> from_bits
     const fn of(bits: u8) -> Self {
         match bits & 3 {
             0 => Self::AdminDown,
@@ -46,7 +47,7 @@ impl State {
     }
 }
 
-/// In keepalived's words.
+/// Formats the BFD state as keepalived does.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -58,9 +59,9 @@ impl fmt::Display for State {
     }
 }
 
-/// Why a session left Up, in the order of the wire.
+/// Why a BFD session last left the Up state. The variants are in the order of their wire codes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs)]
+
 pub enum Diagnostic {
     #[default]
     None,
@@ -88,43 +89,47 @@ impl Diagnostic {
     ];
 }
 
-/// In keepalived's words.
+/// Formats the BFD diagnostic as keepalived does.
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(Self::ALL[*self as usize].1)
     }
 }
 
-/// What one end says.
+/// A BFD control packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Packet {
-    /// Why it left Up last.
+    /// Why the sender's session last left the Up state.
     pub diagnostic: Diagnostic,
-    /// Its state.
+    /// The sender's session state.
     pub state: State,
-    /// It wants an answer.
+    /// The Poll bit: the sender requests a packet with the Final bit.
     pub poll: bool,
-    /// This is one.
+    /// The Final bit: this packet responds to a poll.
     pub is_final: bool,
-    /// It wants no periodic packets while both are Up.
+    /// The Demand bit: the sender wants no periodic packets while both ends are Up.
     pub demand: bool,
-    /// Intervals without a packet after which it is lost.
+    /// Detect Mult: the number of missed intervals after which the sender is considered down.
     pub multiplier: u8,
-    /// Its number of the session, never 0.
+    /// The sender's identifier for the session; never 0.
+    //=> my_discriminator
     pub mine: u32,
-    /// The receiver's, 0 while it knows none.
+    /// The receiver's identifier for the session; 0 while the sender does not know it.
+    //=> your_discriminator
     pub yours: u32,
-    /// The interval at which it would send.
+    /// Desired Min TX Interval: how often the sender would like to transmit.
     pub desired_tx: Duration,
-    /// The shortest interval at which it can receive; 0 asks for silence.
+    /// Required Min RX Interval: the shortest interval at which the sender can receive. 0 requests no
+    /// periodic packets.
     pub required_rx: Duration,
 }
 
-/// Why a packet is no packet of any session, in the order in which it is looked for.
+/// Why a received BFD packet is discarded. The variants are in the order of the checks.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
 )]
-#[allow(missing_docs)]
+
+//=> PacketError
 pub enum Fault {
     #[error("its length is not that of a packet")]
     Length,
@@ -149,10 +154,11 @@ pub enum Fault {
 }
 
 impl Packet {
-    /// Reads one; also says whether it is authenticated, which matters once its session is known.
+    /// Parses a BFD packet. Also returns its Authentication Present bit, which is checked once the session is
+    /// known.
     ///
     /// # Errors
-    /// The first fault, in keepalived's order.
+    /// The first check that fails, in keepalived's order.
     pub fn decode(bytes: &[u8]) -> Result<(Self, bool), Fault> {
         let number = |at: usize| {
             let word = bytes.get(at..at + 4).and_then(|word| word.try_into().ok());
@@ -201,7 +207,6 @@ impl Packet {
         Ok((packet, flags & AUTHENTICATION != 0))
     }
 
-    /// Its bytes.
     pub fn encode(&self) -> [u8; LENGTH] {
         let flag = |is_set, flag| if is_set { flag } else { 0 };
         let flags = flag(self.poll, POLL) | flag(self.is_final, FINAL) | flag(self.demand, DEMAND);
@@ -212,8 +217,8 @@ impl Packet {
         bytes[2] = self.multiplier;
         bytes[3] = LENGTH as u8;
         let words = [self.mine, self.yours, micros(self.desired_tx), micros(self.required_rx)];
-        for (place, word) in bytes[4..].chunks_exact_mut(4).zip(words) {
-            place.copy_from_slice(&word.to_be_bytes());
+        for (field, word) in bytes[4..].chunks_exact_mut(4).zip(words) {
+            field.copy_from_slice(&word.to_be_bytes());
         }
         bytes
     }

@@ -22,6 +22,19 @@ impl Scope {
     }
 }
 
+/// IP-level details of a received BFD packet.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    pub source: IpAddr,
+    pub destination: IpAddr,
+    /// The packet's remaining TTL or hop limit.
+    pub ttl: u8,
+    /// Whether the packet arrived on the multihop port.
+    pub multihop: bool,
+    /// The VRF and interface that received the packet.
+    pub scope: Scope,
+}
+
 /// Whether `address` is an IPv6 link-local address, which is only meaningful together with an interface.
 pub fn is_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())

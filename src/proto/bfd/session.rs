@@ -1,4 +1,4 @@
-//! One session as a state machine (RFC 5880 §6.8): time and packets in, packets and changes out.
+//! The state machine of one BFD session (RFC 5880 §6.8).
 
 use std::time::Duration;
 
@@ -10,39 +10,42 @@ use vrrpd_model::units::Instant;
 use super::jitter::{EARLY, Jitter};
 use super::packet::{Diagnostic, Packet, State};
 
-/// Packets that a neighbour gets to come up after it was out of service, at the slower of both intervals.
+/// Number of packet intervals within which a neighbor that leaves AdminDown must bring the session up. The
+/// slower direction's interval is used.
+//=> RECOVERY_INTERVALS
 const RETURN: u32 = 4;
 
-/// What follows from an event.
+/// What a BFD session requires its caller to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Send this to the neighbour.
+    /// Send this packet to the neighbor.
     Send(Packet),
-    /// Whoever tracks the session is to know that it is up, or is not.
+    /// Report the session as up (true) or down to the instances and real servers that track it.
+    //=> Report
     Tell(bool),
 }
 
-/// What is known of the other end.
+/// The neighbor's parameters, from its latest BFD packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// Its number of the session; 0 while nothing is heard.
+    /// The neighbor's identifier for the session; 0 while no packets arrive.
     pub discriminator: u32,
-    /// Its state.
     pub state: State,
-    /// Why it left Up last.
+    /// Why the neighbor's session last left the Up state.
     pub diagnostic: Diagnostic,
-    /// Intervals after which it is lost.
+    /// The number of missed intervals after which the neighbor is considered down.
     pub multiplier: u8,
-    /// The interval at which it would send.
+    /// The neighbor's Desired Min TX Interval.
     pub desired_tx: Duration,
-    /// The shortest at which it can receive.
+    /// The neighbor's Required Min RX Interval.
     pub required_rx: Duration,
-    /// It wants no periodic packets while both are up.
+    /// Whether the neighbor is in Demand mode, in which it wants no periodic packets while both ends are Up.
     pub demand: bool,
 }
 
 impl Peer {
-    /// One of whom nothing is known (RFC 5880 §6.8.1).
+    /// The initial values for a neighbor that has sent nothing (RFC 5880 §6.8.1).
+    //=> UNKNOWN
     const NOBODY: Self = Self {
         discriminator: 0,
         state: State::Down,
@@ -54,50 +57,64 @@ impl Peer {
     };
 }
 
-/// What whoever tracks the session believes, where it is not what the session says: a neighbour that was taken out of service
-/// says nothing of the path (RFC 5882 §4.2), but its silence does.
+/// Why a session that is not Up is still reported as up. A neighbor's AdminDown does not indicate a path
+/// failure (RFC 5882 §4.2), but the expiry of the detection time does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> Grace
 enum Excuse {
     None,
-    /// It is out of service, and says so.
+    /// The neighbor is sending AdminDown.
+    //=> AdminDown
     OutOfService,
-    /// It is in service again, and has until then to come up.
+    /// The neighbor has left AdminDown and must bring the session up before this time.
+    //=> Recovering
     Returning(Instant),
 }
 
-/// One session.
+/// One BFD session. It is saved in the session store with postcard, so the order of its fields must not
+/// change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
     config: BfdInstance,
+    //=> discriminator
     mine: u32,
     state: State,
     diagnostic: Diagnostic,
     peer: Peer,
-    /// The intervals that count, where a change has yet to be acknowledged: those to send and to receive at.
+    /// The local transmit and receive intervals in effect. They differ from the configuration until the
+    /// neighbor acknowledges a change.
     tx: Duration,
     rx: Duration,
-    /// The neighbour has not answered the question that goes with a change of intervals.
+    /// A Poll Sequence for changed intervals is in progress.
+    //=> is_polling
     polls: bool,
+    //=> detection_time
     detection: Duration,
+    //=> is_reported_up
     believed_up: bool,
+    //=> grace
     excuse: Excuse,
+    //=> last_received
     heard: Option<Instant>,
-    /// Time was left out since then.
+    /// The detection time has already been extended for a local stall since the last received packet.
     #[serde(skip)]
+    //=> is_stall_compensated
     is_excused: bool,
+    //=> last_sent
     sent: Option<Instant>,
-    /// How much of the interval passes before the next packet.
+    /// The jittered delay from the last sent packet to the next.
+    //=> tx_delay
     pause: Option<Duration>,
     jitter: Jitter,
 }
 
 impl Session {
-    /// One that begins now. `mine` is the number by which the neighbour will call it, not 0 and no other session's.
-    pub fn new(config: BfdInstance, mine: u32, seed: u64) -> Self {
+    /// Creates a session in state Down. `discriminator` must be nonzero and unique on this node.
+    pub fn new(config: BfdInstance, discriminator: u32, seed: u64) -> Self {
         let (tx, rx) = (config.idle_tx, config.min_rx);
         Self {
             config,
-            mine,
+            mine: discriminator,
             state: State::Down,
             diagnostic: Diagnostic::None,
             peer: Peer::NOBODY,
@@ -115,8 +132,7 @@ impl Session {
         }
     }
 
-    /// Goes on where a process was that has died: the neighbour gets a whole detection time from now, and hears of us at
-    /// once.
+    /// Continues a session of a previous BFD process: restarts the detection time and sends a packet at once.
     pub fn resume(&mut self, now: Instant) {
         self.heard = self.heard.map(|_| now);
         self.sent = None;
@@ -125,9 +141,10 @@ impl Session {
         }
     }
 
-    /// This process could not run for this time until now. Where that was long enough for a packet, the neighbour may be
-    /// silent for so much longer, once; answers whether it may.
-    pub(super) fn excuse(&mut self, now: Instant, late: Duration) -> bool {
+    /// Extends the detection time by `late`, for which this process was not scheduled. Applies only if the
+    /// stall lasted a receive interval, and once per received packet. Returns whether it applied.
+    //=> grace
+    pub(super) fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
         let heard = self.heard.filter(|_| late >= self.rx_interval() && !self.is_excused);
         if let Some(heard) = heard {
             self.is_excused = true;
@@ -136,67 +153,69 @@ impl Session {
         heard.is_some()
     }
 
-    /// Its block of the file.
     pub fn config(&self) -> &BfdInstance {
         &self.config
     }
 
-    /// By which the neighbour calls it.
+    /// Returns the local discriminator, by which the neighbor addresses this session.
     pub fn discriminator(&self) -> u32 {
         self.mine
     }
 
-    /// How it is.
     pub fn state(&self) -> State {
         self.state
     }
 
-    /// Why it left Up last.
+    /// Returns why the session last left the Up state.
     pub fn diagnostic(&self) -> Diagnostic {
         self.diagnostic
     }
 
-    /// The other end.
     pub fn peer(&self) -> &Peer {
         &self.peer
     }
 
-    /// What a successor has to know of it beside its block and its number.
+    /// Returns the values whose change must be written to the session store.
+    //=> persistent_state
     pub(super) fn essence(&self) -> impl PartialEq + use<> {
         (self.state, self.peer, self.polls, self.detection, self.believed_up)
     }
 
-    /// What whoever tracks it is to believe.
+    /// Whether the instances and real servers that track the session treat it as up.
+    //=> is_reported_up
     pub fn is_believed_up(&self) -> bool {
         self.believed_up
     }
 
-    /// When the neighbour was heard last.
+    /// Returns when the last packet from the neighbor was accepted.
+    //=> last_received
     pub fn heard(&self) -> Option<Instant> {
         self.heard
     }
 
-    /// A question is under way.
+    /// Whether a Poll Sequence is in progress.
+    //=> is_polling
     pub fn polls(&self) -> bool {
         self.polls
     }
 
-    /// The interval at which it sends, with the neighbour's wish.
+    /// Returns the negotiated interval at which this node sends.
     pub fn tx_interval(&self) -> Duration {
         self.tx.max(self.peer.required_rx)
     }
 
-    /// The interval at which the neighbour sends.
+    /// Returns the negotiated interval at which the neighbor sends.
     pub fn rx_interval(&self) -> Duration {
         self.rx.max(self.peer.desired_tx)
     }
 
-    /// How long the neighbour may be silent.
+    /// Returns how long the session survives without a packet from the neighbor.
+    //=> detection_time
     pub fn detection(&self) -> Duration {
         self.detection
     }
 
-    /// When something is due.
+    /// Returns when [`Self::handle_timeout`] is due.
     pub fn deadline(&self) -> Instant {
         let returning = match self.excuse {
             Excuse::Returning(until) => until,
@@ -205,7 +224,8 @@ impl Session {
         self.sends_at().min(self.expires_at()).min(returning)
     }
 
-    /// Whether the neighbour has said nothing for too long.
+    /// Whether the detection time has expired.
+    //=> has_expired
     pub(super) fn is_silent(&self, now: Instant) -> bool {
         self.expires_at() <= now
     }
@@ -214,12 +234,12 @@ impl Session {
         self.heard.map_or(Instant::MAX, |heard| heard + self.detection)
     }
 
-    /// When the next packet is due; [`Instant::MAX`] while the neighbour wants none.
+    /// Returns when the next periodic packet is due, or [`Instant::MAX`] if none is to be sent.
     fn sends_at(&self) -> Instant {
         let peer = &self.peer;
-        let is_mute = self.config.passive && peer.discriminator == 0;
-        let is_spared = peer.demand && self.is_up_at_both_ends() && !self.polls;
-        if is_mute || is_spared || peer.required_rx.is_zero() || self.state == State::AdminDown {
+        let is_passive = self.config.passive && peer.discriminator == 0;
+        let is_in_demand_mode = peer.demand && self.is_up_at_both_ends() && !self.polls;
+        if is_passive || is_in_demand_mode || peer.required_rx.is_zero() || self.state == State::AdminDown {
             return Instant::MAX;
         }
         match (self.sent, self.pause) {
@@ -232,7 +252,8 @@ impl Session {
         self.state == State::Up && self.peer.state == State::Up
     }
 
-    /// Time has passed; every packet that has arrived until now was told before.
+    /// Runs the timers that are due. All packets that arrived before `now` must have been handled.
+    //=> handle_timeout
     pub fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.expires_at() <= now {
             self.expire(now, out);
@@ -242,7 +263,7 @@ impl Session {
         {
             self.believe(false, out);
         }
-        // Who wakes up for one packet sends others that are nearly due.
+        // Packets that are nearly due are sent in the same wakeup.
         if self.sends_at() <= now + self.tx_interval() / EARLY {
             self.send(now, false, out);
         }
@@ -257,7 +278,8 @@ impl Session {
                     warn!("({name}) Expired after {after} ms ({} usec overdue)", overdue.as_micros());
                 }
                 self.leave(Diagnostic::Expired);
-                // With the neighbour's number: it may hear us.
+                // Sent while the neighbor's discriminator is still known, because the other direction may
+                // still work.
                 self.send(now, false, out);
             }
             State::Down if self.believed_up => {
@@ -273,7 +295,8 @@ impl Session {
         self.believe(false, out);
     }
 
-    /// A packet of the neighbour.
+    /// Processes a valid packet from the neighbor (RFC 5880 §6.8.6).
+    //=> handle_packet
     pub fn hear(&mut self, now: Instant, packet: &Packet, out: &mut Vec<Action>) {
         if self.state == State::AdminDown {
             return;
@@ -315,7 +338,8 @@ impl Session {
         }
     }
 
-    /// What whoever tracks the session is to make of that.
+    /// Decides whether to report the session as up or down after a received packet.
+    //=> update_reported_state
     fn judge(&mut self, now: Instant, out: &mut Vec<Action>) {
         match (self.state, self.peer.state, self.excuse) {
             (State::Up, ..) => self.believe(true, out),
@@ -330,6 +354,7 @@ impl Session {
         }
     }
 
+    //=> report
     fn believe(&mut self, up: bool, out: &mut Vec<Action>) {
         self.excuse = Excuse::None;
         if self.believed_up != up {
@@ -338,6 +363,7 @@ impl Session {
         }
     }
 
+    //=> enter_up
     fn rise(&mut self) {
         info!("({}) Entering Up state", self.config.name);
         self.state = State::Up;
@@ -346,6 +372,7 @@ impl Session {
         self.agree();
     }
 
+    //=> enter_down
     fn leave(&mut self, diagnostic: Diagnostic) {
         if self.state == State::Up {
             warn!(
@@ -359,7 +386,8 @@ impl Session {
         self.agree();
     }
 
-    /// From now on what the file says counts at both ends.
+    /// Puts the configured intervals into effect.
+    //=> apply_intervals
     fn agree(&mut self) {
         (self.tx, self.rx) = (self.desired_tx(), self.config.min_rx);
     }
@@ -368,8 +396,9 @@ impl Session {
         if self.state == State::Up { self.config.min_tx } else { self.config.idle_tx }
     }
 
-    /// How long the neighbour may be silent now. One that has yet to hear that we know of its shorter interval may still keep
-    /// to the longer one.
+    /// Recomputes the detection time. It is not shortened during a Poll Sequence, when the neighbor may still
+    /// send at its previous interval.
+    //=> update_detection_time
     fn detect(&mut self, packet: &Packet) {
         let detection = self.rx_interval() * u32::from(self.peer.multiplier);
         let is_settled = !(packet.poll || packet.is_final) || self.state != State::Up;
@@ -402,7 +431,8 @@ impl Session {
         }
     }
 
-    /// The interval may have become shorter, or longer, since the last packet.
+    /// Reschedules the next packet if the transmit interval has changed since the last one.
+    //=> reschedule_tx
     fn hurry(&mut self) {
         let interval = self.tx_interval();
         if self.pause.is_some_and(|pause| pause > interval || pause < interval - interval / 4) {
@@ -410,7 +440,7 @@ impl Session {
         }
     }
 
-    /// The file says something else of it now; its neighbour is the same.
+    /// Applies new settings for the same neighbor.
     pub fn reload(&mut self, config: BfdInstance) {
         let intervals = |config: &BfdInstance| (config.min_tx, config.min_rx);
         let changed = intervals(&config) != intervals(&self.config);
@@ -418,7 +448,7 @@ impl Session {
         if self.state != State::Up {
             self.agree();
         } else if changed {
-            // What is slower counts when the neighbour knows of it (RFC 5880 §6.8.3).
+            // A slower interval takes effect only after the neighbor acknowledges it (RFC 5880 §6.8.3).
             self.tx = self.tx.min(self.config.min_tx);
             self.rx = self.rx.max(self.config.min_rx);
             self.detection = self.detection.max(self.rx_interval() * u32::from(self.peer.multiplier));
@@ -427,8 +457,8 @@ impl Session {
         self.hurry();
     }
 
-    /// Nobody speaks for it any more: the neighbour is to know that at once. Down and not AdminDown, of which keepalived
-    /// tells nobody.
+    /// Notifies the neighbor at once that the session is being removed. Sends Down rather than AdminDown,
+    /// which keepalived does not pass on to its trackers.
     pub fn end(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.peer.discriminator == 0 {
             return;

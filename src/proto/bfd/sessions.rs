@@ -1,4 +1,4 @@
-//! All sessions of this node: which of them a packet is for, and which is due next.
+//! All BFD sessions of this node: demultiplexes received packets and schedules timers.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
@@ -9,23 +9,8 @@ use vrrpd_model::units::{IfIndex, Instant};
 
 use super::drops::{DropReason, Dropped, Drops};
 use super::packet::{Fault, Packet, State};
-use super::scope::{Scope, needs_interface};
+use super::scope::{Arrival, Scope, needs_interface};
 use super::session::{Action, Session};
-
-/// How a packet came in.
-#[derive(Clone, Copy, Debug)]
-pub struct Arrival {
-    /// Whose it is, as far as one can tell.
-    pub source: IpAddr,
-    /// Our address.
-    pub destination: IpAddr,
-    /// What is left of its TTL or hop limit.
-    pub ttl: u8,
-    /// On the port of sessions over several hops.
-    pub multihop: bool,
-    /// The VRF and interface that received the packet.
-    pub scope: Scope,
-}
 
 /// The path to a session's neighbor. It is not in the session store, so a new process determines it again.
 #[derive(Clone, Copy, Debug)]
@@ -44,19 +29,21 @@ impl Default for Path {
     }
 }
 
-/// How far ahead is looked for packets that may leave with those that are due.
+/// Sessions that are due within this time are handled in the same wakeup.
+//=> BATCH_WINDOW
 const SOON: Duration = Duration::from_millis(1);
 
-/// An action of the session at this place in the file.
+/// An action, with the index of the session that requested it.
+//=> SessionAction
 pub type Ordered = (usize, Action);
 
-/// The sessions, in file order.
+/// All BFD sessions, in configuration order.
 #[derive(Debug, Default)]
 pub struct Sessions {
     all: Vec<Session>,
-    /// Those of each.
+    /// The deadline of each session, by index.
     deadlines: Vec<Instant>,
-    /// The same in order.
+    /// The deadlines with their session indexes, sorted by time.
     next: BTreeSet<(Instant, usize)>,
     /// The path of each session.
     paths: Vec<Path>,
@@ -64,27 +51,28 @@ pub struct Sessions {
     by_neighbor: HashMap<IpAddr, Vec<usize>>,
     discarded: BTreeMap<Fault, u64>,
     drops: Drops,
-    /// Something that a successor has to know.
+    /// The session store is out of date.
     changed: bool,
-    /// Room for what one session orders; empty between two of them.
+    /// Reusable buffer for the actions of one session; empty between calls.
     actions: Vec<Action>,
-    /// When this process should have looked at the clock again.
+    /// When this process should have woken up. The difference from the actual time reveals a stall.
+    //=> expected_wakeup
     awaited: Option<Instant>,
 }
 
 impl Sessions {
-    /// Runs these blocks from now on. Sessions that are there already, and those of `past`, go on: their neighbour notices
-    /// nothing. `chance` is a source of random numbers.
+    /// Replaces the configuration. Running sessions, and those `restored` from a previous process, continue
+    /// without the neighbor noticing. `random` supplies discriminators and seeds.
     pub fn reload(
         &mut self,
         now: Instant,
         blocks: Vec<BfdInstance>,
-        past: Vec<Session>,
-        mut chance: impl FnMut() -> u64,
+        restored: Vec<Session>,
+        mut random: impl FnMut() -> u64,
     ) {
         let paths: HashMap<u32, Path> =
             self.all.iter().map(Session::discriminator).zip(self.paths.drain(..)).collect();
-        let known = past.into_iter().map(|mut session| {
+        let known = restored.into_iter().map(|mut session| {
             session.resume(now);
             session
         });
@@ -101,9 +89,9 @@ impl Sessions {
                 }
                 Some(known) => known,
                 None => {
-                    let numbers = std::iter::repeat_with(|| (chance() >> 32) as u32);
+                    let numbers = std::iter::repeat_with(|| (random() >> 32) as u32);
                     let mine = numbers.into_iter().find(|number| *number != 0 && taken.insert(*number));
-                    Session::new(block, mine.unwrap_or(1), chance())
+                    Session::new(block, mine.unwrap_or(1), random())
                 }
             };
             self.paths.push(paths.get(&session.discriminator()).copied().unwrap_or_default());
@@ -112,38 +100,40 @@ impl Sessions {
         self.arrange();
     }
 
-    /// Those that these blocks do not have: their neighbours are told.
+    /// Notifies the neighbors of all sessions that are not in `blocks`.
+    //=> end_removed
     pub fn end_others(&mut self, now: Instant, blocks: &[BfdInstance], out: &mut Vec<Ordered>) {
         let mut actions = Vec::new();
-        for (place, session) in self.all.iter_mut().enumerate() {
+        for (index, session) in self.all.iter_mut().enumerate() {
             if !blocks
                 .iter()
                 .any(|block| block.name == session.config().name && is_same(session.config(), block))
             {
                 session.end(now, &mut actions);
-                out.extend(actions.drain(..).map(|action| (place, action)));
+                out.extend(actions.drain(..).map(|action| (index, action)));
             }
         }
     }
 
+    //=> rebuild_indexes
     fn arrange(&mut self) {
         self.drops.clear_all();
         self.deadlines = self.all.iter().map(Session::deadline).collect();
-        self.next = self.deadlines.iter().copied().enumerate().map(|(place, at)| (at, place)).collect();
+        self.next = self.deadlines.iter().copied().enumerate().map(|(index, at)| (at, index)).collect();
         self.by_discriminator =
-            self.all.iter().enumerate().map(|(place, session)| (session.discriminator(), place)).collect();
+            self.all.iter().enumerate().map(|(index, session)| (session.discriminator(), index)).collect();
         self.by_neighbor.clear();
-        for (place, session) in self.all.iter().enumerate() {
-            self.by_neighbor.entry(session.config().neighbor).or_default().push(place);
+        for (index, session) in self.all.iter().enumerate() {
+            self.by_neighbor.entry(session.config().neighbor).or_default().push(index);
         }
     }
 
-    /// All of them, in file order.
+    /// Returns all sessions in configuration order.
     pub fn all(&self) -> &[Session] {
         &self.all
     }
 
-    /// Packets that were no session's, by what was wrong with them.
+    /// Returns the number of discarded packets for each reason.
     pub fn discarded(&self) -> &BTreeMap<Fault, u64> {
         &self.discarded
     }
@@ -174,54 +164,57 @@ impl Sessions {
         path.scope.map(|scope| Scope { interface: scope.interface.or(path.interface), ..scope })
     }
 
-    /// When something is due; [`Instant::MAX`] for never.
+    /// Returns when [`Self::handle_timeout`] is due, or [`Instant::MAX`] if never.
     pub fn deadline(&self) -> Instant {
         self.next.first().map_or(Instant::MAX, |(at, _)| *at)
     }
 
-    /// Whether [`Self::due`] would find a neighbour silent for too long.
+    /// Whether the detection time of any session has expired.
+    //=> has_expired_session
     pub fn loses_some(&self, now: Instant) -> bool {
-        self.next.iter().take_while(|(at, _)| *at <= now).any(|(_, place)| self.all[*place].is_silent(now))
+        self.next.iter().take_while(|(at, _)| *at <= now).any(|(_, index)| self.all[*index].is_silent(now))
     }
 
-    /// Time has passed; every packet that has arrived until now was told before. Whoever waits does so until
-    /// [`Self::deadline`] and calls this.
+    /// Runs the timers that are due. All packets that arrived before `now` must have been handled.
     ///
-    /// Answers for how long this process could not run, if neighbours may have been silent by right meanwhile.
+    /// Returns for how long this process was stalled, if that has extended a detection time.
+    //=> handle_timeout
     pub fn due(&mut self, now: Instant, out: &mut Vec<Ordered>) -> Option<Duration> {
         let late = self.awaited.map_or(Duration::ZERO, |awaited| now.since(awaited));
-        let excused = late > SOON && self.excuse(now, late);
+        let excused = late > SOON && self.compensate_stall(now, late);
         self.turn_all(now, out);
         self.awaited = Some(now.max(self.deadline()));
         excused.then_some(late)
     }
 
-    /// Time in which this process could not run says nothing of a neighbour. Often the whole machine stood still, as a
-    /// virtual one does that has used up its share, and neighbours on the same host with it.
-    fn excuse(&mut self, now: Instant, late: Duration) -> bool {
+    /// Extends detection times by a stall of this process, which is no evidence against a neighbor. Often the
+    /// whole machine was paused, as with a throttled VM, and neighbors on the same host with it.
+    fn compensate_stall(&mut self, now: Instant, late: Duration) -> bool {
         let mut any = false;
-        for place in 0..self.all.len() {
-            if self.all[place].excuse(now, late) {
-                self.schedule(place);
+        for index in 0..self.all.len() {
+            if self.all[index].compensate_stall(now, late) {
+                self.schedule(index);
                 any = true;
             }
         }
         any
     }
 
+    //=> run_due_sessions
     fn turn_all(&mut self, now: Instant, out: &mut Vec<Ordered>) {
         if self.deadline() > now {
             return;
         }
         let soon = (now + SOON, usize::MAX);
-        let places: Vec<usize> = self.next.range(..=soon).map(|(_, place)| *place).collect();
-        for place in places {
-            self.turn(place, out, |session, actions| session.due(now, actions));
+        let indexes: Vec<usize> = self.next.range(..=soon).map(|(_, index)| *index).collect();
+        for index in indexes {
+            self.turn(index, out, |session, actions| session.due(now, actions));
         }
     }
 
     /// Processes a received packet. A dropped packet is counted and changes no session; if it is from a configured
     /// neighbor, the reason is logged.
+    //=> handle_packet
     pub fn hear(&mut self, now: Instant, arrival: &Arrival, bytes: &[u8], out: &mut Vec<Ordered>) {
         match self.accept(arrival, bytes) {
             Ok((index, packet)) => {
@@ -232,9 +225,9 @@ impl Sessions {
                     arrival.scope.interface.filter(|_| needs_interface(self.all[index].config()));
                 self.drops.clear(index);
             }
-            Err((fault, index)) => {
-                *self.discarded.entry(fault).or_default() += 1;
-                if let Some((index, reason)) = self.explain(fault, index, arrival) {
+            Err((error, index)) => {
+                *self.discarded.entry(error).or_default() += 1;
+                if let Some((index, reason)) = self.explain(error, index, arrival) {
                     self.drops.record(
                         index,
                         &self.all[index],
@@ -247,14 +240,14 @@ impl Sessions {
 
     /// Validates a packet and finds its session. An error includes the session if the packet's header identifies one.
     fn accept(&self, arrival: &Arrival, bytes: &[u8]) -> Result<(usize, Packet), (Fault, Option<usize>)> {
-        let (packet, is_authenticated) = Packet::decode(bytes).map_err(|fault| (fault, None))?;
+        let (packet, is_authenticated) = Packet::decode(bytes).map_err(|error| (error, None))?;
         let index = if packet.yours == 0 {
             self.of_neighbor(arrival)
         } else {
             self.by_discriminator.get(&packet.yours).copied()
         };
         let index = index.ok_or((Fault::NoSession, None))?;
-        let fault = if packet.yours != 0 && self.path_mismatch(index, arrival).is_some() {
+        let error = if packet.yours != 0 && self.path_mismatch(index, arrival).is_some() {
             Fault::NoSession
         } else if arrival.ttl < self.all[index].config().least_ttl {
             Fault::TooFar
@@ -263,13 +256,13 @@ impl Sessions {
         } else {
             return Ok((index, packet));
         };
-        Err((fault, Some(index)))
+        Err((error, Some(index)))
     }
 
     /// The session that a dropped packet was meant for and why it was dropped, or `None` for an unknown sender.
-    fn explain(&self, fault: Fault, index: Option<usize>, arrival: &Arrival) -> Option<(usize, DropReason)> {
+    fn explain(&self, error: Fault, index: Option<usize>, arrival: &Arrival) -> Option<(usize, DropReason)> {
         let (index, mismatch) = match index.or_else(|| self.of_neighbor(arrival)) {
-            Some(index) if fault == Fault::NoSession => (index, self.path_mismatch(index, arrival)),
+            Some(index) if error == Fault::NoSession => (index, self.path_mismatch(index, arrival)),
             Some(index) => (index, None),
             None => {
                 let candidates = self.by_neighbor.get(&arrival.source)?.iter().copied();
@@ -277,7 +270,7 @@ impl Sessions {
                 (index, self.address_mismatch(index, arrival))
             }
         };
-        Some((index, mismatch.unwrap_or_else(|| DropReason::new(fault, self.all[index].config(), arrival))))
+        Some((index, mismatch.unwrap_or_else(|| DropReason::new(error, self.all[index].config(), arrival))))
     }
 
     /// Finds a session by the packet's addresses. One that is bound to the receiving interface takes precedence.
@@ -314,38 +307,41 @@ impl Sessions {
         (session.config().multihop != arrival.multihop).then(|| DropReason::port(arrival))
     }
 
-    /// Whether a successor would have to know more than at the last call.
+    /// Whether the session store must be rewritten because of changes since the last call.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.changed)
     }
 
-    /// Something happens to one session: what it orders, what a successor has to know, when it is due next.
+    /// Applies `event` to one session, collects its actions, notes changes for the session store and
+    /// reschedules it.
+    //=> update_session
     fn turn(
         &mut self,
-        place: usize,
+        index: usize,
         out: &mut Vec<Ordered>,
-        happens: impl FnOnce(&mut Session, &mut Vec<Action>),
+        event: impl FnOnce(&mut Session, &mut Vec<Action>),
     ) {
-        let (session, mut actions) = (&mut self.all[place], std::mem::take(&mut self.actions));
+        let (session, mut actions) = (&mut self.all[index], std::mem::take(&mut self.actions));
         let before = session.essence();
-        happens(session, &mut actions);
+        event(session, &mut actions);
         self.changed |= before != session.essence();
-        out.extend(actions.drain(..).map(|action| (place, action)));
+        out.extend(actions.drain(..).map(|action| (index, action)));
         self.actions = actions;
-        self.schedule(place);
+        self.schedule(index);
     }
 
-    fn schedule(&mut self, place: usize) {
-        let (deadline, known) = (self.all[place].deadline(), self.deadlines[place]);
+    fn schedule(&mut self, index: usize) {
+        let (deadline, known) = (self.all[index].deadline(), self.deadlines[index]);
         if deadline != known {
-            self.next.remove(&(known, place));
-            self.next.insert((deadline, place));
-            self.deadlines[place] = deadline;
+            self.next.remove(&(known, index));
+            self.next.insert((deadline, index));
+            self.deadlines[index] = deadline;
         }
     }
 }
 
-/// Whether both are about the same path, whatever its name.
+/// Whether two `bfd_instance` blocks monitor the same path, regardless of their names.
+//=> is_same_path
 fn is_same(one: &BfdInstance, two: &BfdInstance) -> bool {
     (one.neighbor, one.source, one.multihop) == (two.neighbor, two.source, two.multihop)
 }

@@ -1,4 +1,4 @@
-//! Sessions: every state and packet, bad packets, and two ends on a path that loses, delays and is cut.
+//! Tests of BFD sessions: state transitions, invalid packets, and two ends on a simulated lossy path.
 
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr};
@@ -10,9 +10,9 @@ use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant, Weight};
 
 use super::packet::{Diagnostic, Fault, Packet, State};
-use super::scope::Scope;
+use super::scope::{Arrival, Scope};
 use super::session::{Action, Session};
-use super::sessions::{Arrival, Sessions};
+use super::sessions::Sessions;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -37,7 +37,7 @@ fn block(name: &str, neighbor: u8) -> BfdInstance {
     }
 }
 
-/// One that has just begun.
+/// Returns a new session in state Down.
 pub(crate) fn session(name: &str) -> Session {
     Session::new(block(name, 2), 7, 1)
 }
@@ -61,6 +61,7 @@ fn packet(state: State) -> Packet {
     }
 }
 
+//=> receive_packet
 fn hear(session: &mut Session, now: Instant, packet: &Packet) -> Vec<Action> {
     let mut out = Vec::new();
     session.hear(now, packet, &mut out);
@@ -73,7 +74,7 @@ fn due(session: &mut Session, now: Instant) -> Vec<Action> {
     out
 }
 
-/// One that is in this state.
+/// Returns a session that has been brought into `state`.
 fn in_state(state: State) -> Session {
     let mut session = session("a");
     let heard: &[State] = match state {
@@ -87,9 +88,10 @@ fn in_state(state: State) -> Session {
 }
 
 #[test]
+//=> state_transitions_follow_the_rfc
 fn every_state_answers_every_packet_as_the_rfc_says() {
     use State::{AdminDown, Down, Init, Up};
-    // What is heard, and what Down, Init and Up become by it (RFC 5880 §6.8.6).
+    // The received state, and the results for a session in Down, Init and Up (RFC 5880 §6.8.6).
     for (heard, want) in [
         (AdminDown, [Down, Down, Down]),
         (Down, [Init, Init, Down]),
@@ -98,13 +100,13 @@ fn every_state_answers_every_packet_as_the_rfc_says() {
     ] {
         for (before, after) in [Down, Init, Up].into_iter().zip(want) {
             let mut session = in_state(before);
-            let said = hear(&mut session, at(1), &packet(heard));
-            assert_eq!(session.state(), after, "{before} hears {heard}");
+            let actions = hear(&mut session, at(1), &packet(heard));
+            assert_eq!(session.state(), after, "{before} receives {heard}");
             let tells_neighbor =
-                said.iter().any(|action| matches!(action, Action::Send(sent) if sent.state == after));
-            assert_eq!(tells_neighbor, before != after, "{before} hears {heard}: {said:?}");
+                actions.iter().any(|action| matches!(action, Action::Send(sent) if sent.state == after));
+            assert_eq!(tells_neighbor, before != after, "{before} receives {heard}: {actions:?}");
             let left = before != Down && after == Down;
-            assert_eq!(session.diagnostic() == Diagnostic::NeighborDown, left, "{before} hears {heard}");
+            assert_eq!(session.diagnostic() == Diagnostic::NeighborDown, left, "{before} receives {heard}");
         }
     }
 }
@@ -116,47 +118,45 @@ fn silence_ends_every_state_after_the_detection_time_and_not_before() {
         assert_eq!(session.detection(), 30 * MS);
         due(&mut session, at(29));
         assert_eq!(session.state(), state);
-        let said = due(&mut session, at(30));
+        let actions = due(&mut session, at(30));
         assert_eq!((session.state(), session.diagnostic()), (State::Down, Diagnostic::Expired));
-        assert_eq!(said.contains(&Action::Tell(false)), state == State::Up, "{said:?}");
-        assert_eq!(
-            session.peer().discriminator,
-            0,
-            "a neighbour that begins anew is not taken for the old one"
-        );
+        assert_eq!(actions.contains(&Action::Tell(false)), state == State::Up, "{actions:?}");
+        assert_eq!(session.peer().discriminator, 0, "a restarted neighbor gets a new discriminator");
     }
 }
 
 #[test]
+//=> admin_down_is_not_a_path_failure_but_a_timeout_is
 fn a_neighbor_out_of_service_is_no_failure_of_the_path_but_its_silence_is() {
     let mut session = in_state(State::Up);
     for time in [1, 20, 40] {
-        let said = hear(&mut session, at(time), &packet(State::AdminDown));
-        assert!(!said.iter().any(|action| matches!(action, Action::Tell(_))), "{said:?}");
+        let actions = hear(&mut session, at(time), &packet(State::AdminDown));
+        assert!(!actions.iter().any(|action| matches!(action, Action::Tell(_))), "{actions:?}");
         assert_eq!(session.state(), State::Down);
     }
     let mut silent = session.clone();
     due(&mut silent, at(69));
     assert!(silent.is_believed_up());
     assert!(due(&mut silent, at(70)).contains(&Action::Tell(false)));
-    // One that comes back is believed, but not for ever.
+    // A neighbor that leaves AdminDown gets a limited time to come up.
     for time in (50..5000).step_by(10) {
-        let said = hear(&mut session, at(time), &packet(State::Down));
-        assert!(!said.contains(&Action::Tell(false)));
+        let actions = hear(&mut session, at(time), &packet(State::Down));
+        assert!(!actions.contains(&Action::Tell(false)));
         if due(&mut session, at(time)).contains(&Action::Tell(false)) {
             assert_eq!(time, 50 + 4000);
             return;
         }
     }
-    panic!("it never came up and is believed to be");
+    panic!("the session never came up but is still reported as up");
 }
 
 #[test]
+//=> demand_mode_zero_rx_interval_and_passive_mode_suppress_packets
 fn who_is_not_to_be_disturbed_is_not() {
     let sends = |session: &mut Session| {
         let mut count = 0;
         for now in 2..200 {
-            // It goes on speaking.
+            // The neighbor keeps sending.
             let heard = Packet { state: session.peer().state, ..packet(State::Up) };
             let heard =
                 Packet { demand: session.peer().demand, required_rx: session.peer().required_rx, ..heard };
@@ -183,6 +183,7 @@ fn who_is_not_to_be_disturbed_is_not() {
 }
 
 #[test]
+//=> a_slower_interval_takes_effect_after_the_final_bit
 fn a_slower_interval_counts_when_the_neighbor_knows_of_it() {
     let mut session = in_state(State::Up);
     hear(&mut session, at(1), &Packet { is_final: true, ..packet(State::Up) });
@@ -193,13 +194,14 @@ fn a_slower_interval_counts_when_the_neighbor_knows_of_it() {
     hear(&mut session, at(2), &Packet { is_final: true, ..packet(State::Up) });
     assert_eq!(session.tx_interval(), 50 * MS);
     assert!(!session.polls());
-    // A faster one counts at once.
+    // A faster interval takes effect at once.
     session.reload(BfdInstance { min_tx: 20 * MS, min_rx: 100 * MS, ..block("a", 2) });
     assert_eq!((session.tx_interval(), session.rx_interval()), (20 * MS, 100 * MS));
     assert_eq!(session.detection(), 300 * MS);
 }
 
 #[test]
+//=> the_detection_time_is_not_shortened_during_a_poll
 fn a_neighbor_that_has_not_heard_our_answer_may_keep_to_its_longer_interval() {
     let mut session = session("a");
     let slow = Packet { desired_tx: 1000 * MS, ..packet(State::Down) };
@@ -216,7 +218,7 @@ fn bytes_are_those_of_keepalived_and_frr() {
     for (interval, mine, yours, captured) in [
         // keepalived 2.4.3 with min_tx and min_rx 100, multiplier 3, at the moment when it came up.
         (100, 0xf7e8_35e2, 0xf511_8447, "20e00318 f7e835e2 f5118447 000186a0 000186a0 00000000"),
-        // The same of FRR 8.4 with 200; it answers echoes, which we do not.
+        // FRR 8.4 with intervals of 200 ms. It supports the echo function, which vrrpd does not.
         (200, 0x5474_cbde, 0x993d_3378, "20e00318 5474cbde 993d3378 00030d40 00030d40 0000c350"),
     ] {
         let words = captured.split(' ').map(|word| u32::from_str_radix(word, 16).unwrap().to_be_bytes());
@@ -246,17 +248,17 @@ fn two_sessions() -> Sessions {
     sessions_of(vec![block("a", 2), block("b", 3)])
 }
 
-/// New sessions, the first with the discriminator 1.
+/// Returns new sessions; the first has discriminator 1.
 fn sessions_of(blocks: Vec<BfdInstance>) -> Sessions {
-    let (mut sessions, mut chance) = (Sessions::default(), 0_u64);
+    let (mut sessions, mut random) = (Sessions::default(), 0_u64);
     sessions.reload(at(0), blocks, Vec::new(), || {
-        chance += 1 << 32;
-        chance
+        random += 1 << 32;
+        random
     });
     sessions
 }
 
-/// Both sessions up, the first with the discriminator 1.
+/// Returns two sessions in state Up; the first has discriminator 1.
 fn two_up() -> Sessions {
     let mut sessions = two_sessions();
     for (place, neighbor) in [2, 3].into_iter().enumerate() {
@@ -280,8 +282,8 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
         bytes
     };
     let no_sender = [&good[..4], &[0; 4], &good[8..]].concat();
-    let nobody = [&good[..8], &[0xff; 4], &good[12..]].concat();
-    let init_to_nobody = [&[0x20, 0x80], &good[2..8], &[0; 4], &good[12..]].concat();
+    let unknown_session = [&good[..8], &[0xff; 4], &good[12..]].concat();
+    let init_without_receiver = [&[0x20, 0x80], &good[2..8], &[0; 4], &good[12..]].concat();
     let wrong = [
         (Fault::Length, vec![]),
         (Fault::Length, good[..23].to_vec()),
@@ -292,9 +294,9 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
         (Fault::Multiplier, with(2, 0)),
         (Fault::Multipoint, with(1, 0x41)),
         (Fault::NoSender, no_sender),
-        (Fault::NoReceiver, init_to_nobody),
+        (Fault::NoReceiver, init_without_receiver),
         (Fault::PollAndFinal, with(1, 0x70)),
-        (Fault::NoSession, nobody),
+        (Fault::NoSession, unknown_session),
         (Fault::Authenticated, with(1, 0x44)),
     ];
     let before: Vec<Session> = sessions.all().to_vec();
@@ -305,9 +307,9 @@ fn every_wrong_field_is_counted_and_changes_nothing() {
     }
     sessions.hear(at(5), &Arrival { ttl: 254, ..arrival(2) }, &good, &mut Vec::new());
     assert_eq!(sessions.discarded()[&Fault::TooFar], 1);
-    let for_nobody = Packet { yours: 0, ..packet(State::Down) }.encode();
-    sessions.hear(at(5), &arrival(4), &for_nobody, &mut Vec::new());
-    sessions.hear(at(5), &Arrival { multihop: true, ..arrival(2) }, &for_nobody, &mut Vec::new());
+    let without_receiver = Packet { yours: 0, ..packet(State::Down) }.encode();
+    sessions.hear(at(5), &arrival(4), &without_receiver, &mut Vec::new());
+    sessions.hear(at(5), &Arrival { multihop: true, ..arrival(2) }, &without_receiver, &mut Vec::new());
     assert_eq!(sessions.discarded()[&Fault::NoSession], 3);
     assert_eq!(sessions.all(), before);
     sessions.hear(at(5), &arrival(2), &good, &mut Vec::new());
@@ -436,6 +438,7 @@ fn a_link_local_session_stays_on_the_interface_where_it_came_up() {
 }
 
 #[test]
+//=> restored_sessions_continue_after_a_restart
 fn a_successor_goes_on_where_a_process_died() {
     let sessions = two_up();
     let past = sessions.all().to_vec();
@@ -451,6 +454,7 @@ fn a_successor_goes_on_where_a_process_died() {
 }
 
 #[test]
+//=> a_local_stall_extends_the_detection_time
 fn time_in_which_this_process_could_not_run_is_not_the_neighbors_silence() {
     let lost_at = |stands_still: std::ops::Range<u64>| {
         let mut sessions = two_up();
@@ -465,17 +469,19 @@ fn time_in_which_this_process_could_not_run_is_not_the_neighbors_silence() {
     assert_eq!(lost_at(12..62), Some(30 + 45), "it should have looked at 17 ms");
 }
 
-/// Two ends with a path between them.
+/// Two sessions connected by a simulated path.
 struct Path {
     ends: [Session; 2],
     now: Instant,
-    /// Packets on their way, with when they arrive and where.
+    /// Packets in flight, with their arrival time and the index of the receiving end.
+    //=> in_flight
     under_way: VecDeque<(Instant, usize, Packet)>,
+    //=> reports
     told: [Vec<(Instant, bool)>; 2],
     delay: Duration,
-    /// Whether packets to this end arrive.
+    /// Whether packets to each end are delivered.
     carries: [bool; 2],
-    /// One of so many is lost.
+    /// Every nth packet is lost.
     loses: u64,
     sent: u64,
 }
@@ -524,7 +530,7 @@ impl Path {
             match action {
                 Action::Tell(up) => self.told[end].push((self.now, up)),
                 Action::Send(packet) => {
-                    // What is on the wire is what is heard.
+                    // Passing through the codec makes the receiver see only what is on the wire.
                     let packet = Packet::decode(&packet.encode()).unwrap().0;
                     self.sent += 1;
                     if self.carries[1 - end] && !self.sent.is_multiple_of(self.loses) {
@@ -576,6 +582,7 @@ proptest! {
     }
 
     #[test]
+    //=> a_restarted_neighbor_is_detected_and_the_session_recovers
     fn an_end_that_begins_anew_is_noticed_and_followed(seed in any::<u32>(), away in 0_u64..100) {
         let mut path = Path::new(seed.into());
         path.run(5000 * MS);
@@ -599,6 +606,7 @@ proptest! {
     }
 
     #[test]
+    //=> arbitrary_parameter_changes_keep_the_session_consistent
     fn a_neighbor_that_changes_its_mind_about_everything_is_survived(
         heard in prop::collection::vec((0_u8..4, any::<[u8; 4]>(), 0_u64..40, any::<[bool; 3]>()), 1..200),
     ) {
@@ -616,11 +624,11 @@ proptest! {
                 required_rx: Duration::from_millis(rx.into()),
                 ..packet([State::AdminDown, State::Down, State::Init, State::Up][usize::from(state)])
             };
-            let said = hear(&mut session, now, &packet);
-            prop_assert!(said.len() <= 2, "{:?}", said);
+            let actions = hear(&mut session, now, &packet);
+            prop_assert!(actions.len() <= 2, "{:?}", actions);
             prop_assert!(session.state() != State::Up || session.is_believed_up());
         }
-        // Then it is gone.
+        // The neighbor finally stops sending.
         due(&mut session, now + Duration::from_secs(100_000));
         prop_assert!(!session.is_believed_up());
     }

@@ -1,31 +1,31 @@
-//! Which hooks hear of a change, and with which words.
+//! Selects the notify scripts for a state change and builds their arguments.
 
 use std::sync::Arc;
 
 use vrrpd_model::config::Command;
 
-use super::words::{alert_words, arguments, of_state};
+use super::format::{alert_words, arguments, of_state};
 use crate::vrrp::{Notice, NoticeKind, State};
 
-/// One hook to run.
+/// One invocation of a notify script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Name of the instance or group, for the log.
+    /// Instance or sync group name, used in log messages.
     pub instance: Arc<str>,
-    /// The configured command.
     pub command: Command,
-    /// Words after the configured ones.
+    /// Arguments that are appended to the configured ones.
     pub appended: Vec<String>,
-    /// What it finds in its environment beside that of the daemon.
+    /// Environment variables that are added to the daemon's.
     pub variables: Vec<(String, String)>,
 }
 
-/// The command lines of the hooks that run at a change, in the order of their start.
+/// Returns the command lines of the notify scripts for a state change, in start order.
 pub fn command_lines(notice: &Notice) -> Vec<Vec<String>> {
     calls(notice).into_iter().map(|call| [call.command.argv, call.appended].concat()).collect()
 }
 
-/// The hooks of a change in the order of their start: that of the state, then the generic one.
+/// Returns the notify scripts for a state change in start order: the state's own script, then the generic
+/// `notify`.
 pub fn calls(notice: &Notice) -> Vec<Call> {
     let scripts = &notice.scripts;
     let (own, word) = match notice.kind {
@@ -37,7 +37,7 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
         },
         NoticeKind::Stopped => (&scripts.stop, Some("STOP")),
         NoticeKind::Deleted if scripts.reports_deleted => (&scripts.deleted, Some("DELETED")),
-        // `notify_fault` does not run: nothing is wrong.
+        // `notify_fault` does not run, because nothing has failed.
         NoticeKind::Deleted => (&None, Some("FAULT")),
         NoticeKind::HeardLowerPriority => (&scripts.master_rx_lower_pri, None),
         NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => (&scripts.alert, None),
@@ -64,6 +64,7 @@ mod tests {
         Some(Box::new(Command { argv: line.split(' ').map(str::to_owned).collect(), account: None }))
     }
 
+    //=> script_calls
     fn said(kind: NoticeKind, reports_deleted: bool) -> Vec<String> {
         let scripts = NotifyScripts {
             master: command("master 1"),
@@ -88,6 +89,7 @@ mod tests {
     }
 
     #[test]
+    //=> each_change_runs_its_own_script_and_the_generic_one_with_four_arguments
     fn each_change_has_its_hook_and_the_generic_one_with_four_more_words() {
         let cases: [(NoticeKind, bool, &[&str]); 10] = [
             (NoticeKind::Entered(State::Init), false, &[]),

@@ -1,7 +1,7 @@
 //! The arguments of notify scripts and the lines of notify FIFOs for each state change.
 
 mod calls;
-mod words;
+mod format;
 
 pub use calls::{Call, calls, command_lines};
-pub use words::{fifo_line, of_state};
+pub use format::{fifo_line, of_state};

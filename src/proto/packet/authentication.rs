@@ -1,20 +1,18 @@
-//! How an advert is made believable, and what is asked of one that was heard.
+//! Authentication of VRRP adverts.
 //!
-//! [`Authentication`] goes with what we send, [`Proof`] with what we hear.
+//! [`Authentication`] applies to sent adverts and [`Proof`] to received ones.
 
 use std::fmt;
 use std::sync::Arc;
 
 use super::authentication_header::HeaderSeal;
 use super::hmac_trailer::{Stamp, TrailerKey, TrailerProof};
+use super::password::AUTH_DATA_LEN;
 
-/// Bytes of authentication data after the address list of an IPv4 VRRPv2 packet.
-pub(super) const AUTH_DATA_LEN: usize = 8;
-
-/// Authentication of an advert that is sent. Cloning allocates nothing.
+/// How a sent advert is authenticated. Cloning does not allocate.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Authentication {
-    /// Type 0.
+    /// No authentication (type 0).
     None,
     /// Type 1, simple text password, padded with zeros (RFC 2338 §5.3.6.2).
     Pass([u8; AUTH_DATA_LEN]),
@@ -24,37 +22,37 @@ pub enum Authentication {
     Trailer(Arc<TrailerKey>, Stamp),
 }
 
-/// What an instance asks of an advert before it believes it.
+/// The authentication that an instance requires of received adverts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Proof<'d> {
-    /// Type 0.
+    /// The advert must have no authentication (type 0).
     None,
-    /// Type 1 and this password.
+    /// The advert must have authentication type 1 and this password.
     Pass([u8; AUTH_DATA_LEN]),
-    /// Type 2 and an authentication header with this password and a sequence number above this one.
+    /// The advert must have type 2 and a valid IP authentication header with a new sequence number.
     Header {
-        /// Key, padded with zeros.
+        /// The HMAC key, padded with zeros.
         password: [u8; AUTH_DATA_LEN],
-        /// Highest sequence number known.
+        /// The highest sequence number accepted so far.
         after: u32,
     },
-    /// A trailer.
+    /// The advert must have a valid `auth_hmac` trailer.
     Trailer(TrailerProof<'d>),
 }
 
-/// What shows that a packet is not an old one; it has been checked.
+/// The verified replay protection value of a received advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// Nothing does.
+    /// The advert has no replay protection.
     None,
-    /// Sequence number of the authentication header.
+    /// The sequence number of the IP authentication header.
     Sequence(u32),
-    /// Stamp of the trailer.
+    /// The timestamp of the `auth_hmac` trailer.
     Stamp(Stamp),
 }
 
 impl Authentication {
-    /// The type field (RFC 2338 §5.3.6).
+    /// Returns the value of the Auth Type field (RFC 2338 §5.3.6).
     pub(super) const fn kind(&self) -> u8 {
         match self {
             Self::None | Self::Trailer(..) => 0,
@@ -63,7 +61,7 @@ impl Authentication {
         }
     }
 
-    /// The data after the addresses.
+    /// Returns the authentication data that follows the address list.
     pub(super) const fn data(&self) -> [u8; AUTH_DATA_LEN] {
         match self {
             Self::Pass(password) => *password,
@@ -73,7 +71,7 @@ impl Authentication {
 }
 
 impl Proof<'_> {
-    /// The type field that is asked for.
+    /// Returns the Auth Type that received adverts must have.
     pub(super) const fn kind(&self) -> u8 {
         match self {
             Self::None | Self::Trailer(_) => 0,
@@ -83,7 +81,7 @@ impl Proof<'_> {
     }
 }
 
-/// Redacted.
+/// Omits passwords and keys.
 impl fmt::Debug for Authentication {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -95,7 +93,7 @@ impl fmt::Debug for Authentication {
     }
 }
 
-/// Redacted.
+/// Omits passwords and keys.
 impl fmt::Debug for Proof<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -105,9 +103,4 @@ impl fmt::Debug for Proof<'_> {
             Self::Trailer(proof) => proof.fmt(f),
         }
     }
-}
-
-/// Compares without telling by its duration how much was right.
-pub(super) fn same_in_constant_time<const N: usize>(one: &[u8; N], other: &[u8; N]) -> bool {
-    one.iter().zip(other).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
 }

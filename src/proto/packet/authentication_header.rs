@@ -1,41 +1,42 @@
-//! The IP authentication header of `auth_type AH` (RFC 2338 §5.3.6.3, RFC 2402, RFC 2403), over IPv4 alone.
+//! The IP authentication header (AH) of `auth_type AH`, for IPv4 only (RFC 2338 §5.3.6.3, RFC 2402, RFC
+//! 2403).
 //!
-//! HMAC-MD5-96 as keepalived computes it: over the IP header with what routers may change set to 0 (the TTL of a
-//! multicast stays, that of a unicast is 0), this header with an empty check value, and the VRRP message.
+//! As in keepalived, HMAC-MD5-96 covers the IP header with its mutable fields zeroed, the AH with a zero
+//! check value, and the VRRP message. The TTL is zeroed only for unicast.
 
 use std::fmt;
 
 use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 
-use super::authentication::{AUTH_DATA_LEN, same_in_constant_time};
+use super::password::{AUTH_DATA_LEN, same_in_constant_time};
 
-/// IP protocol number of the header.
+/// IP protocol number of the authentication header.
 pub const PROTOCOL: u8 = 51;
-/// Bytes of the header with a check value of 96 bits.
+/// Length of an authentication header with a 96-bit integrity check value.
 pub const LEN: usize = 24;
-/// IP protocol number of what follows it.
+/// The authentication header's Next Header value.
 const VRRP: u8 = super::checksum::VRRP;
-/// Its length in words of 4 bytes, less 2 (RFC 2402 §2.2).
+/// The authentication header's Payload Len: its length in 32-bit words, minus 2 (RFC 2402 §2.2).
 const PAYLOAD_LEN: u8 = 4;
-/// Where the check value stands, and its bytes.
+/// Offset of the integrity check value in the authentication header.
 const CHECK_AT: usize = 12;
 const CHECK_LEN: usize = 12;
-/// Bytes of an IPv4 header without options.
+/// Length of an IPv4 header without options.
 pub const IP_HEADER: usize = 20;
-/// Where its source address stands.
+/// Offset of the source address in the IPv4 header.
 const SOURCE_AT: usize = 12;
 
-/// What an authentication header is made of.
+/// The key and sequence number from which an authentication header is computed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct HeaderSeal {
-    /// Key, padded with zeros.
+    /// The HMAC key, padded with zeros.
     pub password: [u8; AUTH_DATA_LEN],
-    /// Sequence number.
+    /// The anti-replay sequence number.
     pub sequence: u32,
 }
 
-/// Redacted.
+/// Omits the password.
 impl fmt::Debug for HeaderSeal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Header(.., sequence {})", self.sequence)
@@ -43,9 +44,8 @@ impl fmt::Debug for HeaderSeal {
 }
 
 impl HeaderSeal {
-    /// Fills the header in a whole packet: an IPv4 header without options, [`LEN`] bytes for this one, the message.
-    ///
-    /// A packet too short for both headers is left as it is; nobody would believe it.
+    /// Writes the authentication header into a packet that consists of an IPv4 header without options,
+    /// [`LEN`] reserved bytes and the VRRP message. A packet too short for both headers is left unchanged.
     pub fn fill(&self, packet: &mut [u8]) {
         let Some((ip, rest)) = packet.split_first_chunk_mut::<IP_HEADER>() else { return };
         let Some((header, message)) = rest.split_first_chunk_mut::<LEN>() else { return };
@@ -59,48 +59,48 @@ impl HeaderSeal {
     }
 }
 
-/// A packet with an authentication header, as it was received.
+/// The parts of a received packet that its authentication header covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SealedPacket<'a> {
     /// The IP header without its options.
     pub ip_header: &'a [u8; IP_HEADER],
-    /// Its options.
+    /// The IP options.
     pub ip_options: &'a [u8],
     /// The authentication header.
     pub header: &'a [u8; LEN],
-    /// The message, as long as the IP header says.
+    /// The VRRP message, with the length that the IP header gives.
     pub message: &'a [u8],
 }
 
-/// Why an authentication header is not believed.
+/// Why an authentication header is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
-    /// There is none, or there is one that was not asked for.
+    /// The authentication header is missing, or is present although `auth_type AH` is not configured.
     #[error("is missing or not wanted")]
     Presence,
-    /// It is not one of VRRP with a check value of 96 bits.
+    /// The header does not announce VRRP or a 96-bit integrity check value.
     #[error("is malformed")]
     Malformed,
-    /// The check value is wrong.
+    /// The integrity check value is wrong.
     #[error("has a wrong check value")]
     CheckValue,
     /// The security parameters index is not the source address.
     #[error("has a foreign security parameters index")]
     Index,
-    /// The sequence number has been seen.
+    /// The sequence number is not above the highest one accepted so far.
     #[error("repeats sequence number {got}, last was {last}")]
     Replayed {
-        /// Number of the packet.
+        /// The packet's sequence number.
         got: u32,
-        /// Highest number known.
+        /// The highest sequence number accepted so far.
         last: u32,
     },
 }
 
-/// Checks the header; answers its sequence number.
+/// Verifies an authentication header and returns its sequence number.
 ///
 /// # Errors
-/// The first thing that is wrong, in keepalived's order.
+/// The first check that fails, in keepalived's order.
 pub(super) fn check(
     packet: &SealedPacket<'_>,
     password: &[u8; AUTH_DATA_LEN],
@@ -127,7 +127,7 @@ pub(super) fn check(
     Ok(got)
 }
 
-/// The check value over a packet whose authentication header has none.
+/// Computes the integrity check value of a packet. The check value field in `header` must be zero.
 fn check_value(
     password: &[u8; AUTH_DATA_LEN],
     ip_header: &[u8; IP_HEADER],

@@ -24,7 +24,8 @@ fn multicast() -> Vec<u8> {
     )
 }
 
-/// Without the check value, for three adverts in a row whose identification and sequence number are the same.
+/// Builds one of three consecutive captured unicast adverts, whose IP identification equals their sequence
+/// number.
 fn unicast(number: u8, checksum: &str, check: &str) -> Vec<u8> {
     bytes(&format!(
         "45c00040{number:04x}0000ff33{checksum}0a0000010a000002 700400000a000001{number:08x}{check} \
@@ -51,6 +52,7 @@ fn demands(after: u32, multicast: bool) -> Demands<'static> {
     }
 }
 
+//=> receive
 fn heard(packet: &[u8], after: u32) -> Result<Freshness, DecodeError> {
     let datagram = ipv4_datagram(packet)?;
     decode(&datagram, &demands(after, datagram.destination.is_multicast())).map(|heard| heard.freshness)
@@ -61,7 +63,7 @@ fn the_header_is_keepalived_s_byte_by_byte() {
     for (sequence, packet) in golden() {
         let mut ours = packet.clone();
         ours[20..44].fill(0);
-        // The kernel fills the checksum in after us.
+        // The kernel fills in the IP checksum later.
         ours[10..12].fill(0);
         HeaderSeal { password: PASSWORD, sequence }.fill(&mut ours);
         assert_eq!(ours[20..44], packet[20..44], "{sequence}");
@@ -69,6 +71,7 @@ fn the_header_is_keepalived_s_byte_by_byte() {
 }
 
 #[test]
+//=> a_keepalived_packet_is_accepted_once
 fn what_keepalived_sends_is_believed_once() {
     for (sequence, packet) in golden() {
         assert_eq!(heard(&packet, sequence - 1), Ok(Freshness::Sequence(sequence)));
@@ -78,24 +81,25 @@ fn what_keepalived_sends_is_believed_once() {
 }
 
 #[test]
+//=> each_corrupted_field_yields_its_error
 fn each_thing_that_is_wrong_is_named() {
-    let spoilt = |at: usize, with: u8| {
+    let corrupted = |at: usize, with: u8| {
         let mut packet = multicast();
         packet[at] ^= with;
         heard(&packet, 0)
     };
     let header = |error| Err(DecodeError::Header(error));
-    // What routers may change, and the checksum that they then renew, is not covered.
+    // The fields that routers may change, including the IP checksum, are not covered.
     for at in [1, 6, 7, 10, 11] {
-        assert_eq!(spoilt(at, 0x10), Ok(Freshness::Sequence(1)), "byte {at}");
+        assert_eq!(corrupted(at, 0x10), Ok(Freshness::Sequence(1)), "byte {at}");
     }
     for at in [4, 12, 26, 28, 31, 32, 43, 52] {
-        assert_eq!(spoilt(at, 0x10), header(HeaderError::CheckValue), "byte {at}");
+        assert_eq!(corrupted(at, 0x10), header(HeaderError::CheckValue), "byte {at}");
     }
-    assert_eq!(spoilt(20, 1), header(HeaderError::Malformed), "no VRRP follows");
-    assert_eq!(spoilt(21, 1), header(HeaderError::Malformed), "another length");
-    assert_eq!(spoilt(8, 1), Err(DecodeError::HopLimit(254)));
-    assert_eq!(spoilt(48, 3), Err(DecodeError::AuthenticationMismatch { got: 1, want: 2 }));
+    assert_eq!(corrupted(20, 1), header(HeaderError::Malformed), "no VRRP follows");
+    assert_eq!(corrupted(21, 1), header(HeaderError::Malformed), "another length");
+    assert_eq!(corrupted(8, 1), Err(DecodeError::HopLimit(254)));
+    assert_eq!(corrupted(48, 3), Err(DecodeError::AuthenticationMismatch { got: 1, want: 2 }));
 }
 
 #[test]
@@ -111,6 +115,7 @@ fn an_index_that_is_not_the_source_is_refused_although_the_check_value_is_right(
 }
 
 #[test]
+//=> the_header_must_be_present_exactly_when_configured
 fn a_header_is_there_exactly_when_it_is_asked_for() {
     let presence = Err(DecodeError::Header(HeaderError::Presence));
     let packet = multicast();
@@ -143,6 +148,7 @@ fn the_password_does_not_show() {
 
 proptest! {
     #[test]
+    //=> a_signed_packet_is_accepted_unless_a_bit_is_flipped
     fn what_is_sealed_is_believed_and_no_flipped_bit_of_the_message_is(
         password: [u8; 8], sequence in 1..=u32::MAX, at in 0..8 * 44usize, source: [u8; 4], unicast: bool,
     ) {

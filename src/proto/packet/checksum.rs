@@ -5,7 +5,7 @@ use std::net::IpAddr;
 /// IP protocol number of VRRP.
 pub(super) const VRRP: u8 = 112;
 
-/// Ones' complement sum of big-endian 16-bit words, not folded yet; an odd last byte counts as its high half.
+/// An unfolded ones' complement sum of big-endian 16-bit words. An odd last byte is the high half of a word.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Sum(u64);
 
@@ -13,7 +13,7 @@ impl Sum {
     /// Adds `bytes`; only the last addition may be of odd length.
     #[inline]
     pub(super) fn add(mut self, bytes: &[u8]) -> Self {
-        // Two words at a time: what is carried is the same in the end.
+        // Adding 32 bits at a time gives the same result after folding.
         let (fours, rest) = bytes.as_chunks::<4>();
         for four in fours {
             self.0 += u64::from(u32::from_be_bytes(*four));
@@ -24,9 +24,8 @@ impl Sum {
         self
     }
 
-    /// Adds the pseudo-header of a VRRP message of `len` bytes (RFC 8200 §8.1; for IPv4 as RFC 5798 is read).
-    ///
-    /// Addresses of different families cannot stand in one IP header; their sum is of no use but harmless.
+    /// Adds the pseudo-header of a VRRP message of `len` bytes (RFC 8200 §8.1; for IPv4, the common reading
+    /// of RFC 5798). Addresses of different families give a meaningless but harmless result.
     #[inline]
     pub(super) fn pseudo_header(self, source: IpAddr, destination: IpAddr, len: usize) -> Self {
         Self(self.address(source).address(destination).0 + len as u64 + u64::from(VRRP))
@@ -40,12 +39,13 @@ impl Sum {
         }
     }
 
-    /// Whether the data that was added holds its own checksum.
+    /// Whether the summed data contains a correct checksum.
+    //=> is_valid
     pub(super) fn is_right(self) -> bool {
         self.folded() == 0xffff
     }
 
-    /// The sum in 16 bits: 0xffff over data that holds its own checksum.
+    /// Folds the sum into 16 bits. The result is 0xffff for data that contains a correct checksum.
     fn folded(self) -> u16 {
         let mut sum = self.0;
         while sum > 0xffff {
@@ -54,7 +54,7 @@ impl Sum {
         u16::try_from(sum).unwrap_or(u16::MAX)
     }
 
-    /// What goes into the checksum field.
+    /// Returns the value for the checksum field.
     pub(super) fn checksum(self) -> u16 {
         !self.folded()
     }

@@ -1,16 +1,16 @@
-//! Who says that an address is at his link-layer address: ARP messages and neighbour advertisements of others.
+//! Parses ARP messages and neighbor advertisements, by which other hosts claim an IP address.
 
 use std::net::IpAddr;
 
 use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
 use vrrpd_model::units::MacAddr;
 
-/// An address, and where somebody says that it is.
+/// Another host's statement that an IP address is at its link-layer address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// The address.
+    /// The claimed IP address.
     pub address: IpAddr,
-    /// Link-layer address of whoever claims it.
+    /// The link-layer address of the claiming host.
     pub mac: MacAddr,
 }
 
@@ -60,11 +60,11 @@ impl ReceivedClaim {
     }
 }
 
-/// What an ARP message says of its sender; hosts learn it from requests and replies alike (RFC 826).
+/// Returns the sender's addresses from an ARP request or reply; hosts learn from both (RFC 826).
 ///
-/// `None` for a link that is no Ethernet, for another protocol than IPv4, and for a message that is cut short.
+/// Returns `None` unless the message is complete and for IPv4 over Ethernet.
 pub fn claim_by_arp(message: &[u8]) -> Option<Claim> {
-    /// Ethernet and IPv4, with addresses of 6 and 4 bytes.
+    /// Hardware type Ethernet and protocol type IPv4, with address lengths 6 and 4.
     const KINDS: [u8; 6] = [0, 1, 8, 0, 6, 4];
     let (kinds, rest) = message.split_first_chunk()?;
     let (_operation, rest) = rest.split_first_chunk::<2>()?;
@@ -73,9 +73,10 @@ pub fn claim_by_arp(message: &[u8]) -> Option<Claim> {
     (*kinds == KINDS).then_some(Claim { address: (*address).into(), mac: MacAddr(*mac) })
 }
 
-/// What a neighbour advertisement, an ICMPv6 message, says of its target (RFC 4861 §4.4).
+/// Returns the target's addresses from an ICMPv6 neighbor advertisement (RFC 4861 §4.4).
 ///
-/// `None` for another message, and for one without a link-layer address: it changes nobody's cache.
+/// Returns `None` for other messages, and for an advertisement without a link-layer address, which updates no
+/// neighbor cache.
 pub fn claim_by_na(message: &[u8]) -> Option<Claim> {
     const ADVERTISEMENT: u8 = 136;
     let (header, rest) = message.split_first_chunk::<8>()?;
@@ -85,12 +86,12 @@ pub fn claim_by_na(message: &[u8]) -> Option<Claim> {
 }
 
 fn target_link_layer_address(mut options: &[u8]) -> Option<MacAddr> {
-    const IT: u8 = 2;
+    const TARGET_OPTION: u8 = 2;
     loop {
-        let [kind, eights, ..] = *options else { return None };
-        // A length of 0 would never end.
-        let (option, rest) = options.split_at_checked(usize::from(eights).max(1) * 8)?;
-        if kind == IT && eights == 1 {
+        let [kind, units, ..] = *options else { return None };
+        // An option length of 0 must not cause an endless loop.
+        let (option, rest) = options.split_at_checked(usize::from(units).max(1) * 8)?;
+        if kind == TARGET_OPTION && units == 1 {
             return option.last_chunk().copied().map(MacAddr);
         }
         options = rest;

@@ -1,4 +1,4 @@
-//! A received VRRP packet together with what its IP header said.
+//! A received VRRP packet with the relevant fields of its IP header.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -6,43 +6,43 @@ use std::time::Duration;
 use super::DecodeError;
 use super::authentication_header::{self, SealedPacket};
 
-/// A packet of IP protocol 112, or of 51 with 112 inside, with its headers taken off.
+/// A received VRRP packet whose IP header, and authentication header if any, have been parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Datagram<'a> {
-    /// Source address.
+    /// The IP source address.
     pub source: IpAddr,
-    /// Destination address.
+    /// The IP destination address.
     pub destination: IpAddr,
-    /// TTL or hop limit; `None` when the kernel did not tell (IPv6 without the control message).
+    /// The TTL or hop limit; `None` if the kernel did not report it (IPv6 without the control message).
     pub hop_limit: Option<u8>,
-    /// Payload length that the IP header claims; more than `payload.len()` when the packet was cut short.
+    /// The payload length according to the IP header. It exceeds `payload.len()` if the packet was truncated.
     pub claimed_len: usize,
-    /// The VRRP message, with whatever padding follows it.
+    /// The VRRP message, including any padding.
     pub payload: &'a [u8],
-    /// The authentication header that stood before the message, with everything it covers.
+    /// The authentication header that preceded the message, with the data that it covers.
     pub sealed: Option<SealedPacket<'a>>,
-    /// How long it waited in the socket until it was read; zero when the kernel did not tell.
+    /// How long the packet was queued in the socket; zero if the kernel gave no timestamp.
     pub waited: Duration,
 }
 
 impl<'a> Datagram<'a> {
-    /// A whole message that comes from the same link and is read at once.
+    /// Returns a datagram with TTL 255, no authentication header and no queueing delay.
     pub fn new(source: IpAddr, destination: IpAddr, payload: &'a [u8]) -> Self {
         let (hop_limit, claimed_len) = (Some(255), payload.len());
         Self { source, destination, hop_limit, claimed_len, payload, sealed: None, waited: Duration::ZERO }
     }
 
-    /// Whether no router can have passed it on: it has lost no hop (RFC 5082 §3), or comes from a link-local address.
+    /// Whether the packet cannot have been routed: its TTL is 255 (RFC 5082 §3) or its source is link-local.
     pub fn is_from_the_link(&self) -> bool {
         let link_local = matches!(self.source, IpAddr::V6(source) if source.is_unicast_link_local());
         self.hop_limit == Some(u8::MAX) || link_local
     }
 }
 
-/// Takes the IPv4 header off what a raw socket delivered; options are skipped.
+/// Parses the IPv4 header of a packet from a raw socket, skipping any options.
 ///
 /// # Errors
-/// [`DecodeError::Truncated`] when there is no whole header, [`DecodeError::IpHeader`] when it contradicts itself.
+/// [`DecodeError::Truncated`] if the header is incomplete, [`DecodeError::IpHeader`] if it is inconsistent.
 #[inline]
 pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
     const HEADER: usize = 20;
@@ -71,7 +71,8 @@ pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
     }
 }
 
-/// Takes the authentication header off as well.
+/// Splits the authentication header off the datagram's payload.
+//=> strip_authentication_header
 fn unseal<'a>(
     datagram: Datagram<'a>,
     ip_header: &'a [u8; 20],

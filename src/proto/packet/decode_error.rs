@@ -6,32 +6,32 @@ use super::hmac_trailer::TrailerError;
 /// Why a received packet was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// Shorter than its headers.
+    /// The packet is shorter than its headers.
     #[error("packet too short: {got} bytes, need {need}")]
     Truncated {
         /// Bytes received.
         got: usize,
-        /// Bytes of the header.
+        /// Bytes that the headers require.
         need: usize,
     },
     /// The IPv4 header contradicts itself.
     #[error("malformed IP header")]
     IpHeader,
-    /// VRID 0, or another virtual router's.
+    /// The VRID is 0 or belongs to no local instance.
     #[error("virtual router {0} is not ours")]
     Vrid(u8),
-    /// The address count contradicts the length.
+    /// The message length does not match its address count.
     #[error("length {got}, expected {want}")]
     Length {
-        /// Bytes of the message.
+        /// The length of the message.
         got: usize,
-        /// Bytes that the header's version and count come to.
+        /// The length that follows from the version and address count.
         want: usize,
     },
     /// A multicast packet that was forwarded (RFC 9568 §5.1.1.3).
     #[error("TTL/hop limit {0}, expected 255")]
     HopLimit(u8),
-    /// Not the version of the instance.
+    /// The packet's VRRP version differs from the instance's.
     #[error("version {got}, expected {want}")]
     Version {
         /// Version of the packet.
@@ -39,41 +39,42 @@ pub enum DecodeError {
         /// Version of the instance.
         want: u8,
     },
-    /// An authentication type that does not exist.
+    /// The packet has an undefined authentication type.
     #[error("authentication type {0} does not exist")]
     AuthenticationType(u8),
-    /// An authentication type other than configured.
+    /// The packet's authentication type differs from the configured one.
     #[error("authentication type {got}, expected {want}")]
     AuthenticationMismatch {
-        /// Type of the packet.
+        /// The packet's authentication type.
         got: u8,
-        /// Type configured.
+        /// The configured authentication type.
         want: u8,
     },
-    /// The wrong password.
+    /// The `auth_type PASS` password is wrong.
     #[error("authentication failed")]
     Password,
-    /// `auth_type AH`.
+    /// The IP authentication header of `auth_type AH` is invalid.
     #[error("authentication header {0}")]
     Header(HeaderError),
-    /// `auth_hmac`.
+    /// The `auth_hmac` trailer is invalid.
     #[error("HMAC trailer {0}")]
     Trailer(TrailerError),
-    /// VRRPv2: not our interval (RFC 3768 §7.1). VRRPv3: 0, which would make a master of everybody (erratum 8301).
+    /// A VRRPv2 advert interval differs from ours (RFC 3768 §7.1), or a VRRPv3 interval is 0, which would
+    /// make every backup time out at once (erratum 8301).
     #[error("advertisement interval {got}, expected {want}")]
     Interval {
-        /// Field of the packet, in the unit of its version.
+        /// The packet's interval, in the unit of its VRRP version.
         got: u16,
-        /// Field we send.
+        /// The configured interval, in the same unit.
         want: u16,
     },
-    /// Not an advertisement.
+    /// The packet type is not ADVERTISEMENT.
     #[error("type {0} is not ADVERTISEMENT")]
     Type(u8),
-    /// The packet was cut short on its way to us.
+    /// The packet is shorter than its IP header states.
     #[error("IP header claims {claimed} bytes, {got} came")]
     Claimed {
-        /// Payload bytes by the IP header.
+        /// The payload length according to the IP header.
         claimed: usize,
         /// Payload bytes received.
         got: usize,
@@ -81,12 +82,12 @@ pub enum DecodeError {
     /// The checksum is wrong in every form that is accepted.
     #[error("checksum {got:#06x}, computed {want:#06x}")]
     Checksum {
-        /// Field of the packet.
+        /// The checksum in the packet.
         got: u16,
-        /// What we would have sent.
+        /// The correct checksum.
         want: u16,
     },
-    /// Multicast to a unicast instance or the reverse.
+    /// A unicast instance received a multicast packet, or the reverse.
     #[error("destination is not of this instance's kind")]
     Destination,
 }

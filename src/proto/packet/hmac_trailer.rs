@@ -1,7 +1,9 @@
-//! The trailer of `auth_hmac`: a keyed hash after the message (draft-cassen-vrrp-auth-hmac, as keepalived 2.4 has it).
+//! The `auth_hmac` trailer that follows a VRRP message (draft-cassen-vrrp-auth-hmac, as implemented by
+//! keepalived 2.4).
 //!
-//! HMAC-SHA256 cut to 128 bits over family, version, VRID and source address, the message without its checksum, and
-//! the trailer. Neither destination nor TTL is covered, so the copies to several peers share one trailer.
+//! HMAC-SHA256, truncated to 128 bits, covers the family, version, VRID and source address, the message
+//! without its checksum, and the trailer. The destination and TTL are not covered, so the copies for several
+//! unicast peers share one trailer.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,53 +13,53 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
-/// Bytes of the trailer.
+/// Length of the `auth_hmac` trailer.
 pub const LEN: usize = 28;
-/// The only type there is.
+/// The only defined trailer type.
 const KIND: u8 = 1;
-/// Bytes before the hash.
+/// Length of the trailer fields that precede the HMAC.
 const HEAD: usize = 12;
-/// Bytes of the hash.
+/// Length of the truncated HMAC.
 const HASH: usize = 16;
-/// Where the checksum stands in a message: its bytes count as 0.
+/// Position of the checksum in a VRRP message. The HMAC treats these bytes as zero.
 const CHECKSUM: std::ops::Range<usize> = 6..8;
 
-/// When a trailer was made: seconds of the Unix epoch in 32 bits, 1/65536 s in 16 bits, a counter in 16 bits.
+/// The timestamp of an HMAC trailer: Unix seconds (32 bits), 1/65536 s (16 bits) and a counter (16 bits).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp(u64);
 
 impl Stamp {
-    /// The first stamp of a moment, given as time since the Unix epoch.
+    /// Returns the timestamp for a time since the Unix epoch, with the counter at 0.
     pub fn at(unix: Duration) -> Self {
-        // Of the seconds 32 bits go on the wire.
+        // Only the low 32 bits of the seconds are transmitted.
         let seconds = unix.as_secs() & u64::from(u32::MAX);
         let fraction = (u64::from(unix.subsec_nanos()) << 16) / 1_000_000_000;
         Self(seconds << 32 | fraction << 16)
     }
 
-    /// The stamp after this one.
+    /// Returns the next higher timestamp.
     pub const fn next(self) -> Self {
         Self(self.0.wrapping_add(1))
     }
 
-    /// Whether it comes after `other`, by the serial arithmetic of RFC 1982.
+    /// Whether this timestamp is later than `other`, in the serial number arithmetic of RFC 1982.
     pub const fn is_after(self, other: Self) -> bool {
         self.0.wrapping_sub(other.0).cast_signed() > 0
     }
 
-    /// How far its seconds are from those of `unix`, which is later (positive) or earlier.
+    /// Returns the timestamp's age in seconds at Unix time `unix`; negative if it is in the future.
     pub fn age(self, unix: Duration) -> i64 {
         let now = Self::at(unix);
         i64::from(((now.0 >> 32) as u32).wrapping_sub((self.0 >> 32) as u32).cast_signed())
     }
 
-    /// Whether its seconds are at most `window` away from those of `unix`.
+    /// Whether the timestamp differs from Unix time `unix` by at most `window`, in whole seconds.
     pub fn is_within(self, window: Duration, unix: Duration) -> bool {
         self.age(unix).unsigned_abs() <= window.as_secs()
     }
 }
 
-/// A key with its number, ready to sign.
+/// An `auth_hmac` key with its ID.
 #[derive(Clone)]
 pub struct TrailerKey {
     id: u8,
@@ -66,18 +68,18 @@ pub struct TrailerKey {
 }
 
 impl TrailerKey {
-    /// The key `id` with its secret, of 32 to 64 bytes by the configuration.
+    /// Creates a key. The configuration limits `secret` to between 32 and 64 bytes.
     pub fn new(id: u8, secret: &[u8]) -> Self {
         let mac = Hmac::new_from_slice(secret).expect("HMAC takes keys of any length");
         Self { id, mac, secret: secret.into() }
     }
 
-    /// Number of the key.
+    /// Returns the key ID, which is transmitted in the trailer.
     pub const fn id(&self) -> u8 {
         self.id
     }
 
-    /// Appends the trailer to the message that begins at `start` of `out`.
+    /// Appends the trailer for the VRRP message that begins at offset `start` of `out`.
     pub(super) fn append(&self, stamp: Stamp, source: IpAddr, out: &mut Vec<u8>, start: usize) {
         let mut head = [0; HEAD];
         head[0] = KIND;
@@ -89,6 +91,7 @@ impl TrailerKey {
         out.extend(&hash[..HASH]);
     }
 
+    //=> mac_of
     fn over(&self, source: IpAddr, message: &[u8], head: &[u8; HEAD]) -> Hmac<Sha256> {
         let mut pseudo_header = [0; 20];
         pseudo_header[1] = message.first().map_or(0, |first| first >> 4);
@@ -122,56 +125,56 @@ impl PartialEq for TrailerKey {
 
 impl Eq for TrailerKey {}
 
-/// Redacted.
+/// Omits the secret.
 impl fmt::Debug for TrailerKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "TrailerKey({}, ..)", self.id)
     }
 }
 
-/// What is asked of a trailer.
+/// The requirements for the `auth_hmac` trailer of a received advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrailerProof<'d> {
-    /// The keys that are believed.
+    /// The accepted keys.
     pub keys: &'d [std::sync::Arc<TrailerKey>],
-    /// Time since the Unix epoch.
+    /// The current time since the Unix epoch.
     pub unix: Duration,
-    /// How far a stamp may be from `unix` (`anti_replay time`); `None` with `anti_replay monotonic`.
+    /// The maximum clock difference with `anti_replay time`; `None` with `anti_replay monotonic`.
     pub window: Option<Duration>,
-    /// The last stamp of this sender, if it is known.
+    /// The last timestamp accepted from this sender, if any.
     pub after: Option<Stamp>,
-    /// A packet without a trailer is believed too (`mode permissive`, `mode receive-only`).
+    /// Whether a packet without a trailer is accepted (`mode permissive` or `mode receive-only`).
     pub may_be_missing: bool,
 }
 
-/// Why a trailer is not believed.
+/// Why an `auth_hmac` trailer is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TrailerError {
-    /// There is none.
+    /// The packet has no trailer.
     #[error("is missing")]
     Missing,
-    /// Type or reserved bytes are wrong.
+    /// The trailer's type or reserved bytes are wrong.
     #[error("is malformed")]
     Malformed,
-    /// The time is too far from ours.
+    /// The timestamp is this many seconds behind the local clock, which is outside the window.
     #[error("is {0} s away from our time")]
     Stale(i64),
-    /// No key has this number.
+    /// No configured key has this ID.
     #[error("names unknown key {0}")]
     UnknownKey(u8),
-    /// The hash is wrong.
+    /// The HMAC is wrong.
     #[error("has a wrong hash")]
     Hash,
-    /// The stamp is not above the last one of this sender.
+    /// The timestamp is not later than the last one from this sender.
     #[error("is a replay")]
     Replayed,
 }
 
 impl TrailerProof<'_> {
-    /// Checks the trailer of `message`; answers its stamp.
+    /// Verifies the trailer of `message` and returns its timestamp.
     ///
     /// # Errors
-    /// The first thing that is wrong, in keepalived's order.
+    /// The first check that fails, in keepalived's order.
     pub(super) fn check(
         &self,
         source: IpAddr,
@@ -191,7 +194,8 @@ impl TrailerProof<'_> {
         }
         let key = self.keys.iter().find(|key| key.id == id).ok_or(TrailerError::UnknownKey(id))?;
         key.over(source, message, head).verify_truncated_left(hash).map_err(|_| TrailerError::Hash)?;
-        // A mark that the clock has left behind or run away from says nothing any more.
+        // A remembered timestamp outside the window is ignored, so that a clock step does not lock the sender
+        // out.
         let mark = self.after.filter(|mark| self.window.is_none_or(|w| mark.is_within(w, self.unix)));
         if mark.is_some_and(|mark| !stamp.is_after(mark)) {
             return Err(TrailerError::Replayed);

@@ -147,82 +147,86 @@ fn over_ipv6_the_hash_is_that_of_keepalived_s_vector_and_the_checksum_covers_the
         multicast: false,
         old_group: None,
     };
-    let heard =
-        |bytes: &[u8]| decode(&datagram(bytes, ["fe80::10", "fe80::20"]), &own).map(|heard| heard.freshness);
-    assert_eq!(heard(&sent), Ok(Freshness::Stamp(Stamp(0x6800_0000_8000_0000))));
+    let received = |bytes: &[u8]| {
+        decode(&datagram(bytes, ["fe80::10", "fe80::20"]), &own).map(|received| received.freshness)
+    };
+    assert_eq!(received(&sent), Ok(Freshness::Stamp(Stamp(0x6800_0000_8000_0000))));
     let message_alone = {
         let mut plain = Vec::new();
         advert.encode(&Authentication::None, ChecksumForm::PseudoHeader, source, destination, &mut plain);
         sent[6..8].copy_from_slice(&plain[6..8]);
         sent
     };
-    assert!(matches!(heard(&message_alone), Err(DecodeError::Checksum { .. })));
+    assert!(matches!(received(&message_alone), Err(DecodeError::Checksum { .. })));
 }
 
 #[test]
+//=> a_packet_signed_by_keepalived_is_accepted_once
 fn what_keepalived_signs_is_believed_once() {
     let keys = keys();
     for golden in golden() {
         let payload = bytes(golden.hex);
         let proof = proof(&keys, seconds(golden.stamp));
-        let heard = |after| {
+        let received = |after| {
             let own = demands(&golden, TrailerProof { after, ..proof });
-            decode(&datagram(&payload, golden.way), &own).map(|heard| heard.freshness)
+            decode(&datagram(&payload, golden.way), &own).map(|received| received.freshness)
         };
         let stamp = Stamp(golden.stamp);
-        assert_eq!(heard(None), Ok(Freshness::Stamp(stamp)), "{}", golden.what);
-        assert_eq!(heard(Some(Stamp(golden.stamp - 1))), Ok(Freshness::Stamp(stamp)), "{}", golden.what);
+        assert_eq!(received(None), Ok(Freshness::Stamp(stamp)), "{}", golden.what);
+        assert_eq!(received(Some(Stamp(golden.stamp - 1))), Ok(Freshness::Stamp(stamp)), "{}", golden.what);
         let replayed = Err(DecodeError::Trailer(TrailerError::Replayed));
-        assert_eq!(heard(Some(stamp)), replayed, "{}", golden.what);
-        assert_eq!(heard(Some(stamp.next())), replayed, "{}", golden.what);
+        assert_eq!(received(Some(stamp)), replayed, "{}", golden.what);
+        assert_eq!(received(Some(stamp.next())), replayed, "{}", golden.what);
     }
 }
 
 #[test]
+//=> trailer_errors_are_reported_in_keepalived_s_order
 fn each_thing_that_is_wrong_is_named_in_keepalived_s_order() {
     let (keys, golden) = (keys(), golden());
     let live = golden.last().unwrap();
     let now = seconds(live.stamp);
-    let heard = |change: &dyn Fn(&mut Vec<u8>), unix| {
+    let received = |change: &dyn Fn(&mut Vec<u8>), unix| {
         let mut payload = bytes(live.hex);
         change(&mut payload);
         let own = demands(live, proof(&keys, unix));
-        decode(&datagram(&payload, live.way), &own).map(|heard| heard.freshness)
+        decode(&datagram(&payload, live.way), &own).map(|received| received.freshness)
     };
     let trailer = |error| Err(DecodeError::Trailer(error));
     let flip = |at: usize| move |payload: &mut Vec<u8>| payload[at] ^= 8;
-    assert_eq!(heard(&|payload| payload.truncate(12), now), trailer(TrailerError::Missing));
-    assert_eq!(heard(&flip(12), now), trailer(TrailerError::Malformed), "type");
-    assert_eq!(heard(&flip(14), now), trailer(TrailerError::Malformed), "reserved");
+    assert_eq!(received(&|payload| payload.truncate(12), now), trailer(TrailerError::Missing));
+    assert_eq!(received(&flip(12), now), trailer(TrailerError::Malformed), "type");
+    assert_eq!(received(&flip(14), now), trailer(TrailerError::Malformed), "reserved");
     let (second, before) = (Duration::from_secs(1), now - WINDOW);
-    assert!(heard(&|_| {}, now + WINDOW).is_ok() && heard(&|_| {}, before).is_ok());
-    assert_eq!(heard(&flip(13), now + WINDOW + second), trailer(TrailerError::Stale(6)));
-    assert_eq!(heard(&flip(13), before - second), trailer(TrailerError::Stale(-6)));
-    assert_eq!(heard(&flip(13), now), trailer(TrailerError::UnknownKey(9)));
+    assert!(received(&|_| {}, now + WINDOW).is_ok() && received(&|_| {}, before).is_ok());
+    assert_eq!(received(&flip(13), now + WINDOW + second), trailer(TrailerError::Stale(6)));
+    assert_eq!(received(&flip(13), before - second), trailer(TrailerError::Stale(-6)));
+    assert_eq!(received(&flip(13), now), trailer(TrailerError::UnknownKey(9)));
     for at in [1, 2, 8, 20, 24, 39] {
-        assert_eq!(heard(&flip(at), now), trailer(TrailerError::Hash), "byte {at}");
+        assert_eq!(received(&flip(at), now), trailer(TrailerError::Hash), "byte {at}");
     }
-    assert!(matches!(heard(&flip(6), now), Err(DecodeError::Checksum { .. })), "the hash leaves it out");
+    assert!(matches!(received(&flip(6), now), Err(DecodeError::Checksum { .. })), "the hash leaves it out");
     let elsewhere = bytes(live.hex);
     let own = demands(live, proof(&keys, now));
     let foreign = decode(&datagram(&elsewhere, ["10.0.0.9", "224.0.0.18"]), &own);
-    assert_eq!(foreign.map(|heard| heard.freshness), trailer(TrailerError::Hash));
+    assert_eq!(foreign.map(|received| received.freshness), trailer(TrailerError::Hash));
 }
 
 #[test]
+//=> monotonic_mode_checks_only_the_order_of_timestamps
 fn without_a_window_only_the_order_counts_and_a_mark_never_grows_old() {
     let (keys, golden) = (keys(), golden());
     let live = golden.last().unwrap();
     let payload = bytes(live.hex);
-    let heard = |window, after, unix| {
+    let received = |window, after, unix| {
         let own = demands(live, TrailerProof { window, after, ..proof(&keys, unix) });
-        decode(&datagram(&payload, live.way), &own).map(|heard| heard.freshness)
+        decode(&datagram(&payload, live.way), &own).map(|received| received.freshness)
     };
     let (now, year) = (seconds(live.stamp), Duration::from_secs(31_536_000));
     let later = Stamp::at(now + Duration::from_secs(60));
-    assert!(heard(None, None, now + year).is_ok());
-    assert_eq!(heard(None, Some(later), now), Err(DecodeError::Trailer(TrailerError::Replayed)));
-    assert!(heard(Some(WINDOW), Some(later), now).is_ok(), "the sender's clock was put back");
+    assert!(received(None, None, now + year).is_ok());
+    assert_eq!(received(None, Some(later), now), Err(DecodeError::Trailer(TrailerError::Replayed)));
+    assert!(received(Some(WINDOW), Some(later), now).is_ok(), "the sender's clock was put back");
 }
 
 #[test]
@@ -231,14 +235,14 @@ fn a_trailer_may_be_missing_where_that_is_allowed_but_must_be_right_where_there_
     let live = golden.last().unwrap();
     let own = demands(live, TrailerProof { may_be_missing: true, ..proof(&keys, seconds(live.stamp)) });
     let mut payload = bytes(live.hex);
-    let bare = decode(&datagram(&payload[..12], live.way), &own).map(|heard| heard.freshness);
+    let bare = decode(&datagram(&payload[..12], live.way), &own).map(|received| received.freshness);
     assert_eq!(bare, Ok(Freshness::None));
     payload[39] ^= 1;
-    let wrong = decode(&datagram(&payload, live.way), &own).map(|heard| heard.freshness);
+    let wrong = decode(&datagram(&payload, live.way), &own).map(|received| received.freshness);
     assert_eq!(wrong, Err(DecodeError::Trailer(TrailerError::Hash)));
-    // A node without the keyword drops it for its length.
+    // A node without `auth_hmac` drops the packet because of its length.
     let plain = Demands { proof: Proof::None, ..own };
-    let long = decode(&datagram(&payload, live.way), &plain).map(|heard| heard.freshness);
+    let long = decode(&datagram(&payload, live.way), &plain).map(|received| received.freshness);
     assert_eq!(long, Err(DecodeError::Length { got: 40, want: 12 }));
 }
 

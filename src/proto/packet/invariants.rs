@@ -1,4 +1,4 @@
-//! What must hold whatever comes from the wire, for property tests and the fuzz target; no part of a daemon.
+//! Invariants of the packet codec for arbitrary input, shared by property tests and the fuzz target.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -16,10 +16,11 @@ const PEER4: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 const GROUP6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12));
 const PEER6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1));
 
-/// The first byte says what an instance demands, the others are a packet: with its IPv4 header, and as a VRRP message.
+/// Checks the codec's invariants. The first byte selects the instance settings; the rest is decoded both as
+/// an IPv4 packet and as a bare VRRP message.
 ///
 /// # Panics
-/// When what was heard is not what would be sent, or a packet is refused for a checksum that it has.
+/// If a decoded advert does not survive a round trip, or a correct checksum is rejected.
 pub fn hold(bytes: &[u8]) {
     let Some((settings, packet)) = bytes.split_first() else { return };
     let demands = demands(*settings, packet.first().copied().unwrap_or_default());
@@ -46,7 +47,7 @@ fn demands(settings: u8, interval: u8) -> Demands<'static> {
     }
 }
 
-/// A message that is refused for its checksum alone is heard with the right one.
+/// Checks that a message rejected for its checksum passes that check once the checksum is corrected.
 fn message(mut payload: Vec<u8>, demands: &Demands<'_>) {
     let first = decode(&datagram(&payload, demands), demands).map(|heard| same_again(&heard, demands));
     if let (Err(DecodeError::Checksum { want, .. }), true) = (first, payload.len() >= HEADER_LEN) {
@@ -63,6 +64,7 @@ fn datagram<'a>(payload: &'a [u8], demands: &Demands<'_>) -> Datagram<'a> {
     Datagram::new(source, destination, payload)
 }
 
+//=> endpoints
 fn way(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
     match (demands.family, demands.multicast) {
         (Family::V4, true) => (PEER4, GROUP4),
@@ -72,7 +74,8 @@ fn way(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
     }
 }
 
-/// What was heard can be sent, and is heard as the same.
+/// Checks that a decoded advert can be encoded and decodes to the same values.
+//=> assert_round_trip
 fn same_again(heard: &Heard<'_>, demands: &Demands<'_>) {
     let addresses = Addresses::new(demands.family, heard.listing.iter()).expect("addresses of the family");
     assert_eq!(addresses.len(), heard.listing.count());
@@ -84,13 +87,13 @@ fn same_again(heard: &Heard<'_>, demands: &Demands<'_>) {
         _ => Authentication::None,
     };
     advert.encode(&authentication, heard.form, source, destination, &mut sent);
-    let again = decode(&datagram(&sent, demands), demands).expect("what we send can be heard");
+    let again = decode(&datagram(&sent, demands), demands).expect("an encoded advert decodes");
     assert_eq!((again.vrid, again.priority, again.interval), (heard.vrid, heard.priority, heard.interval));
     assert!(again.listing.iter().eq(heard.listing.iter()));
     assert!(again.form == heard.form || heard.form == ChecksumForm::MessageOnly, "{again:?} {heard:?}");
 }
 
-/// Announcements of any address can be made.
+/// Checks that ARP and neighbor announcements can be built for arbitrary addresses.
 fn neighbours(bytes: &[u8]) {
     let Some((chunk, _)) = bytes.split_first_chunk::<22>() else { return };
     let (mac, address) = chunk.split_at(6);

@@ -1,11 +1,11 @@
-//! The addresses that an advert lists, as they stand in the packet.
+//! A view of the address list in a received advert.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use vrrpd_model::units::Family;
 
-/// Addresses of one family, in the sender's order.
+/// The virtual addresses in a received advert, in the sender's order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listing<'a> {
     family: Family,
@@ -13,17 +13,17 @@ pub struct Listing<'a> {
 }
 
 impl<'a> Listing<'a> {
-    /// Addresses written one after the other; a last one that is not whole does not count.
+    /// Wraps consecutive addresses. An incomplete last address is ignored.
     pub(super) fn new(family: Family, bytes: &'a [u8]) -> Self {
         Self { family, bytes }
     }
 
-    /// How many there are.
+    /// Returns the number of addresses.
     pub fn count(&self) -> usize {
         self.bytes.len() / self.family.address_len()
     }
 
-    /// Each of them.
+    /// Iterates over the addresses.
     pub fn iter(&self) -> impl Iterator<Item = IpAddr> + use<'a> {
         let Self { family, bytes } = *self;
         bytes.chunks_exact(family.address_len()).filter_map(move |bytes| match family {
@@ -33,18 +33,18 @@ impl<'a> Listing<'a> {
     }
 }
 
-/// Addresses for a log line: the first few, and how many more there are.
+/// Formats addresses for a log line: the first eight, and the number of further ones.
 pub fn in_words(mut addresses: impl Iterator<Item = IpAddr>) -> String {
     const SHOWN: usize = 8;
-    let mut words = String::new();
+    let mut text = String::new();
     for address in addresses.by_ref().take(SHOWN) {
-        let comma = if words.is_empty() { "" } else { ", " };
-        let _infallible = write!(words, "{comma}{address}");
+        let comma = if text.is_empty() { "" } else { ", " };
+        let _infallible = write!(text, "{comma}{address}");
     }
     match addresses.count() {
-        0 if words.is_empty() => "none".to_owned(),
-        0 => words,
-        more => format!("{words} and {more} more"),
+        0 if text.is_empty() => "none".to_owned(),
+        0 => text,
+        more => format!("{text} and {more} more"),
     }
 }
 

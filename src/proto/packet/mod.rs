@@ -1,8 +1,6 @@
-//! Bytes to types and back: what travels on the wire, and nothing of what it leads to.
+//! Encodes and decodes VRRP adverts, gratuitous ARP and neighbor advertisements.
 //!
-//! In: received bytes with what the kernel said about them, or a value to send. Out: a value that cannot be wrong or
-//! a [`DecodeError`] that names what was; bytes in a caller's buffer.
-//! Never here: sockets, state, counters, decisions.
+//! Decoding yields a valid value or a [`DecodeError`]. Encoding appends to a buffer that the caller supplies.
 
 mod authentication;
 pub mod authentication_header;
@@ -15,6 +13,7 @@ pub mod hmac_trailer;
 pub mod invariants;
 mod listing;
 pub mod neighbour;
+mod password;
 pub mod vrrp;
 
 pub use authentication::{Authentication, Freshness, Proof};

@@ -1,6 +1,5 @@
-//! Gratuitous ARP requests and unsolicited neighbour advertisements (RFC 9568 §8.1.2, §8.2.2).
-//!
-//! Whole Ethernet frames, without padding: what a packet socket takes.
+//! Builds gratuitous ARP and unsolicited neighbor advertisements (RFC 9568 §8.1.2, §8.2.2) as unpadded
+//! Ethernet frames for a packet socket.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -25,13 +24,12 @@ const IPV6: usize = 40;
 const ADVERTISEMENT: usize = 24;
 const OPTION: usize = 8;
 
-/// ff02::1, which every host listens to, and its Ethernet form.
+/// The IPv6 all-nodes multicast address, ff02::1.
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 const ALL_NODES_MAC: MacAddr = MacAddr([0x33, 0x33, 0, 0, 0, 1]);
 
-/// A broadcast ARP request in which sender and target are both `address`.
-///
-/// keepalived sends the request form, with the broadcast address as target hardware address.
+/// Builds a broadcast ARP request whose sender and target are both `address`. As in keepalived, the target
+/// hardware address is the broadcast address.
 pub fn gratuitous_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
     arp_frame(mac, address, ArpOperations::Request, MacAddr::BROADCAST)
 }
@@ -58,9 +56,9 @@ fn arp_frame(mac: MacAddr, address: Ipv4Addr, operation: ArpOperation, target: M
     frame
 }
 
-/// An advertisement to all nodes that `address` is at `mac`, with the Override flag.
+/// Builds a neighbor advertisement to all nodes, with the Override flag, that maps `address` to `mac`.
 ///
-/// `router` sets the Router flag: whether this host forwards on the interface (RFC 4861 §4.4).
+/// `router` sets the Router flag, which states that this host forwards on the interface (RFC 4861 §4.4).
 pub fn unsolicited_na(mac: MacAddr, address: Ipv6Addr, router: bool) -> [u8; NA_FRAME] {
     na_frame(mac, address, router, NeighborAdvertFlags::Override)
 }

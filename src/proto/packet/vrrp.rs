@@ -1,7 +1,7 @@
 //! VRRP advertisements, versions 2 and 3 (RFC 3768 §5, RFC 9568 §5).
 //!
-//! [`Advert`] is what we say: owned, every value can be sent. [`Heard`] is what others said: borrowed from the
-//! receive buffer, made only by [`decode`] from bytes that meet an instance's [`Demands`].
+//! [`Advert`] is an advert to send. [`Heard`] is a received advert: it borrows from the receive buffer, and
+//! [`decode`] creates it only from bytes that meet an instance's [`Demands`].
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -11,32 +11,33 @@ use nom::bytes::complete::take;
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Seconds, Version, Vrid, WirePriority};
 
 use super::Datagram;
-use super::authentication::{AUTH_DATA_LEN, Authentication, Freshness, Proof, same_in_constant_time};
+use super::authentication::{Authentication, Freshness, Proof};
 use super::authentication_header::{self, HeaderError};
 use super::checksum::Sum;
 pub use super::decode_error::DecodeError;
 use super::hmac_trailer::{self, TrailerError};
 use super::listing::Listing;
+use super::password::{AUTH_DATA_LEN, same_in_constant_time};
 
-/// Bytes before the address list, in both versions.
+/// Length of the VRRP header before the address list, in both versions.
 pub const HEADER_LEN: usize = 8;
-/// Bytes of an IPv4 header without options; part of the lengths that keepalived's padding rule compares.
+/// Length of an IPv4 header without options, which keepalived's padding rule includes.
 const IPV4_HEADER_LEN: usize = 20;
 /// The only packet type (RFC 9568 §5.2.2).
 const ADVERTISEMENT: u8 = 1;
-/// Where the checksum stands.
+/// Offset of the checksum in the VRRP header.
 const CHECKSUM_AT: usize = 6;
 
-/// An advertisement to send: every value of this type can be. Cloning allocates nothing.
+/// A VRRP advert to send. Every value of this type can be encoded, and cloning does not allocate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advert {
-    /// Virtual router.
+    /// The virtual router ID.
     pub vrid: Vrid,
-    /// Priority of the sender, or its release.
+    /// The sender's priority, or 0 when it steps down.
     pub priority: WirePriority,
-    /// Interval of the sender; its unit is the version of the packet.
+    /// The sender's advert interval. Its variant determines the packet's VRRP version.
     pub interval: AdvertInterval,
-    /// Virtual addresses, in order.
+    /// The virtual IP addresses, in order.
     pub addresses: Addresses,
 }
 
@@ -51,10 +52,11 @@ enum List {
 }
 
 impl Addresses {
-    /// Most addresses that the count field can tell of.
+    /// The maximum number of addresses in an advert.
     pub const MAX: usize = 255;
 
-    /// `None` when an address is not of `family` or there are more than [`Self::MAX`].
+    /// Collects an address list. Returns `None` if an address is not of `family` or there are more than
+    /// [`Self::MAX`].
     pub fn new(family: Family, addresses: impl IntoIterator<Item = IpAddr>) -> Option<Self> {
         let list = match family {
             Family::V4 => List::V4(
@@ -80,7 +82,7 @@ impl Addresses {
         u8::try_from(addresses.len()).is_ok().then_some(addresses)
     }
 
-    /// The empty list of a family (`no_virtual_ipaddress`).
+    /// Returns an empty address list, for `no_virtual_ipaddress`.
     pub fn none(family: Family) -> Self {
         Self(match family {
             Family::V4 => List::V4(Arc::new([])),
@@ -88,7 +90,7 @@ impl Addresses {
         })
     }
 
-    /// Family of all of them.
+    /// Returns the address family of the list.
     pub fn family(&self) -> Family {
         match &self.0 {
             List::V4(_) => Family::V4,
@@ -96,7 +98,7 @@ impl Addresses {
         }
     }
 
-    /// How many.
+    /// Returns the number of addresses.
     pub fn len(&self) -> usize {
         match &self.0 {
             List::V4(list) => list.len(),
@@ -104,12 +106,12 @@ impl Addresses {
         }
     }
 
-    /// Whether there is none.
+    /// Whether the list has no addresses.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The addresses in order.
+    /// Iterates over the addresses in order.
     pub fn iter(&self) -> impl Iterator<Item = IpAddr> {
         let (v4, v6): (&[Ipv4Addr], &[Ipv6Addr]) = match &self.0 {
             List::V4(list) => (list, &[]),
@@ -122,20 +124,22 @@ impl Addresses {
 /// What an IPv4 VRRPv3 checksum covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChecksumForm {
-    /// With the IPv4 pseudo-header, as RFC 5798 was read and keepalived sends.
+    /// The checksum includes the IPv4 pseudo-header. This is the common reading of RFC 5798, and what
+    /// keepalived sends.
     PseudoHeader,
-    /// The message alone (RFC 9568 §5.2.8, `v3_checksum_as_v2`).
+    /// The checksum covers only the VRRP message (RFC 9568 §5.2.8, `v3_checksum_as_v2`).
     MessageOnly,
-    /// With a pseudo-header that names this group instead of the peer, as keepalived sent unicast up to 1.3.6
-    /// (`old_unicast_checksum`).
+    /// The checksum's pseudo-header has this multicast group instead of the unicast peer, as in keepalived up
+    /// to 1.3.6 (`old_unicast_checksum`).
     GroupHeader(Ipv4Addr),
 }
 
 impl Advert {
-    /// Appends the whole message to `out`, checksum, authentication data and trailer included.
+    /// Appends the encoded advert to `out`, including checksum, authentication data and trailer.
     ///
-    /// `authentication` concerns IPv4 VRRPv2 alone but for the trailer, `form` IPv4 VRRPv3 alone: the others have one
-    /// way. The authentication header is filled in when the IP header is there ([`super::HeaderSeal::fill`]).
+    /// Except for the HMAC trailer, `authentication` applies only to IPv4 VRRPv2. `form` applies only to IPv4
+    /// VRRPv3. An authentication header is added later, once the IP header exists
+    /// ([`super::HeaderSeal::fill`]).
     pub fn encode(
         &self,
         authentication: &Authentication,
@@ -166,7 +170,8 @@ impl Advert {
         if let Authentication::Trailer(key, stamp) = authentication {
             key.append(*stamp, source, out, start);
         }
-        // The kernel of an IPv6 receiver sums up whatever follows the IP header; over IPv4 the trailer is apart.
+        // An IPv6 receiver's kernel checksums the whole IP payload, including the trailer. Over IPv4 the
+        // trailer is excluded.
         let covered = if family == Family::V6 { out.len() - start } else { message_len };
         let message = &mut out[start..];
         let pseudo_header = match (family, version, form) {
@@ -185,39 +190,41 @@ impl Advert {
     }
 }
 
-/// What an instance demands of a packet before it listens to it.
+/// The requirements that a received packet must meet for an instance to accept it.
 #[derive(Clone, Copy, Debug)]
 pub struct Demands<'d> {
-    /// Family of the instance.
+    /// The instance's address family.
     pub family: Family,
-    /// Own interval, and with it the version; VRRPv2 demands the same of the sender.
+    /// The instance's advert interval and VRRP version. A VRRPv2 sender must use the same interval.
     pub interval: AdvertInterval,
     /// Configured authentication.
     pub proof: Proof<'d>,
-    /// Multicast instance: TTL / hop limit 255 and a multicast destination; unicast: a unicast destination.
+    /// Whether the instance uses multicast. If so, packets need TTL 255 and a multicast destination;
+    /// otherwise a unicast destination.
     pub multicast: bool,
-    /// The group that [`ChecksumForm::GroupHeader`] may name; `None` when that form is not accepted.
+    /// The multicast group for [`ChecksumForm::GroupHeader`], or `None` if that checksum form is rejected.
     pub old_group: Option<Ipv4Addr>,
 }
 
-/// An advertisement that was heard and met the demands.
+/// A received VRRP advert that has passed validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Heard<'a> {
-    /// Virtual router.
+    /// The virtual router ID.
     pub vrid: Vrid,
-    /// Priority of the sender, or its release.
+    /// The sender's priority, or 0 when it steps down.
     pub priority: WirePriority,
-    /// Interval of the sender.
+    /// The sender's advert interval.
     pub interval: AdvertInterval,
-    /// What the checksum covered; [`ChecksumForm::PseudoHeader`] where there is only one way.
+    /// The checksum form that the sender used. It is always [`ChecksumForm::PseudoHeader`] except for IPv4
+    /// VRRPv3.
     pub form: ChecksumForm,
-    /// What shows that it is not an old one.
+    /// The advert's verified sequence number or timestamp, for replay protection.
     pub freshness: Freshness,
     /// The virtual addresses.
     pub listing: Listing<'a>,
 }
 
-/// The fixed header, as it stands on the wire.
+/// The fixed VRRP header, without validation.
 #[derive(Clone, Copy)]
 struct Header {
     version: u8,
@@ -231,7 +238,7 @@ struct Header {
 }
 
 impl Header {
-    /// What version and count say.
+    /// Returns the message length that follows from the version and address count.
     fn message_len(&self, family: Family) -> usize {
         let authenticated = self.version == Version::V2.number() && family == Family::V4;
         HEADER_LEN
@@ -257,10 +264,10 @@ fn header(payload: &[u8]) -> Result<(&[u8], Header), DecodeError> {
     Ok((rest, header))
 }
 
-/// The virtual router that a packet speaks of, before anything else is checked.
+/// Returns the VRID of a packet without validating anything else.
 ///
 /// # Errors
-/// [`DecodeError::Truncated`] without a whole header, [`DecodeError::Vrid`] for 0.
+/// [`DecodeError::Truncated`] if the header is incomplete, [`DecodeError::Vrid`] if the VRID is 0.
 #[inline]
 pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
     let truncated = DecodeError::Truncated { got: payload.len(), need: HEADER_LEN };
@@ -268,8 +275,8 @@ pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
     Vrid::new(vrid).ok_or(DecodeError::Vrid(vrid))
 }
 
-/// Priority and addresses of an advert for whatever virtual router, which nobody has checked; `None` for what cannot
-/// be one.
+/// Returns the priority and addresses of an advert for any VRID, without validating it. Returns `None` if the
+/// packet is truncated or not an advert.
 pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
     let (rest, header) = header(datagram.payload).ok()?;
     let family = if datagram.source.is_ipv4() { Family::V4 } else { Family::V6 };
@@ -278,8 +285,8 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
 }
 
-/// Whether it is just as long as it says, and its checksum is wrong in every form that a multicast may have: no instance takes
-/// such a one.
+/// Whether a packet has the right length but a checksum that is wrong in every multicast form, so that no
+/// instance would accept it.
 pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
     let Datagram { source, destination, payload, .. } = *datagram;
     let alone = Sum::default().add(payload);
@@ -288,10 +295,11 @@ pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
         && header(payload).is_ok_and(|(_, header)| header.message_len(Family::of(source)) == payload.len())
 }
 
-/// Checks a packet against `demands`, in keepalived's order, so that a packet with several faults counts as the same one.
+/// Validates a packet against `demands`. The checks run in keepalived's order, so a packet with several
+/// errors increments the same counter.
 ///
 /// # Errors
-/// The first demand that the packet does not meet.
+/// The first check that fails.
 pub fn decode<'a>(datagram: &Datagram<'a>, demands: &Demands<'_>) -> Result<Heard<'a>, DecodeError> {
     let (rest, header) = header(datagram.payload)?;
     let vrid = Vrid::new(header.vrid).ok_or(DecodeError::Vrid(header.vrid))?;
@@ -308,7 +316,7 @@ pub fn decode<'a>(datagram: &Datagram<'a>, demands: &Demands<'_>) -> Result<Hear
     if demands.interval.version() == Version::V2 {
         check_type(header.fifth_and_sixth, &demands.proof)?;
         match demands.proof {
-            // Over IPv6 the type is there, but no data.
+            // IPv6 VRRPv2 packets have an authentication type but no authentication data.
             Proof::Pass(password) if demands.family == Family::V4 => check_password(password, after_list)?,
             Proof::Header { password, after } => freshness = check_header(datagram, &password, after)?,
             Proof::None | Proof::Pass(_) | Proof::Trailer(_) => {}
@@ -337,13 +345,15 @@ pub fn decode<'a>(datagram: &Datagram<'a>, demands: &Demands<'_>) -> Result<Hear
     })
 }
 
-/// An authentication header is there exactly when it is asked for; another socket would have had the packet else.
+/// Checks that an authentication header is present exactly if it is configured. keepalived would receive
+/// other packets on a different socket.
 fn check_presence(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(), DecodeError> {
     let wanted = matches!(demands.proof, Proof::Header { .. });
     if datagram.sealed.is_some() == wanted { Ok(()) } else { Err(DecodeError::Header(HeaderError::Presence)) }
 }
 
-/// The message without padding, and the trailer: their length must be what version and count say.
+/// Splits the payload into the message and its HMAC trailer, dropping padding. The length must match the
+/// version and address count.
 fn message<'a>(
     payload: &'a [u8],
     header: &Header,
@@ -369,7 +379,7 @@ fn is_padding(got: usize, want: usize, demands: &Demands<'_>) -> bool {
     want + ip_header + header < 46 && (got - want) % 4 == 2
 }
 
-/// RFC 9568 §7.1: only what has not been forwarded; unicast peers may be further away.
+/// Rejects multicast packets that have been routed (RFC 9568 §7.1). Unicast peers may be several hops away.
 fn check_hop_limit(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(), DecodeError> {
     match datagram.hop_limit {
         Some(hops) if demands.multicast && hops != 255 => Err(DecodeError::HopLimit(hops)),
@@ -377,7 +387,7 @@ fn check_hop_limit(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(),
     }
 }
 
-/// `auth_hmac`; what it does not concern has no freshness.
+/// Verifies the `auth_hmac` trailer, if one is configured.
 fn check_trailer(
     datagram: &Datagram<'_>,
     demands: &Demands<'_>,
@@ -396,7 +406,7 @@ fn check_trailer(
     }
 }
 
-/// RFC 2338 §5.3.6; IPv6 VRRPv2 packets carry the type but no data.
+/// Checks the VRRPv2 authentication type (RFC 2338 §5.3.6).
 fn check_type(type_and_interval: u16, proof: &Proof<'_>) -> Result<(), DecodeError> {
     let [got, _] = type_and_interval.to_be_bytes();
     let want = proof.kind();
@@ -423,7 +433,8 @@ fn check_header(
     sequence.map(Freshness::Sequence).map_err(DecodeError::Header)
 }
 
-/// VRRPv2: the sender's must be ours. VRRPv3: any but 0; the reserved nibble is ignored (RFC 9568 §5.2.6).
+/// Parses the advert interval. In VRRPv2 it must equal ours. In VRRPv3 it must be nonzero, and the reserved
+/// bits are ignored (RFC 9568 §5.2.6).
 fn interval(field: u16, own: AdvertInterval) -> Result<AdvertInterval, DecodeError> {
     match own {
         AdvertInterval::V2(seconds) => {
@@ -440,7 +451,8 @@ fn interval(field: u16, own: AdvertInterval) -> Result<AdvertInterval, DecodeErr
     }
 }
 
-/// IPv4 VRRPv3 is accepted in every form that is in use: the field's routers read RFC 5798 in two ways.
+/// Verifies the checksum. IPv4 VRRPv3 is accepted in every form in use, because routers interpret RFC 5798 in
+/// two ways.
 fn check_checksum(
     covered: &[u8],
     header: &Header,
@@ -464,7 +476,7 @@ fn check_checksum(
     if let Some(group) = demands.old_group.filter(to_group) {
         return Ok(ChecksumForm::GroupHeader(group));
     }
-    // Taking the field out of the sum again leaves what the sender should have written.
+    // Subtracting the checksum field from the sum yields the value that the sender should have written.
     let without_field = usual.add(&(!header.checksum).to_be_bytes());
     Err(DecodeError::Checksum { got: header.checksum, want: without_field.checksum() })
 }

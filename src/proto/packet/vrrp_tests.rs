@@ -157,7 +157,7 @@ fn golden() -> Vec<Golden> {
             destination: GROUP6,
             authentication: Authentication::Pass(*b"1234\0\0\0\0"),
             ..plain(
-                "v2 IPv6 PASS, which has no room for the password",
+                "v2 IPv6 PASS, which has no field for the password",
                 "fe80::ff:fe00:1",
                 advert(51, 200, v2(1), &["fe80::100"]),
                 "2133c8010101192a fe800000000000000000000000000100",
@@ -176,7 +176,7 @@ fn golden() -> Vec<Golden> {
     ]
 }
 
-/// What a receiver with the same configuration asks for.
+/// Returns the authentication that a receiver with the same configuration requires.
 fn proof_of(authentication: &Authentication) -> Proof<'static> {
     match authentication {
         Authentication::Pass(password) => Proof::Pass(*password),
@@ -216,6 +216,7 @@ fn we_understand_what_keepalived_and_frr_send() {
 }
 
 #[test]
+//=> every_invalid_field_yields_its_error
 fn every_fault_is_named() {
     let good = "2133960100013e66 0a000064 0000000000000000";
     let cases: &[(&str, &str, DecodeError)] = &[
@@ -265,6 +266,7 @@ fn every_fault_is_named() {
 }
 
 #[test]
+//=> the_ip_header_is_validated_too
 fn what_the_header_of_ip_says_counts_too() {
     let payload = bytes("2133960100013e66 0a000064 0000000000000000");
     let good = datagram(&payload, "10.0.0.1", GROUP4);
@@ -280,9 +282,10 @@ fn what_the_header_of_ip_says_counts_too() {
 }
 
 #[test]
+//=> the_first_error_in_keepalived_s_order_is_reported
 fn the_first_fault_in_keepalived_s_order_is_the_one_named() {
     let own = demands(v2(1));
-    // Wrong length, TTL, version, checksum: each time the first of them is mended.
+    // The packet has several errors, which are corrected one at a time.
     let mut payload = bytes("4233960100020000 0a000064 00");
     let with = |payload: &[u8], hops| {
         decode(&Datagram { hop_limit: Some(hops), ..datagram(payload, "10.0.0.1", GROUP4) }, &own)
@@ -346,12 +349,14 @@ fn v3_ignores_the_reserved_nibble_and_refuses_interval_0() {
 }
 
 #[test]
+//=> padding_of_2_bytes_is_accepted_and_not_checksummed
 fn padding_of_2_bytes_is_no_fault_and_no_part_of_the_checksum() {
     let payload = bytes("2133960100013e66 0a000064 0000000000000000 ffff");
     assert!(decode(&datagram(&payload, "10.0.0.1", GROUP4), &demands(v2(1))).is_ok());
 }
 
 #[test]
+//=> an_empty_address_list_is_accepted
 fn a_list_of_no_address_is_heard() {
     let mut sent = Vec::new();
     advert(51, 200, v2(1), &[]).encode(
@@ -393,6 +398,7 @@ fn any_addresses() -> impl Strategy<Value = (Family, Vec<IpAddr>)> {
 
 proptest! {
     #[test]
+    //=> adverts_survive_a_round_trip
     fn what_is_sent_is_what_is_heard(
         vrid in 1..=255u8, priority in any::<u8>(), interval in any_interval(),
         (family, list) in any_addresses(), password in any::<Option<[u8; 8]>>(), message_only in any::<bool>(),
@@ -437,6 +443,7 @@ proptest! {
     }
 
     #[test]
+    //=> a_flipped_bit_is_always_rejected
     fn a_flipped_bit_never_changes_what_is_heard(at in 0..96usize) {
         let good = bytes("3133c80100641173 0a000064");
         let mut bad = good.clone();
@@ -447,15 +454,16 @@ proptest! {
 }
 
 #[test]
+//=> the_authentication_type_is_sent_over_ipv6
 fn a_password_over_ipv6_is_said_as_it_is_demanded() {
-    // A fuzzer's: the type of the authentication was demanded over IPv6 too, but not sent.
+    // Found by fuzzing: over IPv6 the authentication type was required but not sent.
     let found = "07 2133960101213e660a00000f0000000000000064 0101010101010101 010101010101 01";
     crate::packet::invariants::hold(&bytes(found));
 }
 
 #[test]
 fn the_unicast_checksum_of_keepalived_1_3_6_is_accepted_beside_the_right_one_unless_never() {
-    // Its pseudo-header holds the group instead of the peer.
+    // The old checksum's pseudo-header has the multicast group instead of the peer.
     let (old, right) = (bytes("3133c80100641173 0a000064"), bytes("3133c8010064e783 0a000064"));
     let group = Ipv4Addr::new(224, 0, 0, 18);
     let never = Demands { multicast: false, ..demands(v3(100)) };

@@ -1,23 +1,24 @@
-//! What a number in a file means for a priority (`track_file`).
+//! Converts the number in a tracked file into its effect on an instance (`track_file`).
 
 use vrrpd_model::units::Weight;
 
-/// What a tracked object does to an instance at the moment.
+/// The current effect of a tracked object on an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It keeps the instance in FAULT.
+    /// The instance is held in FAULT.
     Fault,
-    /// It adds this much to the priority.
+    /// This amount is added to the instance's priority.
     Adds(i64),
 }
 
-/// Product from which a number in a file is a fault.
+/// A weighted file value at or below this puts the instance in FAULT.
 const FAULT_AT: i64 = -254;
-/// Most that a number in a file adds.
+/// The largest amount that a tracked file adds to a priority.
+//=> MAX_ADJUSTMENT
 const MOST: i64 = 253;
 
-/// The effect of `value`: multiplied by the weight, or with weight 0 a fault unless it is 0; `reverse` turns either
-/// round.
+/// Returns the effect of a tracked file's `value`: the value times the weight, or with weight 0, FAULT unless
+/// the value is 0. `reverse` inverts either.
 pub fn effect_of_file(value: i32, weight: Weight, reverse: bool) -> Effect {
     if weight.is_fault() {
         return if (value != 0) == reverse { Effect::Adds(0) } else { Effect::Fault };
@@ -29,10 +30,10 @@ pub fn effect_of_file(value: i32, weight: Weight, reverse: bool) -> Effect {
     }
 }
 
-/// Reads the text of a tracked file as C's `strtol` does with base 0: white space, a sign, `0x` or `0` for another
-/// base; what follows the digits does not count, and without digits it is 0.
+/// Parses a tracked file like `strtol` with base 0: leading white space, a sign, and a `0x` or `0` prefix.
+/// Trailing text is ignored, and no digits mean 0.
 ///
-/// `None` beyond 32 bits.
+/// Returns `None` if the number exceeds 32 bits.
 pub fn number_in_file(text: &[u8]) -> Option<i32> {
     let text = text.trim_ascii_start();
     let (negative, digits) = match text.split_first() {

@@ -5,33 +5,31 @@ use std::net::IpAddr;
 use rustc_hash::FxHashMap;
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 
-/// What the kernel says of an interface.
+/// A network interface as the kernel reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// Its number, new each time it is created.
+    /// The interface index. A recreated interface gets a new one.
     pub index: IfIndex,
-    /// Its name, which may change.
+    /// The interface name, which can change.
     pub name: IfName,
-    /// `IFF_UP` and `IFF_RUNNING`.
+    /// Whether both `IFF_UP` and `IFF_RUNNING` are set.
     pub up: bool,
-    /// `IFF_LOOPBACK`.
     pub loopback: bool,
-    /// `IFF_MULTICAST`.
     pub multicast: bool,
-    /// `IFF_NOARP`: addresses on it are never announced.
+    /// Whether `IFF_NOARP` is set. Addresses on such an interface are never announced.
     pub noarp: bool,
-    /// Link-layer address, when it is an Ethernet one.
+    /// The link-layer address, if it is an Ethernet address.
     pub mac: Option<MacAddr>,
-    /// MTU in bytes.
     pub mtu: u32,
-    /// For a macvlan or ipvlan, what it lies over and how.
+    /// For a macvlan or ipvlan interface, its parent and mode.
+    //=> stacking
     pub over: Option<Over>,
-    /// The VRF that it is in.
+    /// The VRF device that the interface belongs to.
     pub vrf: Option<IfIndex>,
 }
 
 impl Link {
-    /// An interface for multicast that is up, with an MTU of 1500 and nothing special about it; no Ethernet address.
+    /// Returns a multicast-capable interface that is up, with an MTU of 1500 and no Ethernet address.
     pub fn plain(index: IfIndex, name: IfName) -> Self {
         Self {
             index,
@@ -48,17 +46,18 @@ impl Link {
     }
 }
 
-/// How an interface lies over another one.
+/// How a macvlan or ipvlan interface is attached to its parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Stacking
 pub struct Over {
-    /// The other one; `None` when that is in another network namespace.
+    /// The parent interface; `None` if it is in another network namespace.
     pub parent: Option<IfIndex>,
-    /// What the upper one is.
     pub kind: OverKind,
 }
 
-/// Interfaces that lie over others, as far as it matters here.
+/// The kinds of stacked interfaces that vrrpd distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> StackingKind
 pub enum OverKind {
     /// A macvlan in private mode.
     PrivateMacvlan,
@@ -70,18 +69,15 @@ pub enum OverKind {
     OtherIpvlan,
 }
 
-/// What the kernel says of an address on an interface.
+/// An address on an interface, as the kernel reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LinkAddress {
-    /// The interface.
     pub interface: IfIndex,
-    /// The local address.
     pub address: IpAddr,
-    /// Prefix length in bits.
     pub prefix_len: u8,
-    /// `IFA_F_SECONDARY`.
+    /// Whether `IFA_F_SECONDARY` is set.
     pub secondary: bool,
-    /// `IFA_F_TENTATIVE` or `IFA_F_DADFAILED`: cannot be a source yet.
+    /// Whether `IFA_F_TENTATIVE` or `IFA_F_DADFAILED` is set, so that the address cannot be used as a source.
     pub tentative: bool,
 }
 
@@ -93,114 +89,116 @@ pub struct Interfaces {
 }
 
 #[derive(Clone, Debug)]
+//=> Entry
 struct Known {
     link: Link,
-    /// In the order in which the kernel told of them.
+    /// The interface's addresses, in the order in which the kernel reported them.
     addresses: Vec<LinkAddress>,
 }
 
 impl Interfaces {
-    /// Takes note of an interface; answers the names that this concerns, an old one included.
+    /// Adds or updates an interface. Returns the affected names, which include the old name after a rename.
     pub fn insert(&mut self, link: Link) -> Vec<IfName> {
-        let mut concerned = vec![link.name.clone()];
+        let mut affected = vec![link.name.clone()];
         match self.links.get_mut(&link.index) {
-            Some(known) => {
-                if known.link.name != link.name {
+            Some(entry) => {
+                if entry.link.name != link.name {
                     // Another interface may have taken the old name already.
-                    if self.by_name.get(&known.link.name) == Some(&link.index) {
-                        self.by_name.remove(&known.link.name);
+                    if self.by_name.get(&entry.link.name) == Some(&link.index) {
+                        self.by_name.remove(&entry.link.name);
                     }
-                    concerned.push(known.link.name.clone());
+                    affected.push(entry.link.name.clone());
                 }
-                known.link = link.clone();
+                entry.link = link.clone();
             }
             None => {
                 self.links.insert(link.index, Known { link: link.clone(), addresses: Vec::new() });
             }
         }
         self.by_name.insert(link.name, link.index);
-        concerned
+        affected
     }
 
-    /// Forgets an interface; answers its name, if it was known.
+    /// Removes an interface and returns its name, if it was known.
     pub fn remove(&mut self, index: IfIndex) -> Option<IfName> {
-        let known = self.links.remove(&index)?;
+        let entry = self.links.remove(&index)?;
         // A new interface may have taken the name already.
-        if self.by_name.get(&known.link.name) == Some(&index) {
-            self.by_name.remove(&known.link.name);
+        if self.by_name.get(&entry.link.name) == Some(&index) {
+            self.by_name.remove(&entry.link.name);
         }
-        Some(known.link.name)
+        Some(entry.link.name)
     }
 
-    /// Takes note of an address; answers the name of its interface, if that is known.
+    /// Adds or updates an address. Returns the name of its interface, if that is known.
     pub fn insert_address(&mut self, address: LinkAddress) -> Option<IfName> {
-        let known = self.links.get_mut(&address.interface)?;
-        match known.addresses.iter_mut().find(|other| is_same(other, &address)) {
+        let entry = self.links.get_mut(&address.interface)?;
+        match entry.addresses.iter_mut().find(|other| is_same(other, &address)) {
             Some(other) => *other = address,
-            None => known.addresses.push(address),
+            None => entry.addresses.push(address),
         }
-        Some(known.link.name.clone())
+        Some(entry.link.name.clone())
     }
 
-    /// Forgets an address; answers the name of its interface, if that is known.
+    /// Removes an address. Returns the name of its interface, if that is known.
     pub fn remove_address(&mut self, address: &LinkAddress) -> Option<IfName> {
-        let known = self.links.get_mut(&address.interface)?;
-        known.addresses.retain(|other| !is_same(other, address));
-        Some(known.link.name.clone())
+        let entry = self.links.get_mut(&address.interface)?;
+        entry.addresses.retain(|other| !is_same(other, address));
+        Some(entry.link.name.clone())
     }
 
-    /// Forgets addresses that we are about to remove: the kernel's word of it will not be passed on.
+    /// Removes addresses that vrrpd is about to delete. The kernel's notifications about those are filtered
+    /// out.
     pub fn forget(&mut self, addresses: impl IntoIterator<Item = (IfIndex, IpAddr)>) {
         for (interface, address) in addresses {
-            if let Some(known) = self.links.get_mut(&interface) {
-                known.addresses.retain(|other| other.address != address);
+            if let Some(entry) = self.links.get_mut(&interface) {
+                entry.addresses.retain(|other| other.address != address);
             }
         }
     }
 
-    /// All interfaces in the order of their numbers.
+    /// Returns all interfaces, sorted by index.
     pub fn all(&self) -> Vec<&Link> {
-        let mut links: Vec<&Link> = self.links.values().map(|known| &known.link).collect();
+        let mut links: Vec<&Link> = self.links.values().map(|entry| &entry.link).collect();
         links.sort_unstable_by_key(|link| link.index);
         links
     }
 
-    /// The interface of that number, if it exists.
+    //=> by_index
     pub fn numbered(&self, index: IfIndex) -> Option<&Link> {
-        self.links.get(&index).map(|known| &known.link)
+        self.links.get(&index).map(|entry| &entry.link)
     }
 
-    /// The interface of that name, if it exists.
+    //=> by_name
     pub fn named(&self, name: &IfName) -> Option<&Link> {
-        self.by_name.get(name).and_then(|index| self.links.get(index)).map(|known| &known.link)
+        self.by_name.get(name).and_then(|index| self.links.get(index)).map(|entry| &entry.link)
     }
 
-    /// Whether the interface holds that address, whatever its prefix.
+    /// Whether the interface has `address`, with any prefix length.
     pub fn has_address(&self, index: IfIndex, address: IpAddr) -> bool {
-        let known = self.links.get(&index);
-        known.is_some_and(|known| known.addresses.iter().any(|other| other.address == address))
+        let entry = self.links.get(&index);
+        entry.is_some_and(|entry| entry.addresses.iter().any(|other| other.address == address))
     }
 
     /// Whether an interface of this host has that link-layer address.
     pub fn has_mac(&self, mac: MacAddr) -> bool {
-        self.links.values().any(|known| known.link.mac == Some(mac))
+        self.links.values().any(|entry| entry.link.mac == Some(mac))
     }
 
-    /// The link that holds `address`, if any does.
+    /// Returns an interface that has `address`, if any.
     pub fn holding(&self, address: IpAddr) -> Option<&Link> {
-        let holds = |known: &&Known| known.addresses.iter().any(|other| other.address == address);
-        self.links.values().find(holds).map(|known| &known.link)
+        let holds = |entry: &&Known| entry.addresses.iter().any(|other| other.address == address);
+        self.links.values().find(holds).map(|entry| &entry.link)
     }
 
-    /// The address that adverts leave from: the first usable one which is not `excluded`, for IPv6 a link-local one
-    /// (RFC 9568 §5.1.1.1, §5.1.2.1); IPv4 prefers one that is not secondary.
+    /// Selects the source address for adverts: the first usable one that is not `excluded`. IPv6 requires a
+    /// link-local address (RFC 9568 §5.1.1.1, §5.1.2.1), and IPv4 prefers a primary one.
     pub fn source(
         &self,
         index: IfIndex,
         family: Family,
         excluded: impl Fn(IpAddr) -> bool,
     ) -> Option<IpAddr> {
-        let known = self.links.get(&index)?;
+        let entry = self.links.get(&index)?;
         let usable = |address: &&LinkAddress| {
             !address.tentative
                 && !excluded(address.address)
@@ -209,14 +207,14 @@ impl Interfaces {
                     IpAddr::V6(address) => family == Family::V6 && address.is_unicast_link_local(),
                 }
         };
-        let mut candidates = known.addresses.iter().filter(usable);
+        let mut candidates = entry.addresses.iter().filter(usable);
         let first = candidates.next()?;
         let primary = std::iter::once(first).chain(candidates).find(|address| !address.secondary);
         Some(primary.unwrap_or(first).address)
     }
 }
 
-/// The kernel tells addresses apart by interface, address and prefix length.
+/// The kernel identifies an address by interface, address and prefix length.
 fn is_same(one: &LinkAddress, other: &LinkAddress) -> bool {
     (one.interface, one.address, one.prefix_len) == (other.interface, other.address, other.prefix_len)
 }
@@ -253,12 +251,13 @@ mod tests {
     fn a_renamed_interface_is_gone_under_its_old_name() {
         let mut interfaces = Interfaces::default();
         interfaces.insert(link(2, "eth0"));
-        let concerned = interfaces.insert(link(2, "lan0"));
-        assert_eq!(concerned.iter().map(IfName::as_str).collect::<Vec<_>>(), ["lan0", "eth0"]);
+        let affected = interfaces.insert(link(2, "lan0"));
+        assert_eq!(affected.iter().map(IfName::as_str).collect::<Vec<_>>(), ["lan0", "eth0"]);
         assert!(interfaces.named(&IfName::new("eth0").unwrap()).is_none());
     }
 
     #[test]
+    //=> a_late_rename_notification_does_not_hide_the_new_owner_of_the_name
     fn a_rename_told_late_does_not_hide_who_has_the_old_name_now() {
         let mut interfaces = Interfaces::default();
         interfaces.insert(link(2, "eth0"));

@@ -1,9 +1,5 @@
-//! Facts about this host that weigh on an election: interfaces, their addresses, check scripts, numbers in files,
+//! Tracked objects that affect an instance's priority or put it in FAULT: interfaces, scripts, files and
 //! processes.
-//!
-//! In: link and address facts from the kernel, outcomes of script runs, contents of files, counts of processes. Out: whether an instance may serve and with
-//! what priority; orders to run or kill a script.
-//! Never here: netlink, processes, the election itself.
 
 mod file;
 mod interface;

@@ -1,4 +1,4 @@
-//! Whether as many processes run as should (`vrrp_track_process`), and which processes count.
+//! Matches and counts the processes of a `vrrp_track_process` block.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,47 +7,47 @@ use tracing::info;
 use vrrpd_model::config::{ParameterMatch, TrackProcess};
 use vrrpd_model::units::Instant;
 
-/// Bytes of its name that the kernel keeps of a process.
+/// The maximum length of a process name (`comm`) in the kernel.
+//=> MAX_COMM_LEN
 const NAME: usize = 15;
 
-/// One `vrrp_track_process` with its count.
+/// The process count and quorum state of one `vrrp_track_process` block.
 #[derive(Clone, Debug)]
 pub struct Quorum {
     settings: Arc<TrackProcess>,
     processes: u32,
-    /// `None` until the processes have been counted for the first time.
+    /// Whether the quorum is met; `None` before the first count.
     met: Option<bool>,
-    /// When a change that began will count.
+    /// When a pending change of the quorum state takes effect.
     changes_at: Option<Instant>,
 }
 
 impl Quorum {
-    /// Processes that have not been counted.
     pub fn new(settings: Arc<TrackProcess>) -> Self {
         Self { settings, processes: 0, met: None, changes_at: None }
     }
 
-    /// Its part of the configuration.
     pub fn settings(&self) -> &Arc<TrackProcess> {
         &self.settings
     }
 
-    /// Whether as many run as should; not before they have been counted.
+    /// Whether the number of matching processes is within the quorum. False before the first count.
     pub fn is_met(&self) -> bool {
         self.met.unwrap_or(false)
     }
 
-    /// How many run.
+    /// Returns the number of matching processes.
     pub fn processes(&self) -> u32 {
         self.processes
     }
 
-    /// When to call [`Self::due`].
+    /// Returns when [`Self::handle_timeout`] is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.changes_at
     }
 
-    /// So many run now. Answers whether that changed anything. The first count counts at once.
+    /// Records the number of matching processes. Returns whether the quorum state changed. The first count
+    /// takes effect without a delay.
     pub fn count(&mut self, now: Instant, processes: u32) -> bool {
         self.processes = processes;
         let met = self.settings.is_met_by(processes);
@@ -67,7 +67,8 @@ impl Quorum {
         false
     }
 
-    /// The deadline has passed. Answers whether that changed anything.
+    /// Applies a pending change whose delay has elapsed. Returns whether the quorum state changed.
+    //=> handle_timeout
     pub fn due(&mut self, now: Instant) -> bool {
         match (self.changes_at, self.met) {
             (Some(at), Some(met)) if at <= now => self.change(!met),
@@ -87,38 +88,41 @@ impl Quorum {
     }
 }
 
-/// Whether a process with this name and command line is one of those that `settings` asks for.
+/// Whether a process with this name and command line matches `settings`.
 ///
-/// By default the kernel's name of it counts, which is at most 15 bytes long; a path, parameters or `full_command` ask
-/// for the command line, each word ended by a zero byte.
+/// By default the kernel's 15-byte process name is compared. With a path, parameters or `full_command`, the
+/// NUL-separated command line is.
+//=> matches_process
 pub fn is_process(settings: &TrackProcess, name: &[u8], command_line: &[u8]) -> bool {
     let wanted = settings.process.as_bytes();
     if !looks_at_command_line(settings) {
         return name == &wanted[..wanted.len().min(NAME)];
     }
     let line = command_line.strip_suffix(b"\0").unwrap_or(command_line);
-    let mut words = line.split(|byte| *byte == 0);
-    words.next() == Some(wanted) && fits(settings, words)
+    let mut arguments = line.split(|byte| *byte == 0);
+    arguments.next() == Some(wanted) && fits(settings, arguments)
 }
 
-/// Whether the command line has to be read at all.
+/// Whether matching needs the process's command line rather than only its name.
+//=> needs_command_line
 pub fn looks_at_command_line(settings: &TrackProcess) -> bool {
     settings.full_command || settings.process.contains('/')
 }
 
-fn fits<'a>(settings: &TrackProcess, mut words: impl Iterator<Item = &'a [u8]>) -> bool {
+//=> matches_arguments
+fn fits<'a>(settings: &TrackProcess, mut arguments: impl Iterator<Item = &'a [u8]>) -> bool {
     let Some(how) = settings.parameter_match else { return true };
     let Some((last, first)) = settings.parameters.split_last() else {
-        return how != ParameterMatch::Exact || words.next().is_none();
+        return how != ParameterMatch::Exact || arguments.next().is_none();
     };
-    let all_first = first.iter().all(|parameter| words.next() == Some(parameter.as_bytes()));
-    let last_fits = |word: &[u8]| match how {
-        ParameterMatch::Exact | ParameterMatch::Partial => word == last.as_bytes(),
-        ParameterMatch::Initial => word.starts_with(last.as_bytes()),
+    let all_first = first.iter().all(|parameter| arguments.next() == Some(parameter.as_bytes()));
+    let last_fits = |argument: &[u8]| match how {
+        ParameterMatch::Exact | ParameterMatch::Partial => argument == last.as_bytes(),
+        ParameterMatch::Initial => argument.starts_with(last.as_bytes()),
     };
     all_first
-        && words.next().is_some_and(last_fits)
-        && (how != ParameterMatch::Exact || words.next().is_none())
+        && arguments.next().is_some_and(last_fits)
+        && (how != ParameterMatch::Exact || arguments.next().is_none())
 }
 
 #[cfg(test)]
@@ -128,9 +132,9 @@ mod tests {
     use super::*;
 
     fn process(line: &str, how: Option<ParameterMatch>, full_command: bool) -> TrackProcess {
-        let mut words = line.split(' ').map(str::to_owned);
-        let process = words.next().unwrap();
-        let parameters: Vec<String> = words.collect();
+        let mut arguments = line.split(' ').map(str::to_owned);
+        let process = arguments.next().unwrap();
+        let parameters: Vec<String> = arguments.collect();
         let parameter_match = how.or((!parameters.is_empty()).then_some(ParameterMatch::Exact));
         TrackProcess {
             name: "p".into(),
@@ -148,6 +152,7 @@ mod tests {
     }
 
     #[test]
+    //=> processes_are_matched_by_name_path_or_command_line
     fn a_name_a_path_or_a_command_line_says_which_processes_count() {
         use ParameterMatch::{Exact, Initial, Partial};
         let nginx: (&[u8], &[u8]) = (b"nginx", b"/usr/sbin/nginx\0-g\0daemon off;\0");
@@ -184,6 +189,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_quorum_change_takes_effect_after_its_delay_unless_reverted
     fn a_change_counts_after_its_delay_and_one_that_is_taken_back_never_does() {
         let settings = TrackProcess {
             quorum: 2,

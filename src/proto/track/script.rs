@@ -1,4 +1,4 @@
-//! When a check runs, and what its runs say together (`vrrp_script`).
+//! Schedules the runs of a `vrrp_script` and combines their results into its state.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,17 +8,19 @@ use tracing::{info, warn};
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::Instant;
 
-/// From SIGTERM to SIGKILL, and to the next SIGKILL.
+/// Time from `SIGTERM` to `SIGKILL` for a track script, and from the first `SIGKILL` to the second.
 const GRACE: Duration = Duration::from_secs(2);
-/// Between later SIGKILLs: a process stuck in the kernel may need many.
+/// Time between further `SIGKILL`s for a track script that is stuck in the kernel.
+//=> KILL_REPEAT_INTERVAL
 const INSIST: Duration = Duration::from_secs(10);
-/// Whoever notices so much too late that the time of a run is over did not run itself: the end of the run may wait to be
-/// heard.
+/// If a script timeout is noticed this late, this process was stalled, and the script's exit may be waiting
+/// to be read.
+//=> STALL_THRESHOLD
 const STALLED: Duration = Duration::from_millis(50);
 /// Maximum delay before a run that could not be started for lack of resources is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How one run of a check ended.
+/// How one run of a script ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The command exited with this status; 0 is success.
@@ -27,7 +29,8 @@ pub enum Outcome {
     Killed(i32),
     /// The command could not be started.
     NotStarted,
-    /// The command may not be run by its user, or is not there: decided with the configuration, and told then.
+    /// The command is missing, or its user may not execute it. This is detected and logged when the
+    /// configuration is read.
     Refused,
 }
 
@@ -42,67 +45,73 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// An order concerning one check.
+/// What a track script's scheduler requires its caller to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptAction {
-    /// Start a run; it answers with an [`Outcome`].
+    /// Start the script, and report its [`Outcome`].
     Run {
-        /// None has ended before: what it says when it fails is worth a line in the log.
+        /// No run has finished yet, so the script's error output is logged if it fails.
         first: bool,
     },
-    /// Send a signal to the process group of the run that is under way.
+    /// Send a signal to the process group of the running script.
     Kill(Signal),
 }
 
-/// The signals that a run can be sent.
+/// A signal for a track script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
-    /// `SIGTERM`.
     Term,
-    /// `SIGKILL`.
     Kill,
 }
 
-/// What the runs of a check say together.
+/// The state of a track script, which combines the results of its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> ScriptState
 pub enum Verdict {
-    /// No run has ended yet.
+    /// No run has finished yet.
     Unknown,
-    /// It succeeds.
+    /// The script is succeeding.
     Up,
-    /// It fails.
+    /// The script is failing.
     Down,
-    /// It has not succeeded yet, and counts from its first success on: keepalived would leave it out.
+    /// The script is ignored until its first success, because keepalived would not run it at all.
     Unproven,
 }
 
-/// One `vrrp_script` with its history.
+/// The schedule and state of one `vrrp_script`.
 #[derive(Clone, Debug)]
+//=> TrackedScript
 pub struct Check {
     settings: Arc<VrrpScript>,
     next_run: Instant,
     run: Option<Run>,
+    //=> state
     verdict: Verdict,
-    /// Results in a row that contradict the verdict.
+    /// The number of consecutive results that contradict the current state.
+    //=> contrary_results
     against: u32,
-    /// The last exit status; before the first run it was well.
+    /// The last exit status; 0 before the first run.
+    //=> last_status
     returned: i32,
+    //=> has_result
     judged: bool,
 }
 
-/// The run that is under way.
+/// A running track script.
 #[derive(Clone, Copy, Debug)]
 struct Run {
-    /// When to send the next signal.
+    /// When to send the next signal to the script.
     kill_at: Instant,
-    /// Signals sent so far; with the first one the run has failed.
+    /// The number of signals sent so far. The run counts as failed from the first one.
     kills: u32,
-    /// It got time because we were late: once, else a host that is always late would never end it.
+    /// The timeout has been extended because this process was stalled. That happens only once, so an
+    /// overloaded host still kills the script.
+    //=> is_extended
     excused: bool,
 }
 
 impl Check {
-    /// A check whose first run is due at `now`.
+    /// Creates a tracked script whose first run is due at `now`.
     pub fn new(settings: Arc<VrrpScript>, now: Instant) -> Self {
         let verdict = match (settings.unproven, settings.init_fail) {
             (true, _) => Verdict::Unproven,
@@ -112,49 +121,54 @@ impl Check {
         Self { settings, next_run: now, run: None, verdict, against: 0, returned: 0, judged: false }
     }
 
-    /// Its part of the configuration.
     pub fn settings(&self) -> &Arc<VrrpScript> {
         &self.settings
     }
 
-    /// What its runs say so far; before the first one `init_fail` says down.
+    /// Returns the script's state. With `init_fail` it is down before the first result.
+    //=> state
     pub fn verdict(&self) -> Verdict {
         self.verdict
     }
 
-    /// Results in a row that contradict [`Self::verdict`].
+    /// Returns the number of consecutive results that contradict [`Self::state`].
+    //=> contrary_results
     pub fn against(&self) -> u32 {
         self.against
     }
 
-    /// Whether a run has ended.
+    /// Whether any run of the script has finished.
+    //=> has_result
     pub fn is_judged(&self) -> bool {
         self.judged
     }
 
-    /// How often the run that is under way has been told to end; `None` when there is none.
+    /// Returns the number of signals sent to the running script, or `None` if it is not running.
     pub fn kills(&self) -> Option<u32> {
         self.run.map(|run| run.kills)
     }
 
-    /// Whether no run has begun yet.
+    /// Whether the script has never been started.
     pub fn is_new(&self) -> bool {
         !self.judged && self.run.is_none()
     }
 
-    /// What a predecessor process had seen, until the first result. Of one that did not count nothing was seen.
+    /// Adopts the state that a previous VRRP process had, until the first result. A script that is being
+    /// ignored stays ignored.
     pub fn assume(&mut self, verdict: Verdict) {
         if !self.judged && self.verdict != Verdict::Unproven {
             self.verdict = verdict;
         }
     }
 
-    /// When to call [`Self::due`].
+    /// Returns when [`Self::handle_timeout`] is due.
     pub fn deadline(&self) -> Instant {
         self.run.map_or(self.next_run, |run| run.kill_at.min(self.next_run))
     }
 
-    /// The deadline has passed. Answers whether the verdict changed.
+    /// Kills a run that has timed out and starts the next one if it is due. Returns whether the script's
+    /// state changed.
+    //=> handle_timeout
     pub fn due(&mut self, now: Instant, out: &mut Vec<ScriptAction>) -> bool {
         let changed = self.kill_if_late(now, out);
         if self.next_run <= now {
@@ -163,12 +177,13 @@ impl Check {
         changed
     }
 
-    /// The next run, of which none has ended yet, begins after this part of the interval.
+    /// Schedules the next run after the fraction `part` of the interval, so that scripts do not all run at
+    /// once.
     pub fn spread(&mut self, now: Instant, part: f64) {
         self.next_run = now + self.settings.interval.mul_f64(part.clamp(0.0, 1.0));
     }
 
-    /// The run that was ordered has begun: on a busy host that takes its time.
+    /// Restarts the timeout when the script's process has started, which can take a while on a busy host.
     pub fn started(&mut self, now: Instant) {
         let time = self.settings.timeout.unwrap_or(self.settings.interval);
         if let Some(run) = self.run.as_mut().filter(|run| run.kills == 0) {
@@ -176,10 +191,11 @@ impl Check {
         }
     }
 
-    /// A run ended. Answers whether the verdict changed.
+    /// Processes the exit of a run. Returns whether the script's state changed.
+    //=> handle_exit
     pub fn ended(&mut self, outcome: Outcome) -> bool {
         match self.run.take() {
-            // Its failure has been counted when its time was over.
+            // The failure was counted when the run timed out.
             Some(run) if run.kills > 0 => false,
             Some(_) => self.result(outcome),
             None => false,
@@ -192,7 +208,7 @@ impl Check {
         self.next_run = self.next_run.min(now + RETRY_INTERVAL);
     }
 
-    /// The check is no longer wanted.
+    /// Terminates the running script, because it is no longer configured.
     pub fn end(&mut self, out: &mut Vec<ScriptAction>) {
         if self.run.is_some() {
             out.push(ScriptAction::Kill(Signal::Term));
@@ -239,25 +255,30 @@ impl Check {
         self.judge(outcome == Outcome::Exited(0), &outcome.to_string())
     }
 
-    /// Serves as keepalived does, which leaves such a check out. One that has failed before it was refused stays failed.
+    /// Ignores a script that cannot be executed, as keepalived does. A script that was already failing stays
+    /// failed.
+    //=> ignore
     fn leave_out(&mut self) -> bool {
         let failed = std::mem::replace(&mut self.judged, true) && self.verdict == Verdict::Down;
         if failed || self.verdict == Verdict::Unproven {
             return false;
         }
         warn!("VRRP_Script({}) cannot run and does not count", self.settings.name);
-        (self.verdict, self.against) = (Verdict::Unproven, 0);
+        self.verdict = Verdict::Unproven;
+        self.against = 0;
         true
     }
 
-    /// The first result decides alone; later ones must come `rise` or `fall` times in a row to change anything.
-    fn judge(&mut self, success: bool, why: &str) -> bool {
+    /// Applies a result. The first one sets the state at once; later changes need `rise` or `fall`
+    /// consecutive results.
+    //=> record_result
+    fn judge(&mut self, success: bool, reason: &str) -> bool {
         let first = !std::mem::replace(&mut self.judged, true);
         let (held, needed) = match self.verdict {
             Verdict::Unproven if !success => {
                 if first {
                     let name = &self.settings.name;
-                    warn!("VRRP_Script({name}) failed ({why}), and does not count until it succeeds");
+                    warn!("VRRP_Script({name}) failed ({reason}), and does not count until it succeeds");
                 }
                 return false;
             }
@@ -278,7 +299,7 @@ impl Check {
         if success {
             info!("VRRP_Script({}) succeeded", self.settings.name);
         } else {
-            warn!("VRRP_Script({}) failed ({why})", self.settings.name);
+            warn!("VRRP_Script({}) failed ({reason})", self.settings.name);
         }
         true
     }
@@ -328,6 +349,7 @@ mod tests {
     const BAD: Outcome = Outcome::Exited(1);
 
     #[test]
+    //=> the_first_result_sets_the_state_and_later_changes_need_rise_or_fall
     fn the_first_result_decides_alone_later_ones_need_company() {
         let mut check = check(script(3, 2));
         let results = [OK, BAD, OK, BAD, BAD, OK, OK, BAD, OK, OK, OK];
@@ -346,6 +368,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_inherited_state_lasts_until_the_first_result
     fn what_a_predecessor_saw_stands_until_the_first_result() {
         for init_fail in [false, true] {
             let mut check = check(VrrpScript { init_fail, ..script(3, 3) });
@@ -378,6 +401,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_timed_out_run_fails_and_gets_sigterm_then_sigkill
     fn a_run_over_its_time_has_failed_and_is_killed_ever_harder() {
         let mut check = check(script(1, 1));
         let mut trace = Vec::new();
@@ -401,6 +425,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_unproven_script_is_ignored_until_it_succeeds
     fn one_that_has_never_succeeded_does_not_count_until_it_does() {
         for init_fail in [false, true] {
             let mut check = check(VrrpScript { unproven: true, init_fail, ..script(3, 2) });
@@ -412,6 +437,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_script_that_cannot_run_is_ignored_unless_it_was_failing
     fn one_that_may_not_run_does_not_count_unless_it_had_failed() {
         for init_fail in [false, true] {
             let mut refused = check(VrrpScript { init_fail, ..script(1, 1) });
@@ -431,6 +457,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_local_stall_is_not_mistaken_for_a_script_timeout
     fn a_run_whose_end_could_not_be_heard_in_time_is_not_taken_for_one_that_hangs() {
         let mut out = Vec::new();
         let mut slept = check(script(1, 1));
@@ -449,6 +476,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_result_without_a_run_is_ignored
     fn a_result_that_nobody_asked_for_counts_nothing() {
         let mut check = check(script(1, 1));
         assert!(!check.ended(BAD));

@@ -1,5 +1,5 @@
-//! The files by which a store and this node know each other. Often only root can read them, so that is done before this
-//! process gives up its privileges; when they have changed another process reads them.
+//! The TLS files and the password file for etcd. Often only root can read them, so they are read before the
+//! process drops its privileges. When they change, the process exits and a new one reads them.
 
 use std::fs::{File, Metadata, OpenOptions, read};
 use std::io;
@@ -12,18 +12,24 @@ use vrrpd_model::config::{StoreAccess, StoreUser};
 use vrrpd_model::units::Instant;
 use vrrpd_sys::checker::Verified;
 
-/// Who replaces a certificate and its key does so one after the other.
+/// Delay between a file change and rereading, because a certificate and its key are replaced one after the
+/// other.
+//=> SETTLE_TIME
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Who is refused for so long reads the files again: a folder above them may be another one now, which cannot be watched.
+/// The files are reread after etcd has rejected them for this long. A parent directory may have been
+/// replaced, which cannot be detected.
+//=> MAX_REJECTION_TIME
 const REFUSED: Duration = Duration::from_secs(10);
-/// For the same reason nothing that was read is used for longer: before a certificate ends there is a new one.
+/// The files are reread at this age in any case, so that a renewed certificate is in use before the old one
+/// expires.
+//=> MAX_AGE
 const AGE: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// What was read, and how the files were then.
+/// The credentials for etcd, as read from their files.
 pub(super) struct Secrets {
-    /// For `https`.
+    /// The TLS context for `https` endpoints.
     pub(super) tls: Option<Verified>,
-    /// For an etcd with authentication.
+    /// The login for an etcd with authentication.
     pub(super) credentials: Option<Credentials>,
 }
 
@@ -43,14 +49,15 @@ pub(super) enum PasswordError {
     NotText { path: String },
 }
 
-/// Files that are watched without the right to read them.
+/// Detects changes to the credential files without needing permission to read them.
+//=> FileWatch
 pub(super) struct Watched {
-    /// Each file, and the link that leads to it.
+    /// An `O_PATH` descriptor and a change stamp for each file, and for the symlink that leads to it.
     seen: Vec<(File, [i64; 3])>,
     changed: Option<Instant>,
-    /// When they were read, if there are any.
+    /// When the files were read; `None` if there are none.
     read: Option<Instant>,
-    /// Since when no server has taken what was read.
+    /// Since when etcd has been rejecting the credentials.
     refused: Option<Instant>,
 }
 
@@ -72,12 +79,12 @@ impl Secrets {
 }
 
 impl Watched {
-    /// To be called before they are read.
+    /// Starts watching the files. Call it before reading them, so that no change is missed.
     pub(super) fn new(access: &StoreAccess, now: Instant) -> Self {
         let StoreAccess { tls, user, .. } = access;
         let password = user.as_ref().map(|user| &user.password_file);
         let paths = [&tls.ca, &tls.certificate, &tls.key].into_iter().flatten().chain(password);
-        let look = |path: &String| {
+        let open = |path: &String| {
             [libc::O_PATH, libc::O_PATH | libc::O_NOFOLLOW].map(|flags| {
                 let file = OpenOptions::new().read(true).custom_flags(flags).open(path).ok()?;
                 let stamp = stamp(&file.metadata().ok()?);
@@ -85,29 +92,31 @@ impl Watched {
             })
         };
         let read = (access.is_encrypted || user.is_some()).then_some(now);
-        Self { seen: paths.flat_map(look).flatten().collect(), changed: None, read, refused: None }
+        Self { seen: paths.flat_map(open).flatten().collect(), changed: None, read, refused: None }
     }
 
-    /// Whether another process is to read them.
-    pub(super) fn are_old(&mut self, now: Instant, is_of_use: bool, is_refused: bool) -> bool {
+    /// Whether a new process should read the files again.
+    //=> needs_reread
+    pub(super) fn are_old(&mut self, now: Instant, queries_succeed: bool, is_refused: bool) -> bool {
         self.refused = self.refused.or(Some(now)).filter(|_| is_refused);
         let is_over = |since: Option<Instant>, time| since.is_some_and(|since| now.since(since) >= time);
-        self.have_changed(now, is_of_use) || is_over(self.refused, REFUSED) || is_over(self.read, AGE)
+        self.have_changed(now, queries_succeed) || is_over(self.refused, REFUSED) || is_over(self.read, AGE)
     }
 
-    /// That counts at once if what was read is of no use. A file that was replaced has a name less.
-    fn have_changed(&mut self, now: Instant, is_of_use: bool) -> bool {
+    /// Whether a file has changed and settled. If queries are failing, a change takes effect at once.
+    fn have_changed(&mut self, now: Instant, queries_succeed: bool) -> bool {
         let is_new = |(file, before): &(File, [i64; 3])| {
             file.metadata().is_ok_and(|metadata| stamp(&metadata) != *before)
         };
         if self.changed.is_none() && self.seen.iter().any(is_new) {
             self.changed = Some(now);
         }
-        self.changed.is_some_and(|since| !is_of_use || now.since(since) >= PATIENCE)
+        self.changed.is_some_and(|since| !queries_succeed || now.since(since) >= PATIENCE)
     }
 }
 
-/// Whatever is done to a file or to its names changes this; that it is read does not.
+/// Returns the ctime and link count, which change when a file is modified, renamed or replaced, but not when
+/// it is read.
 fn stamp(metadata: &Metadata) -> [i64; 3] {
     [metadata.ctime(), metadata.ctime_nsec(), metadata.nlink().cast_signed()]
 }

@@ -1,4 +1,4 @@
-//! A call of a fence agent with its deadline.
+//! One invocation of a fence agent, with its timeout.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::track::Outcome;
 /// Delay before a call that could not be started for lack of resources is repeated.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// One that is under way.
+/// A running invocation of a fence agent.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     id: CallId,
@@ -21,16 +21,19 @@ pub(super) struct Call {
     timeout: CallTimeout,
 }
 
-/// What an agent said.
+/// The result of a fence agent invocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> CallResult
 pub(super) enum Answer {
-    /// It is done; of a status: the node is on.
+    /// The action succeeded. For `status` this means that the node is powered on.
+    //=> Succeeded
     Done,
-    /// Of a status: the node is off.
+    /// `status` reported that the node is powered off.
     Off,
-    /// It failed, or cannot be believed.
+    /// The agent failed or could not be run.
     Failed,
-    /// It did not end in time.
+    /// The agent timed out or was cancelled.
+    //=> TimedOut
     Late,
 }
 
@@ -47,7 +50,8 @@ impl Call {
         Self { id, task, timeout: CallTimeout::new(until) }
     }
 
-    /// When something is to be done about it.
+    /// Returns when the invocation must be terminated, killed or abandoned next.
+    //=> deadline
     pub(super) fn until(&self) -> Instant {
         self.timeout.until()
     }
@@ -56,26 +60,29 @@ impl Call {
         self.id == id
     }
 
-    /// It is of no use any more, or late.
+    /// Terminates the agent because its result is no longer needed.
+    //=> cancel
     pub(super) fn end(&mut self, now: Instant, out: &mut Vec<Order>) {
         if !self.timeout.has_ended() {
             self.timeout.end(now, How::Politely, |how| out.push(Order::End(self.id, how)));
         }
     }
 
-    /// Nobody will look after it any more.
+    /// Kills the agent without waiting for its exit.
     pub(super) fn kill(&self, out: &mut Vec<Order>) {
         out.push(Order::End(self.id, How::ByForce));
     }
 
-    /// Looks at the deadline; whether nobody waits for it any more.
+    /// Enforces the timeout. Returns true once the invocation is abandoned.
+    //=> enforce_timeout
     pub(super) fn is_given_up(&mut self, now: Instant, out: &mut Vec<Order>) -> bool {
         self.timeout.is_over(now, |how| {
             out.push(if how == How::Politely { Order::Late(self.id) } else { Order::End(self.id, how) });
         })
     }
 
-    /// The agent has ended so.
+    /// Interprets the agent's exit status.
+    //=> result
     pub(super) fn answer(&self, outcome: Outcome) -> Answer {
         match outcome {
             _ if self.timeout.has_ended() => Answer::Late,

@@ -1,4 +1,4 @@
-//! The nodes of one takeover: what the store says of them, who is to be switched off, and whether services may start here.
+//! Decides for one takeover which nodes must be fenced, and whether services may start on this node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,95 +9,119 @@ use vrrpd_model::config::Fences;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 
+use super::attempt::{Ending, Shot};
 use super::call::Call;
-use super::own::Own;
-use super::shot::{Ending, Shot};
+use super::self_check::Own;
 use super::{Order, Remark, Task};
 use crate::takeover::lease::{Answer, Finding, LeaseId, Mark, Question, QuestionId, Timeouts};
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
-/// How long another node may try that could do what this one cannot.
+/// How long a node that failed to fence leaves the lease to others, which may succeed.
+//=> BACKOFF
 const REST: Duration = Duration::from_secs(10);
-/// From an answer that does not help to the next question.
+/// Delay before a failed query for fencing records is repeated while a takeover or startup is waiting for it.
+//=> RETRY_INTERVAL
 const AGAIN: Duration = Duration::from_millis(100);
-/// The same when nobody waits for it.
+/// Delay before a query for fencing records is repeated when it is not urgent.
+//=> SLOW_RETRY_INTERVAL
 const SELDOM: Duration = Duration::from_secs(1);
 /// Time after which a query to etcd counts as failed, at the default TTL.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
-/// How long an operator waits to hear that the store knows.
+/// How long `vrrpd fenced` waits for etcd to delete the fencing record.
+//=> CONFIRMATION_TIMEOUT
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// How this node is.
+/// The state of this node's lease and services, as input to fencing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+//=> NodeState
 pub struct Situation {
-    /// The lease by which it may serve.
+    /// The lease that this node holds, if any.
     pub lease: Option<LeaseId>,
-    /// The store may know of another one that was to be ours.
+    /// etcd may know a lease of this node that is unconfirmed or being released.
+    //=> has_unconfirmed_lease
     pub is_returning: bool,
-    /// No service runs here or may.
+    /// No service of the takeover can be running on this node.
     pub is_clean: bool,
 }
 
-/// What came of an operator's word that a node is off.
+/// The result of an operator's confirmation (`vrrpd fenced`) that a node is powered off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ConfirmationResult
 pub enum Confirmed {
-    /// Nobody waits for it any more.
+    /// The node's fencing record has been deleted.
     Done,
-    /// Nobody did.
+    /// The node had no fencing record.
     Unmarked,
-    /// There is no such node; this one may have been meant.
+    /// No `fence` block has that name. Holds the most similar name, if any.
     Unknown(Option<String>),
-    /// It has the lease at this moment, or had it until a moment ago.
+    /// The node holds the lease, or held it until a moment ago.
     Serves,
-    /// It is this node.
+    /// The named node is this node.
     Itself,
-    /// The store does not answer.
+    /// etcd did not respond in time.
     Silence,
 }
 
-/// That word, on its way to the store.
+/// An operator's confirmation that a node is powered off, while its fencing record is being deleted.
 #[derive(Clone, Debug)]
 struct Confirmation {
     number: u32,
     node: String,
-    /// The store is being asked to delete its mark.
+    /// A query that deletes the node's fencing record is in flight.
+    //=> is_in_flight
     is_asked: bool,
-    /// It was asked before, and may have done so.
+    /// A deletion has been sent at least once and may have taken effect.
+    //=> was_sent
     was_asked: bool,
+    //=> deadline
     until: Instant,
 }
 
-/// The `fence` blocks of a takeover at work.
+/// The fencing state of one takeover.
 #[derive(Clone, Debug)]
 pub struct Fencing {
-    /// For people.
+    /// Takeover name, used in log messages.
     takeover: String,
     settings: Arc<Fences>,
+    //=> self_check
     own: Own,
+    //=> node_state
     situation: Situation,
-    /// What the store said last; it is asked when nobody knows.
+    /// The fencing records from the latest etcd response; `None` if they must be read again.
+    //=> records
     marks: Option<Vec<Mark>>,
-    /// It has said so before. Until then a mark of ours may be there, for which others would switch us off.
+    /// etcd has returned the fencing records at least once. Until then this node may have a stale record, for
+    /// which others would fence it.
+    //=> has_read_records
     has_heard: bool,
+    //=> in_flight
     asked: Option<(QuestionId, Question, Instant)>,
+    //=> next_query_at
     ask_at: Instant,
-    /// By this lease services may start.
+    /// The lease under which no other node was found to be running services.
     cleared: Option<LeaseId>,
+    //=> attempt
     shot: Option<Shot>,
-    /// A call that nobody waits for any more.
+    /// An agent that is still running although its result is no longer needed.
+    //=> abandoned
     unwanted: Option<Call>,
-    /// These marks are of nodes that were switched off since.
+    /// The lease IDs in the fencing records of nodes that have been fenced.
+    //=> fenced
     off: Vec<LeaseId>,
-    /// Another node may try.
+    /// Until when this node leaves the lease to others, after it failed to fence.
+    //=> backoff_until
     rests_until: Option<Instant>,
-    /// This one could not do it.
+    /// This node has failed to fence the node that blocks its services.
     has_failed: bool,
-    /// The node gives up what it has not begun yet.
+    /// The node must abandon the takeover that it has not started yet.
     resigns: bool,
-    /// Whose services may still run, and the lease that his mark came with: by another one it is another failure.
+    /// The node that may still run services, with the lease ID in its fencing record. A different ID means a
+    /// new failure of that node.
+    //=> blocker
     obstacle: Option<(LeaseId, Remark)>,
-    /// The store does not say that.
+    /// The etcd error that prevents reading the fencing records.
+    //=> outage
     silence: Option<Remark>,
     query_timeout: Duration,
     confirmations: Vec<Confirmation>,
@@ -105,7 +129,7 @@ pub struct Fencing {
 }
 
 impl Fencing {
-    /// Nothing is known yet.
+    /// Creates the fencing state before any fencing record has been read.
     pub fn new(takeover: &str, settings: Arc<Fences>) -> Self {
         Self {
             takeover: takeover.to_owned(),
@@ -136,7 +160,7 @@ impl Fencing {
         self.query_timeout = QUERY_TIMEOUT + Timeouts::for_ttl(ttl).extension();
     }
 
-    /// Goes on with other settings. A try that is under way ends by those it began with.
+    /// Applies a reload. An attempt in progress finishes with its old settings.
     pub fn reconfigure(&mut self, settings: &Arc<Fences>) {
         if self.settings != *settings {
             self.own.look_again();
@@ -144,50 +168,55 @@ impl Fencing {
         }
     }
 
-    /// A process that has died served by this lease, so it had looked.
+    /// Records that a previous VRRP process ran services under `lease`, so no fencing is needed for it.
     pub fn resume(&mut self, lease: LeaseId) {
         self.cleared = Some(lease);
     }
 
-    /// The name of this node, under which it has its mark.
+    /// Returns the name in this node's fencing record.
     pub fn node(&self) -> &str {
         &self.settings.own
     }
 
-    /// Whether nothing that another node may still run keeps services from starting here.
+    /// Whether services may start here, because no other node can still be running them.
     pub fn is_clear(&self) -> bool {
         self.cleared.is_some() && self.cleared == self.situation.lease
     }
 
-    /// Whether another node is to have the lease, which may be able to do what this one cannot.
+    /// Whether this node leaves the lease to others for a while, after it failed to fence.
+    //=> is_backing_off
     pub fn rests(&self) -> bool {
         self.rests_until.is_some()
     }
 
-    /// Whether the node has to give up what it has not begun yet; answers so once.
+    /// Returns true once after fencing has failed: the node must abandon the takeover that it has not started
+    /// yet.
     pub fn take_resignation(&mut self) -> bool {
         std::mem::take(&mut self.resigns)
     }
 
-    /// Whether a node cannot be switched off for which services here wait, or this one could not be.
+    /// Whether fencing has failed while services wait for it, or this node's own fence device fails its
+    /// check.
     pub fn is_stuck(&self) -> bool {
         let waits = self.situation.lease.is_some() || self.rests();
         self.trouble().is_some() || (self.has_failed && waits)
     }
 
-    /// Which node keeps services from starting here, or that nobody says which.
+    /// Returns the unfenced node or the etcd error that keeps services from starting here.
+    //=> blocker
     pub fn obstacle(&self) -> Option<&Remark> {
         let waits = self.situation.lease.is_some() || self.rests();
         let obstacle = self.obstacle.as_ref().map(|(_, remark)| remark);
         self.silence.as_ref().or(obstacle).filter(|_| waits && !self.is_clear())
     }
 
-    /// Why others may not be able to switch this node off.
+    /// Returns why other nodes may be unable to fence this node.
+    //=> self_check_problem
     pub fn trouble(&self) -> Option<&Remark> {
         self.own.trouble()
     }
 
-    /// An operator says that this node is off.
+    /// Starts processing operator command `number`, which confirms that `node` is powered off.
     pub fn confirm(&mut self, now: Instant, number: u32, node: &str) {
         if node == self.settings.own {
             return self.confirmed.push((number, node.to_owned(), Confirmed::Itself));
@@ -195,27 +224,27 @@ impl Fencing {
         let until = now + PATIENCE;
         let (node, is_asked, was_asked) = (node.to_owned(), false, false);
         self.confirmations.push(Confirmation { number, node, is_asked, was_asked, until });
-        // What the store says from now on counts.
+        // Only records that are read after the command are relevant.
         (self.marks, self.asked, self.ask_at) = (None, None, now);
     }
 
-    /// The numbers of such words that the store has yet to hear.
+    /// Returns the numbers of the `vrrpd fenced` commands that are waiting for etcd.
     pub fn unconfirmed(&self) -> impl Iterator<Item = u32> {
         self.confirmations.iter().map(|one| one.number)
     }
 
-    /// The numbers of those of which it is known what came of them.
+    /// Returns the numbers of the `vrrpd fenced` commands that have a result.
     pub fn confirmed(&self) -> impl Iterator<Item = u32> {
         self.confirmed.iter().map(|(number, ..)| *number)
     }
 
-    /// What came of the one with this number, for each node.
+    /// Removes and returns the result of command `number` for each node that it named.
     pub fn take_confirmed(&mut self, number: u32) -> Vec<(String, Confirmed)> {
         let theirs = self.confirmed.extract_if(.., |(known, ..)| *known == number);
         theirs.map(|(_, node, outcome)| (node, outcome)).collect()
     }
 
-    /// When to call [`Self::go_on`] again.
+    /// Returns when [`Self::poll`] is due.
     pub fn deadline(&self) -> Option<Instant> {
         let question = match self.asked {
             Some((.., since)) => Some(since + self.query_timeout),
@@ -228,40 +257,48 @@ impl Fencing {
         [question, shot, own, unwanted, self.rests_until].into_iter().flatten().chain(confirmations).min()
     }
 
-    /// The store has answered; whether it was asked here. [`Self::go_on`] is to follow.
+    /// Processes a reply from etcd, and returns whether it was for a fencing query. The caller must call
+    /// [`Self::poll`] afterwards.
+    //=> handle_reply
     pub fn hear(&mut self, now: Instant, answer: &Answer) -> bool {
         let Some((_, question, _)) = self.asked.take_if(|(id, ..)| *id == answer.to) else { return false };
         match &answer.finding {
             Finding::Marked(marks) => {
                 (self.marks, self.silence, self.has_heard) = (Some(marks.clone()), None, true);
                 self.off.retain(|lease| marks.iter().any(|mark| mark.lease == *lease));
-                // Nobody can say that a node is off whose lease has not ended: that takes its time.
+                // A record cannot be deleted until its node's lease has expired, so deletions are retried.
                 self.confirmations.iter_mut().for_each(|one| one.is_asked = false);
-                // What has not helped does not help at once.
+                // Repeating a query that changed nothing would not help yet.
                 self.ask_at = if self.wanted() == Some(question) { now + SELDOM } else { now };
             }
-            Finding::Unknown(why) => {
+            Finding::Unknown(reason) => {
                 if self.silence.is_none() && self.situation.lease.is_some() && !self.is_clear() {
-                    warn!("({}) the store does not say whose services may still run: {why}", self.takeover);
-                    let detail = format!("it does not say whose services may still run: {why}");
+                    warn!(
+                        "({}) the store does not say whose services may still run: {reason}",
+                        self.takeover
+                    );
+                    let detail = format!("it does not say whose services may still run: {reason}");
                     self.silence = Some(Remark { since: now, node: "the store".to_owned(), detail });
                 }
                 self.miss(now);
             }
-            // Nobody answers so.
+            // The etcd client never gives these responses to a query for fencing records.
             Finding::Free | Finding::HeldBy(_) | Finding::Ours(_) | Finding::Wanted(..) => self.miss(now),
         }
         true
     }
 
-    /// Whatever was asked may have happened or not.
+    /// Handles a failed query. It may have taken effect, so the records must be read again.
+    //=> record_query_failure
     fn miss(&mut self, now: Instant) {
         let pause = if self.situation.lease.is_some() || !self.has_heard { AGAIN } else { SELDOM };
         (self.marks, self.asked, self.ask_at) = (None, None, now + pause);
         self.confirmations.iter_mut().for_each(|one| one.is_asked = false);
     }
 
-    /// An agent has ended; whether it was called here. [`Self::go_on`] is to follow.
+    /// Processes the exit of a fence agent, and returns whether this takeover had started it. The caller must
+    /// call [`Self::poll`] afterwards.
+    //=> handle_exit
     pub fn ended(&mut self, now: Instant, id: CallId, outcome: Outcome) -> bool {
         let Self { takeover, settings, own, shot, unwanted, .. } = self;
         unwanted.take_if(|call| call.is(id)).is_some()
@@ -276,8 +313,9 @@ impl Fencing {
             || self.own.postpone(now, id)
     }
 
-    /// Takes the next steps; what the store is to be asked, if anything. `next` are the numbers of the next question and of the next
-    /// call.
+    /// Advances fencing and returns the etcd query to send, if any. `next` holds the counters for query IDs
+    /// and call IDs.
+    //=> poll
     pub fn go_on(
         &mut self,
         now: Instant,
@@ -287,10 +325,10 @@ impl Fencing {
     ) -> Option<(QuestionId, Question)> {
         let [next_question, next_call] = next;
         if situation.lease != self.situation.lease {
-            // Who has no lease switches nobody off.
+            // Only the lease holder may fence.
             self.give_up_shot(now, false, out);
         }
-        // Marks come and go with them.
+        // Acquiring or releasing a lease changes the fencing records.
         let leases = |one: Situation| (one.lease, one.is_returning);
         if leases(situation) != leases(self.situation) {
             (self.marks, self.asked, self.ask_at) = (None, None, now);
@@ -319,29 +357,33 @@ impl Fencing {
         Some((id, question))
     }
 
-    /// The daemon ends, and what it has begun with it: the next node begins anew.
+    /// Kills all fence agents at shutdown. The next lease holder starts fencing again.
     pub fn stop(&mut self, out: &mut Vec<Order>) {
         let shot = self.shot.take().and_then(Shot::into_call);
         shot.iter().chain(&self.unwanted).chain(self.own.call()).for_each(|call| call.kill(out));
     }
 
-    /// The marks of other nodes that may still run something.
+    /// Returns the fencing records of other nodes that have not been fenced.
+    //=> unfenced_records
     fn foreign(&self) -> impl Iterator<Item = &Mark> {
         let marks = self.marks.iter().flatten();
         marks.filter(|mark| mark.node != self.settings.own && !self.off.contains(&mark.lease))
     }
 
+    //=> own_record
     fn own_mark(&self) -> Option<LeaseId> {
         let own = self.marks.iter().flatten().find(|mark| mark.node == self.settings.own);
         own.map(|mark| mark.lease)
     }
 
-    /// The lease with which a mark of this node came that may still be there without it.
+    /// Returns the lease ID in this node's fencing record, if the record may still exist.
+    //=> remaining_record
     pub fn left_behind(&self) -> Option<LeaseId> {
         if self.marks.is_some() { self.own_mark() } else { self.cleared }
     }
 
-    /// What to ask the store next.
+    /// Returns the next etcd query, if one is needed.
+    //=> next_query
     fn wanted(&self) -> Option<Question> {
         let Some(marks) = &self.marks else { return Some(Question::Marks) };
         let is_confirmed =
@@ -353,19 +395,21 @@ impl Fencing {
         let Situation { lease, is_returning, is_clean } = self.situation;
         match (lease, self.own_mark()) {
             (Some(lease), own) if own != Some(lease) => Some(Question::Mark(lease)),
-            // It may have left by itself.
+            // The other node may have deleted its record itself.
             (Some(_), _) => (!self.is_clear()).then_some(Question::Marks),
             (None, Some(own)) if is_clean && !is_returning => Some(Question::Unmark(own)),
             (None, _) => None,
         }
     }
 
-    /// Looks whether services may start, and what is to be done about that; whether there is more to do at once.
+    /// Permits services to start, or fences the next node that prevents it. Returns whether another step
+    /// follows at once.
+    //=> step
     fn clear(&mut self, now: Instant, next_call: &mut u32, out: &mut Vec<Order>) -> bool {
         let Some(lease) = self.situation.lease.filter(|_| !self.is_clear() && !self.rests()) else {
             return false;
         };
-        // Only a list with our own mark is about this lease.
+        // A list without this node's record for the current lease is out of date.
         if self.marks.is_none() || self.own_mark() != Some(lease) {
             return self.go_on_with_shot(now, next_call, out);
         }
@@ -397,6 +441,7 @@ impl Fencing {
         self.go_on_with_shot(now, next_call, out)
     }
 
+    //=> poll_attempt
     fn go_on_with_shot(&mut self, now: Instant, next_call: &mut u32, out: &mut Vec<Order>) -> bool {
         let Some(shot) = &mut self.shot else { return false };
         shot.go_on(now, &self.takeover, next_call, out);
@@ -404,7 +449,7 @@ impl Fencing {
             None => return false,
             Some(Ending::Off) => {
                 self.off.push(shot.lease);
-                // The store is to know at once.
+                // The fenced node's record is deleted at once.
                 self.ask_at = now;
             }
             Some(Ending::Failed) => self.resign(now, "its agent failed twice"),
@@ -413,23 +458,25 @@ impl Fencing {
         !self.rests()
     }
 
-    /// This node cannot do it: another one may try.
-    fn resign(&mut self, now: Instant, why: &str) {
+    /// Gives up fencing, so that another node can try.
+    fn resign(&mut self, now: Instant, reason: &str) {
         (self.rests_until, self.resigns, self.has_failed) = (Some(now + REST), true, true);
         let Some((_, obstacle)) = &mut self.obstacle else { return };
-        let detail = format!("it may still run its services, and cannot be fenced from here: {why}");
+        let detail = format!("it may still run its services, and cannot be fenced from here: {reason}");
         if obstacle.detail != detail {
             let node = &obstacle.node;
             error!(
-                "({}) {node} cannot be fenced: {why}. Nobody serves until another node can, {node} is back, or somebody who \
-                 knows that it is off says `vrrpd fenced {node}`",
+                "({}) {node} cannot be fenced: {reason}. Services stay down until another node fences it, {node} returns, or an operator \
+                 confirms that it is off with `vrrpd fenced {node}`",
                 self.takeover
             );
             obstacle.detail = detail;
         }
     }
 
-    /// Nobody waits for it any more. While the node has the lease a reboot goes on to its end: half of one leaves a machine off.
+    /// Abandons the attempt in progress. While this node holds the lease a reboot runs to completion, because
+    /// an interrupted one can leave the machine off.
+    //=> abandon_attempt
     fn give_up_shot(&mut self, now: Instant, has_lease: bool, out: &mut Vec<Order>) {
         self.unwanted = self.shot.take().and_then(Shot::into_call).or_else(|| self.unwanted.take());
         if let Some(call) = self.unwanted.as_mut().filter(|call| !has_lease || call.task != Task::Reboot) {
@@ -437,6 +484,7 @@ impl Fencing {
         }
     }
 
+    //=> resolve_confirmations
     fn answer_operators(&mut self, now: Instant) {
         let Self { marks, confirmations, confirmed, takeover, settings, rests_until, .. } = self;
         confirmations.retain(|one| {
@@ -454,7 +502,7 @@ impl Fencing {
             };
             if outcome == Confirmed::Done {
                 info!("({takeover}) an operator says that {} is off", one.node);
-                // What could not be done need not be any more.
+                // The fencing that failed is no longer needed.
                 *rests_until = None;
             }
             confirmed.push((one.number, one.node.clone(), outcome));

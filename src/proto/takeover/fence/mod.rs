@@ -1,14 +1,10 @@
-//! Nodes that may still run services of ours and are switched off before these start here (`fence`).
-//!
-//! In: whether this node has the lease and whether anything runs here, what the store says of marks, what agents came to, the
-//! time. Out: questions to the store and [`Order`]s to call agents, and whether services may start.
-//! Never here: the election, processes, clocks, sockets.
+//! Fencing: before services start on this node, any node that may still run them is powered off or rebooted.
 
+mod attempt;
 mod call;
 mod fencing;
-mod own;
+mod self_check;
 mod shared;
-mod shot;
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,14 +17,15 @@ use vrrpd_model::units::Instant;
 
 use crate::takeover::services::{CallId, How};
 
-/// What an agent is asked to do with a node.
+/// An action of a fence agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+//=> AgentAction
 pub enum Task {
-    /// To switch it off, and on again.
+    /// Power-cycle the node.
     Reboot,
-    /// To switch it off.
+    /// Power the node off.
     Off,
-    /// To say whether it is on.
+    /// Report whether the node is powered on.
     Status,
 }
 
@@ -41,7 +38,7 @@ impl From<FenceAction> for Task {
     }
 }
 
-/// The word by which agents know it.
+/// Formats the action as fence agents expect it.
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -52,24 +49,28 @@ impl fmt::Display for Task {
     }
 }
 
-/// What is ordered of agents.
+/// A request to start or stop a fence agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> FenceCommand
 pub enum Order {
-    /// Call that of this node.
+    /// Start the fence agent for this node with this action.
     Call(CallId, Arc<FenceNode>, Task),
-    /// End a call that is under way, politely or by force.
+    /// Send a signal to a running fence agent.
+    //=> Signal
     End(CallId, How),
-    /// End one that has taken too long, politely. Nobody else would hear of it in time either.
+    /// Terminate a fence agent that has exceeded its timeout, even if other takeovers are waiting for it too.
+    //=> TimedOut
     Late(CallId),
 }
 
-/// Something that people are to know.
+/// A fencing problem that is shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> FenceProblem
 pub struct Remark {
-    /// Since when.
+    /// When the problem began.
     pub since: Instant,
-    /// Which node it is about.
+    /// The name of the affected node.
     pub node: String,
-    /// In words.
+    /// A human-readable description of the problem.
     pub detail: String,
 }

@@ -1,5 +1,5 @@
-//! Calls of fence agents that several takeovers want at the same time: a machine is switched off once, and some power strips
-//! allow one login.
+//! Merges identical fence agent calls from several takeovers. A machine should be fenced only once, and some
+//! PDUs allow only one login.
 
 use std::sync::Arc;
 
@@ -9,10 +9,11 @@ use super::{Order, Task};
 use crate::takeover::services::{CallId, How};
 use crate::track::Outcome;
 
-/// By SIGTERM.
+/// The result reported for an agent that was cancelled: killed by `SIGTERM`.
+//=> TERMINATED
 const ENDED: Outcome = Outcome::Killed(15);
 
-/// Those that are under way.
+/// The running fence agents of all takeovers.
 #[derive(Debug, Default)]
 pub struct SharedCalls(Vec<SharedCall>);
 
@@ -20,12 +21,14 @@ pub struct SharedCalls(Vec<SharedCall>);
 struct SharedCall {
     node: Arc<FenceNode>,
     task: Task,
-    /// Who waits for it, and how each has told it to end. It has the number of the first.
+    /// The calls that wait for this agent, each with the signal that it has requested. The agent runs under
+    /// the first call's ID.
     callers: Vec<(CallId, Option<How>)>,
 }
 
 impl SharedCalls {
-    /// What is left to do of these orders.
+    /// Filters the commands of one takeover down to those that must be executed.
+    //=> merge
     pub fn order(&mut self, orders: Vec<Order>) -> impl Iterator<Item = Order> {
         orders.into_iter().filter_map(|order| self.take(order))
     }
@@ -33,11 +36,13 @@ impl SharedCalls {
     fn take(&mut self, order: Order) -> Option<Order> {
         match order {
             Order::Call(id, node, task) => {
-                // One that is late for somebody may hang.
-                let is_it = |one: &&mut SharedCall| {
-                    one.task == task && one.node == node && one.callers.iter().all(|(_, told)| told.is_none())
+                // An agent that a caller has given up on may be hung, so no new caller joins it.
+                let matches = |one: &&mut SharedCall| {
+                    one.task == task
+                        && one.node == node
+                        && one.callers.iter().all(|(_, signal)| signal.is_none())
                 };
-                if let Some(one) = self.0.iter_mut().find(is_it) {
+                if let Some(one) = self.0.iter_mut().find(matches) {
                     one.callers.push((id, None));
                     return None;
                 }
@@ -50,9 +55,9 @@ impl SharedCalls {
                 one.callers
                     .iter_mut()
                     .filter(|(caller, _)| *caller == id)
-                    .for_each(|(_, told)| *told = Some(how));
-                let is_wanted = one.callers.iter().any(|(_, told)| told.is_none());
-                let is_forced = one.callers.iter().all(|(_, told)| *told == Some(How::ByForce));
+                    .for_each(|(_, signal)| *signal = Some(how));
+                let is_wanted = one.callers.iter().any(|(_, signal)| signal.is_none());
+                let is_forced = one.callers.iter().all(|(_, signal)| *signal == Some(How::ByForce));
                 let (first, _) = one.callers.first()?;
                 let how = if is_forced { How::ByForce } else { How::Politely };
                 (!is_wanted).then_some(Order::End(*first, how))
@@ -61,21 +66,23 @@ impl SharedCalls {
                 let began =
                     |one: &&mut SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
                 let Some(one) = self.0.iter_mut().find(began) else {
-                    // Who joined later may have had less time left than the agent needs.
+                    // A caller that joined later may have had less time left than the agent needs.
                     return self.take(Order::End(id, How::Politely));
                 };
-                // It hangs for all of them: who waited on would keep it alive beside the next one.
-                one.callers.iter_mut().for_each(|(_, told)| *told = Some(How::ByForce));
+                // The agent is hung for all callers. If one kept waiting, it would stay alive beside the next
+                // attempt.
+                one.callers.iter_mut().for_each(|(_, signal)| *signal = Some(How::ByForce));
                 Some(order)
             }
         }
     }
 
-    /// An agent has ended so: who is to hear of it, and what. One that was ended may say that all is well, which a caller whose own
-    /// time was not over would believe.
+    /// Returns the result of an exited agent for each waiting call. A signalled agent can exit with 0, so it
+    /// is reported as killed.
+    //=> handle_exit
     pub fn ended(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
-        let heard = |(caller, told): (_, Option<How>)| (caller, told.map_or(outcome, |_| ENDED));
-        self.remove(id).into_iter().map(heard).collect()
+        let result = |(caller, signal): (_, Option<How>)| (caller, signal.map_or(outcome, |_| ENDED));
+        self.remove(id).into_iter().map(result).collect()
     }
 
     /// The agent could not be started for lack of resources. Returns the calls that were waiting for it.
@@ -84,8 +91,8 @@ impl SharedCalls {
     }
 
     fn remove(&mut self, id: CallId) -> Vec<(CallId, Option<How>)> {
-        let is_it = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
-        self.0.iter().position(is_it).map(|place| self.0.swap_remove(place).callers).unwrap_or_default()
+        let matches = |one: &SharedCall| one.callers.first().is_some_and(|(first, _)| *first == id);
+        self.0.iter().position(matches).map(|index| self.0.swap_remove(index).callers).unwrap_or_default()
     }
 }
 
@@ -111,6 +118,7 @@ mod tests {
     }
 
     #[test]
+    //=> identical_calls_share_one_agent
     fn who_wants_the_same_waits_for_the_same_call() {
         let mut calls = SharedCalls::default();
         let call = |id, name, task| Order::Call(CallId(id), node(name), task);
@@ -128,6 +136,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_agent_is_signalled_when_its_last_caller_leaves_and_is_not_joined_after_a_cancel
     fn a_call_ends_when_nobody_waits_for_it_and_nobody_joins_one_that_may_hang() {
         let mut calls = SharedCalls::default();
         let call = |id| Order::Call(CallId(id), node("a"), Task::Off);
@@ -143,6 +152,7 @@ mod tests {
     }
 
     #[test]
+    //=> the_first_caller_s_timeout_ends_the_agent_for_all
     fn a_call_that_is_late_for_who_began_it_ends_for_all() {
         let mut calls = SharedCalls::default();
         let call = |id| Order::Call(CallId(id), node("a"), Task::Off);
@@ -152,8 +162,8 @@ mod tests {
         assert_eq!(calls.take(late(2)), None);
         assert_eq!(calls.take(late(1)), Some(late(1)));
         assert_eq!(calls.take(kill(1)), Some(kill(1)));
-        assert_eq!(calls.take(call(3)), Some(call(3)), "nobody joins one that hangs");
-        let heard = [1, 2, 4].map(|id| (CallId(id), ENDED));
-        assert_eq!(calls.ended(CallId(1), DONE), heard, "whatever it says then");
+        assert_eq!(calls.take(call(3)), Some(call(3)), "a hung agent is not joined");
+        let result = [1, 2, 4].map(|id| (CallId(id), ENDED));
+        assert_eq!(calls.ended(CallId(1), DONE), result, "whatever it says then");
     }
 }

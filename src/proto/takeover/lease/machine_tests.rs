@@ -1,4 +1,4 @@
-//! What is asked when, and until when the address may be here.
+//! Tests of which queries the lease sends, and until when it permits the VIP.
 
 use proptest::prelude::*;
 use vrrpd_model::units::Priority;
@@ -13,7 +13,7 @@ fn at(ms: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + ms)
 }
 
-/// A lease with the numbers that it needs.
+/// A lease with its counters for query IDs and lease IDs.
 #[derive(Clone)]
 struct Fixture {
     lease: Lease,
@@ -39,7 +39,8 @@ impl Fixture {
         })
     }
 
-    /// The question of that moment is answered after 2 ms.
+    /// Polls at time `ms`, expects a query, and answers it with `finding` after 2 ms.
+    //=> respond
     fn ask(&mut self, ms: u64, wish: Wish, finding: Finding) -> Question {
         let (to, question) = self.step(ms, wish).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
         self.lease.hear(at(ms + 2), Answer { to, sent: at(ms), finding });
@@ -77,6 +78,7 @@ fn a_free_lease_is_taken_and_renewed_once_a_second() {
 }
 
 #[test]
+//=> a_waiting_node_applies_its_priority_delay_when_the_lease_becomes_free
 fn who_finds_it_taken_waits_his_skew_when_it_becomes_free() {
     let mut fixture = Fixture::new();
     assert_eq!(fixture.ask(0, SERVE, held_by("10.0.0.1")), Question::Look);
@@ -84,7 +86,7 @@ fn who_finds_it_taken_waits_his_skew_when_it_becomes_free() {
     assert_eq!(fixture.ask(102, SERVE, Finding::Free), Question::Look);
     assert_eq!((fixture.step(503, SERVE), fixture.lease.deadline()), (None, Some(at(504))));
     assert_eq!(fixture.ask(504, SERVE, held_by("10.0.0.3")), Question::Take(LeaseId(1)));
-    assert_eq!(fixture.lease.until(), None, "a better one was faster");
+    assert_eq!(fixture.lease.until(), None, "a higher-priority node was faster");
     assert_eq!(
         fixture.ask(606, SERVE, Finding::Free),
         Question::Return(LeaseId(1)),
@@ -110,6 +112,7 @@ fn the_address_goes_when_the_lease_does() {
 }
 
 #[test]
+//=> keep_and_vrrp_hold_the_vip_until_etcd_names_another_holder
 fn who_may_do_without_the_store_goes_on_until_it_names_another() {
     for on_loss in [StoreLoss::Keep, StoreLoss::Vrrp] {
         let mut fixture = Fixture::held_with(on_loss);
@@ -118,7 +121,7 @@ fn who_may_do_without_the_store_goes_on_until_it_names_another() {
                 assert_eq!(question, Question::Renew(LeaseId(1)));
                 fixture.lease.hear(at(ms), Answer { to, sent: at(ms), finding: unknown() });
             }
-            // The kernel has whole seconds of it, less 1.2 s.
+            // The kernel's address lifetime has whole seconds, and up to 1.2 s pass between extensions.
             assert!(fixture.lease.ends().unwrap().since(at(ms)) > Duration::from_millis(4_700), "{ms}");
             assert_eq!(fixture.lease.is_alone(), ms >= 4_802, "{ms}");
         }
@@ -138,6 +141,7 @@ fn who_may_do_without_the_store_goes_on_until_it_names_another() {
 }
 
 #[test]
+//=> only_on_store_loss_vrrp_takes_the_vip_without_etcd
 fn without_a_store_only_vrrp_begins_to_serve() {
     for on_loss in [StoreLoss::Release, StoreLoss::Keep, StoreLoss::Vrrp] {
         let mut fixture = Fixture::with(on_loss);
@@ -156,6 +160,7 @@ fn without_a_store_only_vrrp_begins_to_serve() {
 }
 
 #[test]
+//=> a_node_without_a_grant_outwaits_the_lease_of_a_dead_master
 fn the_lease_of_a_dead_master_ends_before_who_has_replaced_it_gives_way() {
     for is_heard in [false, true] {
         let mut fixture = Fixture::with(StoreLoss::Vrrp);
@@ -179,6 +184,7 @@ fn the_lease_of_a_dead_master_ends_before_who_has_replaced_it_gives_way() {
 }
 
 #[test]
+//=> another_outage_restarts_the_wait_for_a_dead_master_s_lease
 fn a_store_that_was_away_again_may_have_kept_the_lease_of_a_dead_master_for_longer() {
     let mut fixture = Fixture::with(StoreLoss::Vrrp);
     fixture.ask(0, SERVE, unknown());
@@ -193,6 +199,7 @@ fn a_store_that_was_away_again_may_have_kept_the_lease_of_a_dead_master_for_long
 }
 
 #[test]
+//=> an_outage_is_counted_from_when_the_first_failed_query_was_sent
 fn a_store_that_hangs_is_done_without_as_soon_as_one_that_refuses() {
     let mut fixture = Fixture::with(StoreLoss::Vrrp);
     let (to, _) = fixture.step(0, SERVE).unwrap();
@@ -204,6 +211,7 @@ fn a_store_that_hangs_is_done_without_as_soon_as_one_that_refuses() {
 }
 
 #[test]
+//=> a_reload_to_release_ends_a_hold_without_a_grant
 fn a_reload_that_asks_for_release_ends_what_no_store_permits() {
     let mut fixture = Fixture::held_with(StoreLoss::Keep);
     let mut alone = fixture.clone();
@@ -224,7 +232,7 @@ fn a_lost_answer_is_never_taken_for_a_lease() {
     let (lost, question) = fixture.step(2, SERVE).unwrap();
     assert_eq!(question, Question::Take(LeaseId(1)));
     assert_eq!(fixture.step(2_001, SERVE), None);
-    // It may have been taken, or may be yet.
+    // The lost query may have acquired the lease, or may still do so.
     assert_eq!(fixture.ask(2_002, SERVE, unknown()), Question::Return(LeaseId(1)));
     fixture.lease.hear(at(2_050), Answer { to: lost, sent: at(2), finding: Finding::Ours(TTL) });
     assert_eq!(fixture.lease.until(), None);
@@ -239,6 +247,7 @@ fn a_lost_answer_is_never_taken_for_a_lease() {
 }
 
 #[test]
+//=> a_release_is_retried_until_etcd_confirms_it
 fn it_is_returned_when_nobody_needs_it_until_the_store_has_heard_that() {
     let mut fixture = Fixture::held();
     assert_eq!(
@@ -252,11 +261,12 @@ fn it_is_returned_when_nobody_needs_it_until_the_store_has_heard_that() {
     assert_eq!(
         (fixture.step(9_000, Wish::Leave), fixture.lease.deadline()),
         (None, None),
-        "nobody asks any more"
+        "no further query is due"
     );
 }
 
 #[test]
+//=> a_lapsed_lease_is_renewed_while_services_stop
 fn one_that_was_not_renewed_in_time_keeps_others_away_while_services_stop() {
     for (finding, then) in [(Finding::Ours(TTL), true), (held_by("10.0.0.2"), false)] {
         let mut fixture = Fixture::held();
@@ -271,6 +281,7 @@ fn one_that_was_not_renewed_in_time_keeps_others_away_while_services_stop() {
 }
 
 #[test]
+//=> a_grant_that_is_no_longer_needed_is_released
 fn one_that_comes_too_late_is_returned() {
     for wish in [Wish::Leave, Wish::Keep] {
         let mut fixture = Fixture::new();
@@ -284,6 +295,7 @@ fn one_that_comes_too_late_is_returned() {
 }
 
 #[test]
+//=> shutdown_releases_a_lease_that_is_being_acquired
 fn the_end_of_the_daemon_returns_what_was_asked_for_last() {
     let mut fixture = Fixture::new();
     fixture.ask(0, SERVE, Finding::Free);
@@ -294,6 +306,7 @@ fn the_end_of_the_daemon_returns_what_was_asked_for_last() {
 }
 
 #[test]
+//=> a_rival_master_triggers_a_rate_limited_early_renewal
 fn a_lease_in_doubt_is_renewed_at_once_but_not_all_the_time() {
     let mut fixture = Fixture::held();
     fixture.lease.doubt();
@@ -304,6 +317,7 @@ fn a_lease_in_doubt_is_renewed_at_once_but_not_all_the_time() {
 }
 
 #[test]
+//=> time_in_suspend_counts_against_the_lease
 fn a_suspended_machine_does_not_count_what_it_slept() {
     let mut fixture = Fixture::held();
     let (to, _) = fixture.step(1_002, SERVE).unwrap();
@@ -313,6 +327,7 @@ fn a_suspended_machine_does_not_count_what_it_slept() {
 }
 
 #[test]
+//=> a_resumed_lease_is_renewed_or_released
 fn a_successor_goes_on_with_what_its_predecessor_had() {
     for (until, question) in
         [(Some(at(3_000)), Question::Renew(LeaseId(7))), (None, Question::Return(LeaseId(7)))]
@@ -325,6 +340,7 @@ fn a_successor_goes_on_with_what_its_predecessor_had() {
 }
 
 #[test]
+//=> an_outage_ends_with_a_grant_but_not_with_a_read
 fn each_outage_of_the_store_is_told_once_and_one_that_is_full_once_as_well() {
     let mut fixture = Fixture::held();
     for ms in [1_002, 2_004] {
@@ -362,6 +378,7 @@ fn timeouts_scale_with_the_ttl_but_leave_time_to_retry_a_renewal() {
 }
 
 #[test]
+//=> a_preempting_node_challenges_the_master_and_waits_for_it_to_step_down
 fn who_would_replace_a_worse_node_asks_it_to_leave_and_takes_nothing_while_it_serves() {
     let best = Claim { priority: Priority::clamped(200), is_ordered: false };
     let replace = Wish::Replace(SKEW, best);
@@ -371,7 +388,7 @@ fn who_would_replace_a_worse_node_asks_it_to_leave_and_takes_nothing_while_it_se
         assert_eq!(fixture.lease.obstacle(), Some((at(0), &Obstacle::Asked("10.0.0.1".to_owned()))));
         assert_eq!(fixture.step(2_001, replace), None);
         assert_eq!(fixture.ask(2_002, replace, unknown()), Question::Request(LeaseId(2), best));
-        // Without the store it goes on as it is, whatever others may do then.
+        // During an outage a preempting node never takes the VIP, whatever `on_store_loss` is.
         let (mut taken_at, mut in_vain) = (None, 0);
         for ms in 2_004..60_000 {
             if let Some((to, question)) = fixture.step(ms, replace) {
@@ -393,7 +410,7 @@ fn who_would_replace_a_worse_node_asks_it_to_leave_and_takes_nothing_while_it_se
         assert_eq!(is_late, on_loss == StoreLoss::Vrrp, "{on_loss:?}: {taken_at:?}");
         assert!(is_late || taken_at.is_none(), "{taken_at:?}");
     }
-    // The worse one has fallen silent or left: it is like any other.
+    // The lower-priority master has stopped advertising, so the lease is acquired normally.
     let mut fixture = Fixture::new();
     fixture.ask(0, replace, held_by("10.0.0.1"));
     assert_eq!(fixture.ask(3_000, SERVE, Finding::Free), Question::Look);
@@ -401,6 +418,7 @@ fn who_would_replace_a_worse_node_asks_it_to_leave_and_takes_nothing_while_it_se
 }
 
 #[test]
+//=> the_holder_sees_a_challenger_while_the_challenge_lasts
 fn who_has_the_lease_hears_of_a_better_node_for_as_long_as_that_one_asks() {
     let claim = Claim { priority: Priority::clamped(200), is_ordered: false };
     let asker = Asker { address: "10.0.0.2".parse().unwrap(), claim };
@@ -416,7 +434,7 @@ fn who_has_the_lease_hears_of_a_better_node_for_as_long_as_that_one_asks() {
     }
 }
 
-/// Whatever is well-formed, true or not.
+/// Generates any well-formed response, whether plausible or not.
 fn any_finding() -> impl Strategy<Value = Finding> {
     let ttl = prop_oneof![0..10_u64, Just(u64::MAX), any::<u64>()].prop_map(Duration::from_secs);
     let claim = Claim { priority: Priority::clamped(200), is_ordered: false };
@@ -433,6 +451,7 @@ fn any_finding() -> impl Strategy<Value = Finding> {
 
 proptest! {
     #[test]
+    //=> arbitrary_responses_cause_no_busy_loop_and_no_unbounded_hold
     fn a_store_that_lies_keeps_nobody_busy_and_no_address_for_ever(
         on_loss in prop::sample::select(&[StoreLoss::Release, StoreLoss::Keep, StoreLoss::Vrrp]),
         findings in prop::collection::vec(prop::option::weighted(0.9, any_finding()), 1..60),

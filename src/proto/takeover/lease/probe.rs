@@ -23,12 +23,14 @@ pub struct Probe {
     is_paused: bool,
     /// The previous attempt failed, so the next failure is reported.
     has_failed: bool,
+    //=> error
     fault: Option<(Instant, String)>,
     /// The latest result, unless [`Self::request`] has discarded it.
     result: Option<Result<(), String>>,
     /// Consecutive probes that found the lease free. A single one may have coincided with a failover.
     free: u8,
     /// This node receives adverts from a master.
+    //=> is_master_present
     follows: bool,
 }
 
@@ -49,16 +51,20 @@ impl Default for Probe {
 
 impl Probe {
     /// Returns why etcd would not grant the lease, and since when, after two consecutive failures.
+    //=> error
     pub fn fault(&self) -> Option<&(Instant, String)> {
         self.fault.as_ref()
     }
 
-    /// Whether a master is heard and nobody has the lease, for longer than a change of the master takes.
+    /// Whether adverts from a master arrive while the lease has been free for longer than a failover takes.
+    //=> finds_unleased_master
     pub fn finds_it_unused(&self) -> bool {
         self.follows && self.free > 1
     }
 
-    /// A master is heard, or none. That the lease was free before one came says nothing about that one.
+    /// Records whether adverts from a master arrive. When they begin, earlier results that found the lease
+    /// free are discarded.
+    //=> set_master_present
     pub fn follow(&mut self, now: Instant, follows: bool) {
         if !std::mem::replace(&mut self.follows, follows) && follows && self.free > 0 {
             (self.free, self.next_at) = (0, now);
@@ -66,6 +72,7 @@ impl Probe {
     }
 
     /// Discards the probe in progress and starts another, because the etcd settings have changed.
+    //=> restart
     pub fn ask_again(&mut self) {
         (self.pending, self.next_at) = (None, Instant::ZERO);
     }
@@ -80,12 +87,13 @@ impl Probe {
         self.result.as_ref()
     }
 
-    /// Returns when [`Self::go_on`] is due.
+    /// Returns when [`Self::poll`] is due.
     pub fn deadline(&self, lease: &Lease) -> Option<Instant> {
         may_probe(lease).then_some(self.pending.map_or(self.next_at, |(_, deadline)| deadline))
     }
 
     /// Returns the probe to send, if one is due. `fresh` returns a lease ID that has never been used.
+    //=> poll
     pub fn go_on(
         &mut self,
         now: Instant,
@@ -118,6 +126,7 @@ impl Probe {
     }
 
     /// Processes a response. Returns whether it belongs to this probe.
+    //=> handle_reply
     pub fn hear(&mut self, now: Instant, takeover: &str, answer: &Answer) -> bool {
         if self.pending.take_if(|(id, _)| *id == answer.to).is_none() {
             return false;
@@ -136,6 +145,7 @@ impl Probe {
         self.clear_fault(takeover);
     }
 
+    //=> clear_error
     fn clear_fault(&mut self, takeover: &str) {
         if self.fault.take().is_some() {
             info!("({takeover}) the store answers again");
@@ -185,6 +195,7 @@ mod tests {
     }
 
     #[test]
+    //=> etcd_is_probed_every_minute_and_reported_after_two_failures
     fn a_store_is_tried_every_minute_and_doubted_after_two_failures() {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
@@ -221,6 +232,7 @@ mod tests {
     }
 
     #[test]
+    //=> probes_pause_during_acquisition_and_the_error_stays_until_etcd_responds
     fn whose_turn_has_come_asks_for_himself_and_what_was_wrong_is_until_he_is_heard() {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
@@ -260,6 +272,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_acquisition_that_is_abandoned_before_a_reply_keeps_the_error
     fn a_turn_that_ends_before_the_store_has_answered_says_nothing_of_it() {
         let (mut probe, mut questions) = (Probe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);

@@ -6,15 +6,9 @@ use std::time::Duration;
 use vrrpd_model::config::{Agent, VrrpService};
 use vrrpd_model::units::Instant;
 
+use super::ocf;
 use super::{CallId, CallResult, CallTimeout, Failure, FailureCause, How, Order, Task};
 use crate::track::Outcome;
-
-const OCF_SUCCESS: i32 = 0;
-const OCF_ERR_ARGS: i32 = 2;
-const OCF_ERR_INSTALLED: i32 = 5;
-const OCF_ERR_CONFIGURED: i32 = 6;
-const OCF_NOT_RUNNING: i32 = 7;
-const OCF_DEGRADED: i32 = 190;
 
 /// Delay before a postponed call is attempted again.
 const RELAUNCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +25,7 @@ pub(super) struct Call {
     is_cancelled: bool,
 }
 
-/// What a finished call says about its service.
+/// What the result of an agent call implies for its service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Success,
@@ -73,7 +67,8 @@ impl Call {
         self.relaunch_at.unwrap_or(self.timeout.until())
     }
 
-    /// Kills a monitor whose result is no longer needed. It changes nothing, so it has nothing to clean up.
+    /// Kills a monitor whose result is no longer needed. A monitor changes nothing, so it needs no time to
+    /// clean up.
     pub(super) fn cancel_monitor(&mut self, now: Instant, out: &mut Vec<Order>) {
         if self.task == Task::Monitor && !self.timeout.has_ended() {
             self.is_cancelled = true;
@@ -128,13 +123,13 @@ impl Call {
 
     fn exited(&self, now: Instant, agent: &Agent, status: i32, reason: Option<String>) -> Verdict {
         let failure = self.failure(now, FailureCause::ExitStatus(status), reason);
-        match (self.task, agent, status) {
-            (_, _, OCF_SUCCESS) | (Task::Monitor | Task::Probe, _, OCF_DEGRADED) => Verdict::Success,
+        match (self.task, agent, u8::try_from(status).unwrap_or(ocf::ERR_GENERIC)) {
+            (_, _, ocf::SUCCESS) | (Task::Monitor | Task::Probe, _, ocf::DEGRADED) => Verdict::Success,
             // Like Pacemaker, a probe takes these errors for "not running": what the agent misses is often provided by a
             // service earlier in the list. Other programs exit with 2 for an action that they do not know.
-            (Task::Probe, _, OCF_NOT_RUNNING | OCF_ERR_INSTALLED)
-            | (Task::Probe, Agent::Ocf { .. }, OCF_ERR_ARGS) => Verdict::NotRunning,
-            (_, _, OCF_ERR_ARGS..=OCF_ERR_CONFIGURED) => Verdict::FailedHard(failure),
+            (Task::Probe, _, ocf::NOT_RUNNING | ocf::ERR_INSTALLED)
+            | (Task::Probe, Agent::Ocf { .. }, ocf::ERR_ARGS) => Verdict::NotRunning,
+            (_, _, ocf::ERR_ARGS..=ocf::ERR_CONFIGURED) => Verdict::FailedHard(failure),
             _ => Verdict::Failed(failure),
         }
     }

@@ -15,7 +15,7 @@ pub(super) struct Failures {
     recent: VecDeque<(Instant, String)>,
     /// The services are being stopped so that another node can take over.
     is_giving_up: bool,
-    /// The node advertises the lowest priority until then.
+    /// Until when the node advertises the lowest priority because its services failed.
     unfit_until: Option<Instant>,
     /// The node stays out of the election until then, so that a service that starts nowhere is not retried in a tight loop.
     abstains_until: Option<Instant>,
@@ -84,6 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> three_failures_within_fail_time_reach_the_limit
     fn the_third_failure_in_time_is_one_too_many() {
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
         let time = Duration::from_secs(600);

@@ -1,38 +1,35 @@
-//! Services that start before an address comes and stop when it goes: their order, their deadlines, their failures.
-//!
-//! In: whether the node is to serve, what came of each call of an agent, the time. Out: [`Order`]s: to call an agent, to end
-//! such a call, to let the addresses come or to take them away.
-//! Never here: the election, processes, clocks.
+//! The services that start and stop with a VIP: their order, timeouts and failure handling.
 
 mod backoff;
 mod call;
 mod failures;
+pub mod ocf;
+mod sequence;
 mod service;
 mod status;
-#[expect(clippy::module_inception, reason = "the room is named after its one owner")]
-mod takeover;
 mod timeout;
 
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use sequence::{Aim, FailureRecord, ServiceError, Takeover};
 use serde::{Deserialize, Serialize};
 pub use service::Condition;
 pub use status::{Failure, FailureCause, ServiceState, ServiceStatus};
-pub use takeover::{Aim, FailureRecord, ServiceError, Takeover};
 pub(crate) use timeout::CallTimeout;
 use vrrpd_model::config::VrrpService;
 use vrrpd_model::units::Instant;
 
 use crate::track::Outcome;
 
-/// Number of a call of an agent; never used again.
+/// Identifies one invocation of a resource agent or fence agent. IDs are not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CallId(pub u32);
 
 impl CallId {
-    /// The number of the next call.
+    /// Returns an unused call ID and advances the counter `next`.
+    //=> allocate
     pub fn fresh(next: &mut u32) -> Self {
         let id = Self(*next);
         *next = next.wrapping_add(1);
@@ -40,7 +37,7 @@ impl CallId {
     }
 }
 
-/// An action of an agent.
+/// An action of a resource agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Task {
     /// Start the service. Succeeds if it is already running.
@@ -64,7 +61,7 @@ impl Task {
     }
 }
 
-/// The name of the OCF action.
+/// Formats the name of the OCF action.
 impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -75,7 +72,7 @@ impl fmt::Display for Task {
     }
 }
 
-/// The result of an [`Order::Call`].
+/// The result of a resource agent invocation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallResult {
     /// The agent ended, with the exit reason that it wrote to its standard error.
@@ -95,47 +92,52 @@ impl From<Outcome> for CallResult {
 /// A start or stop in progress, which a successor process adopts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningCall {
-    /// The number under which its result is reported.
+    /// The ID under which the agent's result is reported.
     pub id: CallId,
     /// The settings with which the agent was called.
     pub service: Arc<VrrpService>,
-    /// The action.
     pub task: Task,
     /// When the agent was called; its timeout counts from then.
     pub since: Instant,
 }
 
-/// What a takeover orders.
+/// What a takeover requires its caller to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> ServiceCommand
 pub enum Order {
-    /// Call the agent of this service.
+    /// Start the service's resource agent with this action.
     Call(CallId, Arc<VrrpService>, Task),
-    /// End a call that is under way, politely or by force.
+    /// Send a signal to a running resource agent.
+    //=> Signal
     End(CallId, How),
-    /// What stands above the addresses runs: they may come.
+    /// Assign the VIPs, because all services listed before `address` are running.
+    //=> AssignVips
     Release,
-    /// They go, or do not come until they are released.
+    /// Remove the VIPs, or do not assign them yet.
+    //=> WithholdVips
     Withhold,
 }
 
-/// How a call is ended.
+/// The signal that ends an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> AgentSignal
 pub enum How {
-    /// `SIGTERM`.
+    /// `SIGTERM`, which lets the agent clean up.
+    //=> Term
     Politely,
-    /// `SIGKILL`.
+    /// `SIGKILL`, for an agent that ignores `SIGTERM` or has nothing to clean up.
+    //=> Kill
     ByForce,
 }
 
-/// What is waited for.
+/// The resource agent call that a takeover is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pending {
-    /// The service.
+    /// The service's name.
     pub service: String,
-    /// What its agent does.
     pub task: Task,
-    /// Since when.
+    /// When the agent was started.
     pub since: Instant,
-    /// When that has failed.
+    /// When the call times out.
     pub until: Instant,
 }

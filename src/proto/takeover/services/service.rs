@@ -14,16 +14,17 @@ use super::{CallId, CallResult, Failure, Order, ServiceState, ServiceStatus, Tas
 /// What is known of a service on this node. Stored in the state file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// It must be probed: an earlier run of the daemon may have left it in any state.
+    /// The service must be probed: an earlier run of the daemon may have left it in any state.
     #[default]
     Unknown,
-    /// It is not running.
+    /// The service is not running.
     Stopped,
-    /// It was started or found running, and no monitor has failed since.
+    /// The service was started or found running, and no monitor has failed since.
     Running,
-    /// It failed, started only in part, or is to be restarted. It must be stopped before it can start.
+    /// The service failed, started only in part, or is to be restarted. It must be stopped before it can
+    /// start.
     Broken,
-    /// Its stop failed, so it may still be running.
+    /// The service's stop failed, so it may still be running.
     Unclean,
 }
 
@@ -53,7 +54,7 @@ pub(super) enum Effect {
 /// The progress of the next attempt after a failed stop, or after a failure with `on_fail retry`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Retry {
-    /// A probe is due then. It comes first because the cause may have gone away.
+    /// A probe is due at this time. It precedes the retry because the cause may have gone away.
     ProbeAt(Instant),
     /// The stop of an unclean service is due.
     Stop,
@@ -67,11 +68,11 @@ pub(super) struct Service {
     call: Option<Call>,
     monitor_at: Option<Instant>,
     retry: Option<Retry>,
-    /// It must be stopped once, even if a start or probe in progress finds it running.
+    /// The service must be stopped once, even if a start or probe in progress finds it running.
     needs_restart: bool,
-    /// It counts as running because of a probe, not because of a start.
+    /// The service is considered running because of a probe, not because of a start.
     is_found_running: bool,
-    /// It counts as stopped only so that it gets started: its agent may have no `monitor` to tell.
+    /// The service is considered stopped only so that it gets started: its agent may not implement `monitor`.
     is_assumed_stopped: bool,
     is_managed: bool,
     failures: ServiceFailures,
@@ -145,7 +146,8 @@ impl Service {
         self.failures.is_failed
     }
 
-    /// Whether it has failed and is recovered in place, without affecting the VIP or other services.
+    /// Whether the service has failed and is being recovered in place, without affecting the VIP or other
+    /// services.
     pub(super) fn is_retrying(&self) -> bool {
         self.failures.is_failed && self.settings.on_fail == OnFail::Retry
     }
@@ -159,12 +161,12 @@ impl Service {
         }
     }
 
-    /// Whether its stop has failed and no new attempt is in progress.
+    /// Whether the service's stop has failed and no new attempt is in progress.
     pub(super) fn is_stuck(&self) -> bool {
         self.is_unclean() && !self.needs_stop() && self.call.is_none()
     }
 
-    /// Whether it is running, might be, or is being started.
+    /// Whether the service is running, might be, or is being started.
     pub(super) fn may_run(&self) -> bool {
         self.condition != Condition::Stopped || self.is_assumed_stopped || self.call.is_some()
     }
@@ -238,7 +240,7 @@ impl Service {
         }
     }
 
-    /// Has the service stopped and started again, without counting a failure.
+    /// Schedules a stop and start of the service, without counting a failure.
     pub(super) fn mark_for_restart(&mut self) {
         self.needs_restart = self.may_run();
         if self.is_running() {
@@ -284,7 +286,7 @@ impl Service {
         }
     }
 
-    /// A stopped service no longer shows as failed. Its failure count stays.
+    /// Clears the failed flag of a stopped service. Its failure count stays.
     pub(super) fn expire_failure(&mut self) {
         self.failures.is_failed &= self.may_run();
     }
@@ -329,7 +331,7 @@ impl Service {
         verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))
     }
 
-    /// Takes the result of the call in progress.
+    /// Processes the result of the agent call in progress.
     pub(super) fn finish(&mut self, now: Instant, context: Context<'_>, result: CallResult) -> Effect {
         let verdict = self.call.as_mut().and_then(|call| call.finish(now, &self.settings.agent, result));
         verdict.map_or(Effect::None, |verdict| self.apply(now, context, verdict))

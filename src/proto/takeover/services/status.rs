@@ -7,7 +7,7 @@ use vrrpd_model::units::Instant;
 
 use super::Task;
 
-/// One service on this node.
+/// The status of one service on this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceStatus {
     /// Name of the `vrrp_service` block.
@@ -20,7 +20,7 @@ pub struct ServiceStatus {
     pub is_failed: bool,
     /// Failed agent calls since the daemon started or since the last cleanup.
     pub failure_count: u32,
-    /// The most recent of those failures.
+    /// The most recent failed agent call.
     pub last_failure: Option<Failure>,
     /// When a failed stop, or a service with `on_fail retry`, is attempted again.
     pub retry_at: Option<Instant>,
@@ -29,19 +29,17 @@ pub struct ServiceStatus {
 /// The state of a service on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceState {
-    /// Not probed yet.
+    /// The service has not been probed yet.
     Unknown,
-    /// Not running.
     Stopped,
     /// The agent's `start` action is in progress.
     Starting,
-    /// Running.
     Running,
     /// The agent's `stop` action is in progress.
     Stopping,
-    /// Failed and not restarted since.
+    /// The service has failed and has not been restarted since.
     Failed,
-    /// Failed, and being retried with backoff while the VIP stays (`on_fail retry`).
+    /// The service has failed and is being retried with backoff while the VIP stays (`on_fail retry`).
     Retrying,
     /// The `stop` action failed, so the service may still be running.
     StopFailed,
@@ -50,13 +48,11 @@ pub enum ServiceState {
 /// A failed agent call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// The action that failed.
     pub task: Task,
-    /// How it failed.
     pub cause: FailureCause,
     /// The agent's own explanation, from its standard error.
     pub exit_reason: Option<String>,
-    /// When the call ended.
+    /// When the agent call ended.
     pub at: Instant,
 }
 
@@ -73,7 +69,7 @@ pub enum FailureCause {
     NotStarted,
 }
 
-/// For example "start exited with status 1: the disk is missing".
+/// Formats the failure, for example as "start exited with status 1: the disk is missing".
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let task = self.task;

@@ -12,6 +12,7 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The timeout of one call.
 #[derive(Clone, Debug)]
 pub(crate) struct CallTimeout {
+    //=> deadline
     until: Instant,
     /// The last signal sent to the agent.
     signal: Option<How>,
@@ -22,17 +23,20 @@ impl CallTimeout {
         Self { until, signal: None }
     }
 
-    /// When to call [`Self::is_over`].
+    /// Returns when [`Self::enforce`] is due.
+    //=> deadline
     pub(crate) fn until(&self) -> Instant {
         self.until
     }
 
     /// Whether the agent was sent a signal, so that its exit status is meaningless.
+    //=> was_signalled
     pub(crate) fn has_ended(&self) -> bool {
         self.signal.is_some()
     }
 
     /// Signals the agent through `send`.
+    //=> signal
     pub(crate) fn end(&mut self, now: Instant, how: How, send: impl FnOnce(How)) {
         self.signal = Some(how);
         self.until = now + GRACE;
@@ -40,6 +44,7 @@ impl CallTimeout {
     }
 
     /// Sends the next signal if it is due. Returns whether the call is to be abandoned.
+    //=> enforce
     pub(crate) fn is_over(&mut self, now: Instant, send: impl FnOnce(How)) -> bool {
         if now < self.until {
             return false;

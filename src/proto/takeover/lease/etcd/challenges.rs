@@ -73,7 +73,8 @@ mod tests {
 
     const TTL: Duration = Duration::from_secs(6);
 
-    /// What comes of a question when the requests are answered so; the last one, as it was sent.
+    /// Runs a query against canned responses. Returns its result and the body of the last request.
+    //=> run_with
     fn come_of(question: Question, answers: &[(u16, String)]) -> (Finding, String) {
         let subject = Subject { takeover: "web", node: "10.0.0.2", ttl: TTL, mark: None };
         let (mut answers, mut last) = (answers.iter(), String::new());
@@ -100,6 +101,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_challenge_is_reported_only_to_the_holder
     fn a_request_is_found_by_who_has_the_lease_and_by_nobody_else() {
         let holder = found("/vrrpd/web/holder", "10.0.0.1", 77);
         let request = |words: &str| found("/vrrpd/web/holder/10.0.0.2", words, 78);
@@ -113,7 +115,7 @@ mod tests {
             (77, holder.clone(), Finding::Ours(TTL)),
             (77, request("200 10.0.0.2"), Finding::Free),
             (79, format!("{holder},{}", request("200 10.0.0.2")), held_by.clone()),
-            // Whoever wrote that.
+            // Malformed challenges are ignored.
             (77, format!("{holder},{}", request("0 10.0.0.2")), Finding::Ours(TTL)),
             (77, format!("{holder},{}", request("256 10.0.0.2")), Finding::Ours(TTL)),
             (77, format!("{holder},{}", request("200")), Finding::Ours(TTL)),
@@ -141,8 +143,9 @@ mod tests {
         }
     }
 
-    /// What node 2 makes of a free lease.
+    /// The queries are those of node 10.0.0.2.
     #[test]
+    //=> a_free_lease_is_reserved_for_challengers
     fn a_free_lease_is_for_who_has_asked_for_it() {
         let request =
             |last: u8| found(&format!("/vrrpd/web/holder/10.0.0.{last}"), &format!("200 10.0.0.{last}"), 78);
@@ -156,8 +159,9 @@ mod tests {
         }
     }
 
-    /// As etcd says to a role that has `/vrrpd/web/holder` alone, which was enough before anybody asked.
+    /// A role for only `/vrrpd/web/holder` was sufficient before challenges existed, and must keep working.
     #[test]
+    //=> a_role_for_the_holder_key_is_enough_to_hold_the_lease
     fn a_role_for_one_key_is_enough_to_serve() {
         let denied = || (403, r#"{"error":"etcdserver: permission denied","code":7}"#.to_owned());
         let range = format!(r#"{{"header":{{}},"kvs":[{}]}}"#, found("/vrrpd/web/holder", "10.0.0.2", 77));

@@ -91,20 +91,22 @@ mod tests {
         format!(r#"{{"header":{{}},"kvs":[{}]}}"#, kvs.join(","))
     }
 
+    //=> run_with
     fn ask_of(question: Question, answers: &[(&str, String)]) -> (Finding, Vec<String>) {
-        let (mut answers, mut said) = (answers.iter(), Vec::new());
+        let (mut answers, mut requests) = (answers.iter(), Vec::new());
         let (found, _) = etcd::run(question, SUBJECT, &mut |path, body| {
             let (asked, text) = answers.next().unwrap_or_else(|| panic!("{path} is asked"));
             assert_eq!(path, *asked);
             serde_json::from_str::<Value>(&body).unwrap_or_else(|error| panic!("{error}: {body}"));
-            said.push(body);
+            requests.push(body);
             Ok((200, serde_json::from_str(text).unwrap()))
         });
         assert_eq!(answers.next(), None);
-        (found, said)
+        (found, requests)
     }
 
     #[test]
+    //=> records_are_read_with_their_lease_ids
     fn marks_are_read_with_the_lease_that_they_came_with() {
         let long = "n".repeat(63);
         let (found, _) = ask_of(Question::Marks, &[("/v3/kv/range", range(&[("node1", "7"), (&long, "8")]))]);
@@ -119,20 +121,24 @@ mod tests {
     }
 
     #[test]
+    //=> a_record_is_deleted_only_if_its_lease_id_matches
     fn a_mark_is_deleted_only_while_it_is_the_one_that_was_meant() {
         let both = range(&[("node1", "7"), ("node2", "8")]);
         let left = format!(r#"{{"responses":[{{}},{{"response_range":{}}}]}}"#, range(&[("node1", "7")]));
-        let (found, said) =
+        let (found, requests) =
             ask_of(Question::Unmark(LeaseId(8)), &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)]);
         assert_eq!(found, Finding::Marked(vec![Mark { node: "node1".into(), lease: LeaseId(7) }]));
         assert!(
-            said[1].contains(&base64("/vrrpd/web/mark/node2")) && said[1].contains("NOT_EQUAL"),
-            "{said:?}"
+            requests[1].contains(&base64("/vrrpd/web/mark/node2")) && requests[1].contains("NOT_EQUAL"),
+            "{requests:?}"
         );
         let left = format!(r#"{{"responses":[{{}},{{"response_range":{}}}]}}"#, range(&[("node2", "8")]));
-        let (_, said) =
+        let (_, requests) =
             ask_of(Question::Unmark(LeaseId(7)), &[("/v3/kv/range", both.clone()), ("/v3/kv/txn", left)]);
-        assert!(!said[1].contains("NOT_EQUAL"), "nothing runs here, whatever became of the lease: {said:?}");
+        assert!(
+            !requests[1].contains("NOT_EQUAL"),
+            "nothing runs here, whatever became of the lease: {requests:?}"
+        );
         let (found, _) = ask_of(Question::Unmark(LeaseId(9)), &[("/v3/kv/range", both)]);
         assert!(
             matches!(found, Finding::Marked(marks) if marks.len() == 2),

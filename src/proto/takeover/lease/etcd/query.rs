@@ -129,7 +129,8 @@ mod tests {
         Subject { takeover: "web", node: "10.0.0.1", ttl: Duration::from_secs(6), mark: None };
     const SIX: Duration = Duration::from_secs(6);
 
-    /// What comes of a question when the requests are answered so, in this order.
+    /// Runs a query against canned responses, each with the request path that it expects.
+    //=> run_with
     fn come_of(question: Question, answers: &[(&str, u16, &str)]) -> Finding {
         let mut answers = answers.iter();
         let (finding, _) = run(question, SUBJECT, &mut |path, _| {
@@ -144,6 +145,7 @@ mod tests {
     }
 
     #[test]
+    //=> responses_of_a_real_etcd_are_interpreted_correctly
     fn answers_of_a_real_etcd_mean_what_they_say() {
         const GRANT: (&str, u16, &str) = ("/v3/lease/grant", 200, r#"{"header":{},"ID":"77","TTL":"6"}"#);
         const ALIVE: (&str, u16, &str) =
@@ -233,6 +235,7 @@ mod tests {
     }
 
     #[test]
+    //=> only_the_holder_gets_the_key_s_revision_as_its_token
     fn the_token_is_the_revision_of_the_key_and_only_for_who_has_it() {
         let range = r#"{"header":{"revision":"90"},"kvs":[{"lease":"77","create_revision":"41"}]}"#;
         let found = format!(r#"{{"header":{{"revision":"90"}},"responses":[{{"response_range":{range}}}]}}"#);
@@ -255,6 +258,7 @@ mod tests {
     }
 
     #[test]
+    //=> only_responses_from_the_same_etcd_cluster_are_accepted
     fn only_an_etcd_has_something_to_say() {
         let mut cluster = Value::Null;
         for (status, text, why) in [
@@ -270,12 +274,13 @@ mod tests {
             (404, "null", Some("HTTP status 404")),
             (503, r#"{"error":"etcdserver: no leader","code":14}"#, Some("etcdserver: no leader")),
         ] {
-            let heard = check_response((status, serde_json::from_str(text).unwrap()), &mut cluster);
-            assert_eq!(heard.err().map(|error| error.to_string()).as_deref(), why, "{status} {text}");
+            let checked = check_response((status, serde_json::from_str(text).unwrap()), &mut cluster);
+            assert_eq!(checked.err().map(|error| error.to_string()).as_deref(), why, "{status} {text}");
         }
     }
 
     #[test]
+    //=> base64_survives_a_round_trip
     fn texts_go_there_and_back() {
         for (plain, coded) in
             [("", ""), ("a", "YQ=="), ("ab", "YWI="), ("abc", "YWJj"), ("10.0.0.1", "MTAuMC4wLjE=")]

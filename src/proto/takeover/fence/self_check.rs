@@ -1,5 +1,5 @@
-//! Whether others could switch this node off: its own entry must say that it is on. A wrong one would switch another machine off,
-//! or nobody.
+//! Checks periodically that this node's own `fence` block reports it as powered on. With a wrong block, peers
+//! would fence another machine or none.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +13,17 @@ use super::{Order, Remark, Task};
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
-/// Between two looks.
+/// Time between checks of this node's own fence device.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// The entry of this node, and what came of it last.
+/// The periodic `status` check of this node's own fence device.
 #[derive(Clone, Debug)]
+//=> SelfCheck
 pub(super) struct Own {
     call: Option<Call>,
+    //=> next_check_at
     look_at: Instant,
+    //=> problem
     trouble: Option<Remark>,
 }
 
@@ -29,7 +32,8 @@ impl Own {
         Self { call: None, look_at: Instant::ZERO, trouble: None }
     }
 
-    /// Another entry is to be looked at without delay.
+    /// Schedules a check at once, because the `fence` block has changed.
+    //=> check_now
     pub(super) fn look_again(&mut self) {
         self.look_at = Instant::ZERO;
     }
@@ -38,15 +42,17 @@ impl Own {
         self.call.as_ref().map_or(self.look_at, |call| call.until())
     }
 
-    /// The call that is under way.
+    /// Returns the running `status` call, if any.
     pub(super) fn call(&self) -> Option<&Call> {
         self.call.as_ref()
     }
 
+    //=> problem
     pub(super) fn trouble(&self) -> Option<&Remark> {
         self.trouble.as_ref()
     }
 
+    //=> poll
     pub(super) fn go_on(
         &mut self,
         now: Instant,
@@ -65,7 +71,8 @@ impl Own {
         }
     }
 
-    /// Whether it was this call that has ended.
+    /// Processes the exit of a fence agent. Returns whether it was this check's call.
+    //=> handle_exit
     pub(super) fn ended(
         &mut self,
         now: Instant,
@@ -88,6 +95,7 @@ impl Own {
         is_current
     }
 
+    //=> record_result
     fn note(&mut self, now: Instant, takeover: &str, node: &FenceNode, answer: Answer) {
         let detail = match answer {
             Answer::Done => None,

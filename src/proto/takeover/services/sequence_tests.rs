@@ -1,4 +1,4 @@
-//! Order, deadlines and failures, as tables of what is ordered when.
+//! Tests of service order, timeouts and failures, written as tables of events and the resulting commands.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,7 +44,7 @@ fn settings(above: &[&str], below: &[&str]) -> VrrpTakeover {
     }
 }
 
-/// A takeover, its clock, and what was ordered.
+/// A takeover with a simulated clock and a trace of its commands.
 struct Node {
     takeover: Takeover,
     aim: Aim,
@@ -60,16 +60,16 @@ impl Node {
         Self { takeover, aim: Aim::Rest, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
     }
 
-    /// What is ordered when the time is `now`, in words.
+    /// Polls the takeover and returns its commands as text.
     fn orders(&mut self) -> Vec<String> {
         let mut orders = Vec::new();
         self.takeover.go_on(at(self.now), self.aim, &mut self.next, &mut orders);
-        let word = |order: Order| match order {
+        let label = |order: Order| match order {
             Order::Call(id, service, task) => {
                 let action = if task == Task::Probe { "probe".to_owned() } else { task.to_string() };
-                let word = format!("{action} {}", service.name);
-                self.calls.insert(word.clone(), id);
-                word
+                let label = format!("{action} {}", service.name);
+                self.calls.insert(label.clone(), id);
+                label
             }
             Order::End(id, how) => {
                 let call = self.calls.iter().find(|(_, known)| **known == id).unwrap().0;
@@ -78,10 +78,12 @@ impl Node {
             Order::Release => "addresses come".to_owned(),
             Order::Withhold => "addresses go".to_owned(),
         };
-        orders.into_iter().map(word).collect()
+        orders.into_iter().map(label).collect()
     }
 
-    /// Plays one line of a scenario: an aim, milliseconds that pass, an operator's command, or a call with its result.
+    /// Plays one line of a scenario: a goal, elapsed milliseconds, an operator's command, or a call with its
+    /// result.
+    //=> play
     fn tell(&mut self, line: &str) {
         let now = at(self.now);
         match line.rsplit_once(' ') {
@@ -137,6 +139,7 @@ impl Node {
     }
 }
 
+//=> trace_of
 fn story(above: &[&str], below: &[&str], lines: &[&str]) -> String {
     let mut node = Node::new(settings(above, below));
     lines.iter().for_each(|line| node.tell(line));
@@ -144,6 +147,7 @@ fn story(above: &[&str], below: &[&str], lines: &[&str]) -> String {
 }
 
 #[test]
+//=> a_removed_service_whose_stop_failed_is_tracked_until_it_stops
 fn one_that_a_reload_has_removed_and_that_does_not_stop_counts_until_it_does() {
     let mut node = Node::new(settings(&["fs"], &[]));
     ["serve", "start fs 0"].iter().for_each(|line| node.tell(line));
@@ -172,6 +176,7 @@ fn services_start_from_top_to_bottom_and_stop_the_other_way_round() {
 }
 
 #[test]
+//=> a_node_that_lost_its_vips_stops_all_services
 fn one_that_has_lost_its_addresses_stops_everything_after_them() {
     let lines = ["serve", "start fs 0", "start app 0", "rest", "stop app 0", "stop fs 0"];
     insta::assert_snapshot!(story(&["fs"], &["app"], &lines), @"
@@ -347,6 +352,7 @@ fn a_start_that_hangs_is_ended_and_the_node_gives_up() {
 }
 
 #[test]
+//=> a_hung_stop_is_abandoned_after_its_timeout
 fn a_stop_that_hangs_holds_up_nobody_for_ever() {
     let lines = [
         "serve",
@@ -379,6 +385,7 @@ fn a_stop_that_hangs_holds_up_nobody_for_ever() {
 }
 
 #[test]
+//=> a_failed_service_restarts_with_the_services_after_it
 fn a_service_that_fails_starts_again_with_what_stands_below_it() {
     let lines = [
         "serve",
@@ -407,6 +414,7 @@ fn a_service_that_fails_starts_again_with_what_stands_below_it() {
 }
 
 #[test]
+//=> the_node_gives_up_at_the_third_failure
 fn the_third_failure_in_time_is_the_last() {
     let round = ["10000", "monitor fs 7", "stop fs 0", "start fs 0"];
     let lines = ["serve", "start fs 0"].into_iter().chain(round).chain(round).chain([
@@ -449,6 +457,7 @@ fn a_service_that_cannot_run_here_is_not_started_again() {
 }
 
 #[test]
+//=> a_reload_restarts_a_changed_service_and_those_after_it
 fn a_reload_restarts_what_it_changes_and_what_stands_below_that() {
     let mut node = Node::new(settings(&["fs", "db"], &["app"]));
     for line in ["serve", "start fs 0", "start db 0", "start app 0"] {
@@ -495,15 +504,16 @@ fn a_changed_service_whose_probe_finds_the_former_process_is_probed_again() {
     ");
 }
 
-/// What an agent may come to: done, failed, or nothing in time.
+/// Generates random sequences of goal changes, delays and agent results.
 fn endings() -> impl Strategy<Value = Vec<(u8, u8)>> {
     prop::collection::vec((0..12_u8, 0..8_u8), 0..200)
 }
 
 proptest! {
-    /// Whatever agents do: an address is there only while everything above it runs, one thing changes at a time, and
-    /// in the end the node serves, or has given up, or rests.
+    /// Whatever the agents do, the VIP is assigned only while the services before it run, only one start or
+    /// stop runs at a time, and a node that leaves eventually stops.
     #[test]
+    //=> service_order_holds_and_leaving_always_completes
     fn the_order_holds_and_nobody_waits_for_ever(endings in endings()) {
         let mut node = Node::new(settings(&["a", "b"], &["c"]));
         for (what, which) in endings {
@@ -524,7 +534,7 @@ proptest! {
             node.orders();
             check(&node);
         }
-        // From here on nobody answers: everything runs into its deadline.
+        // From here on no agent exits, so every call times out.
         node.aim = Aim::Leave;
         for _ in 0..60 {
             node.now += 1_000;

@@ -1,4 +1,4 @@
-//! One node that is switched off: two tries, each in its time.
+//! Fences one node, with two tries that each have the configured timeout.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,41 +13,47 @@ use crate::takeover::lease::LeaseId;
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
 
-/// Then another node may try.
+/// Number of tries before fencing is left to another node.
 const TRIES: u32 = 2;
-/// From one look whether it is off to the next.
+/// Time between `status` calls that verify a power-off.
+//=> STATUS_INTERVAL
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What is done about a node.
+/// The fencing of one node.
 #[derive(Clone, Debug)]
+//=> Attempt
 pub(super) struct Shot {
     node: Arc<FenceNode>,
-    /// The mark for which it is done.
+    /// The lease ID in the fencing record of the target node.
     pub(super) lease: LeaseId,
     failures: u32,
-    /// When this try has failed.
+    /// When the current try times out.
+    //=> deadline
     until: Instant,
     step: Step,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// The next try begins.
+    /// The next try is due.
     Ready,
     Calling(Call),
-    /// It is said to be off, and is looked at again then.
+    /// The agent has reported a power-off, which a `status` call verifies at this time.
+    //=> Verifying
     Looking(Instant),
     /// The agent could not be started for lack of resources, and is called again at this time.
     Postponed(Instant, Task),
     Over(Ending),
 }
 
-/// How it came out.
+/// The final result of fencing a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> AttemptResult
 pub(super) enum Ending {
-    /// Nothing runs there any more.
+    /// The node is fenced.
+    //=> Fenced
     Off,
-    /// Nobody knows.
+    /// Every try has failed, so the node may still be running.
     Failed,
 }
 
@@ -56,11 +62,12 @@ impl Shot {
         Self { node, lease, failures: 0, until: Instant::ZERO, step: Step::Ready }
     }
 
+    //=> result
     pub(super) fn ending(&self) -> Option<Ending> {
         if let Step::Over(ending) = self.step { Some(ending) } else { None }
     }
 
-    /// The call that is under way, for who gives it up.
+    /// Abandons the attempt and returns its running call, if any.
     pub(super) fn into_call(self) -> Option<Call> {
         if let Step::Calling(call) = self.step { Some(call) } else { None }
     }
@@ -74,6 +81,7 @@ impl Shot {
         }
     }
 
+    //=> poll
     pub(super) fn go_on(&mut self, now: Instant, takeover: &str, next: &mut u32, out: &mut Vec<Order>) {
         if let Step::Calling(call) = &mut self.step
             && call.is_given_up(now, out)
@@ -97,7 +105,8 @@ impl Shot {
         self.step = Step::Calling(Call::begin(&self.node, task, self.until, next, out));
     }
 
-    /// Whether it was this call that has ended.
+    /// Processes the exit of a fence agent. Returns whether it was this attempt's call.
+    //=> handle_exit
     pub(super) fn ended(&mut self, now: Instant, takeover: &str, id: CallId, outcome: Outcome) -> bool {
         let Step::Calling(call) = &self.step else { return false };
         if !call.is(id) {
@@ -119,6 +128,7 @@ impl Shot {
         true
     }
 
+    //=> record_result
     fn note(&mut self, now: Instant, takeover: &str, answer: Answer, task: Option<Task>) {
         let name = &self.node.name;
         self.step = match (task, answer) {
@@ -133,12 +143,12 @@ impl Shot {
             }
             _ => {
                 self.failures += 1;
-                let why = match (task, answer) {
+                let reason = match (task, answer) {
                     (_, Answer::Late) => "its agent did not end in time",
                     (Some(Task::Status), Answer::Done) => "its agent says that it is still on",
                     _ => "its agent failed",
                 };
-                warn!("({takeover}) {name} could not be fenced: {why}");
+                warn!("({takeover}) {name} could not be fenced: {reason}");
                 if self.failures < TRIES { Step::Ready } else { Step::Over(Ending::Failed) }
             }
         };

@@ -1,8 +1,9 @@
-//! The words that scripts, FIFOs and mails have for a notice.
+//! Formats state changes as notify script arguments and FIFO lines.
 
 use crate::vrrp::{Notice, NoticeKind, State, Subject};
 
-/// The word for a state; `None` for INIT, which nobody hears of.
+/// Returns the name of a state for notify scripts, or `None` for INIT, which is not reported.
+//=> state_name
 pub fn of_state(state: State) -> Option<&'static str> {
     match state {
         State::Init => None,
@@ -12,14 +13,14 @@ pub fn of_state(state: State) -> Option<&'static str> {
     }
 }
 
-/// The four words after those of `notify`.
+/// Returns the four arguments that keepalived appends to the generic `notify` script.
 pub(super) fn arguments(notice: &Notice, state: &str) -> Vec<String> {
     let (kind, priority) = whom(notice);
     vec![kind.to_owned(), notice.name.to_string(), state.to_owned(), priority.to_string()]
 }
 
-/// The line that FIFOs get, with its end: `INSTANCE "VI_1" MASTER 150`, `GROUP "G1" BACKUP 0`; `None` when they hear
-/// nothing of it.
+/// Returns the newline-terminated notify FIFO line, such as `INSTANCE "VI_1" MASTER 150`, or `None` if the
+/// event has none.
 pub fn fifo_line(notice: &Notice) -> Option<String> {
     if let Some(mut words) = alert_words(notice) {
         words[1] = format!("\"{}\"", notice.name);
@@ -29,11 +30,13 @@ pub fn fifo_line(notice: &Notice) -> Option<String> {
     Some(format!("{kind} \"{}\" {} {priority}\n", notice.name, fifo_word(notice)?))
 }
 
-/// Who does not agree with an instance, or what keeps its takeover from working, for the script of `notify_alert`:
-/// `ALERT web MASTER 150 CONFLICT BEGIN second_master 10.0.0.2`, `ALERT web BACKUP 100 TAKEOVER BEGIN store`. `None` for other
-/// notices.
+/// Returns the `notify_alert` arguments for a conflict with another router or a takeover problem, and `None`
+/// for other events. Examples: `ALERT web MASTER 150 CONFLICT BEGIN second_master 10.0.0.2`, `ALERT web
+/// BACKUP 100 TAKEOVER BEGIN store`.
 ///
-/// The state stands where all lines have it: a reader that looks at nothing else is not misled.
+/// The state is in the same position as in all other lines, so readers that check only that field stay
+/// correct.
+//=> alert_arguments
 pub(super) fn alert_words(notice: &Notice) -> Option<Vec<String>> {
     let (topic, what, with, state, is_over) = match notice.kind {
         NoticeKind::Conflict { what, state, is_over } => {
@@ -47,7 +50,9 @@ pub(super) fn alert_words(notice: &Notice) -> Option<Vec<String>> {
     Some(words.map(str::to_owned).into_iter().chain(with).collect())
 }
 
-/// A removed instance is in FAULT for all who did not ask for DELETED by `notify_deleted`.
+/// Returns the state field of a FIFO line. A removed instance is reported as FAULT unless `notify_deleted` is
+/// configured.
+//=> fifo_state
 fn fifo_word(notice: &Notice) -> Option<&'static str> {
     match notice.kind {
         NoticeKind::Entered(state) | NoticeKind::Kept(state) => of_state(state),
@@ -63,7 +68,8 @@ fn fifo_word(notice: &Notice) -> Option<&'static str> {
     }
 }
 
-/// Kind and priority; groups have none, for which 0 stands.
+/// Returns `INSTANCE` or `GROUP` and the priority, which is 0 for a sync group.
+//=> kind_and_priority
 fn whom(notice: &Notice) -> (&'static str, u8) {
     match notice.subject {
         Subject::Instance(priority) => ("INSTANCE", priority.get()),

@@ -14,8 +14,10 @@ use super::{CallId, CallResult, Condition, Order, Pending, RunningCall, ServiceS
 
 /// The state that a takeover works toward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Goal
 pub enum Aim {
     /// The node is MASTER: run all services.
+    //=> Run
     Serve,
     /// The node is MASTER, but start nothing yet: another node may still run the services or be about to start them.
     Hold,
@@ -24,6 +26,7 @@ pub enum Aim {
     /// Like [`Self::Move`], but continue after a failed stop.
     Leave,
     /// The node is not MASTER and its VIPs are gone: stop all services.
+    //=> Stop
     Rest,
 }
 
@@ -58,23 +61,25 @@ pub struct Takeover {
     /// [`VrrpService::number`] of each former service whose stop failed. It stays until a cleanup, or until the same service
     /// is configured again and found stopped.
     left_running: Vec<u64>,
-    /// The VIPs are assigned, if the node is MASTER.
+    /// Whether the VIPs may be assigned while the node is MASTER.
+    //=> permits_vips
     is_open: bool,
     failures: Failures,
     aim: Aim,
-    /// [`Self::is_active`] when the services were last told of it.
+    /// The value of [`Self::is_active`] at the previous poll.
     was_active: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Former {
     service: Service,
-    /// It was listed before `address`.
+    /// The service was listed before `address`, so the VIPs depend on it.
     is_above: bool,
 }
 
 impl Takeover {
-    /// `known` returns the condition in which a predecessor process left the service of that name.
+    /// Creates a takeover. `known` returns the condition in which a previous VRRP process left the service of
+    /// that name.
     pub fn new(settings: VrrpTakeover, is_open: bool, known: impl Fn(&str) -> Condition) -> Self {
         let service = |service: &Arc<VrrpService>| Service::new(service.clone(), known(&service.name));
         Self {
@@ -89,7 +94,6 @@ impl Takeover {
         }
     }
 
-    /// Its part of the configuration.
     pub fn settings(&self) -> &VrrpTakeover {
         &self.settings
     }
@@ -127,6 +131,7 @@ impl Takeover {
     }
 
     /// Whether the VIPs may be assigned.
+    //=> permits_vips
     pub fn is_open(&self) -> bool {
         self.is_open
     }
@@ -140,6 +145,7 @@ impl Takeover {
     }
 
     /// Whether nothing is left to stop, so that the node may release its mastership.
+    //=> is_stopped
     pub fn is_at_rest(&self) -> bool {
         let is_idle = |service: &Service| {
             // The retries of a failed stop may never end.
@@ -149,7 +155,7 @@ impl Takeover {
         (!self.is_open || self.is_empty()) && self.all().all(is_idle) && !self.is_blocked()
     }
 
-    /// Whether the daemon may exit: it is at rest, and no agent is running, not even for a retry.
+    /// Whether the daemon may exit: all services are stopped, and no agent is running, not even for a retry.
     pub fn is_idle(&self) -> bool {
         self.is_at_rest() && !self.is_busy()
     }
@@ -160,6 +166,7 @@ impl Takeover {
     }
 
     /// Whether a service may still run here because its stop failed.
+    //=> has_failed_stop
     pub fn is_littered(&self) -> bool {
         !self.left_running.is_empty() || self.all().any(Service::is_unclean)
     }
@@ -195,11 +202,12 @@ impl Takeover {
     }
 
     /// Whether all services are being stopped because of their failures.
+    //=> is_giving_up
     pub fn gives_up(&self) -> bool {
         self.failures.is_giving_up()
     }
 
-    /// The services have stopped, and the node releases its mastership.
+    /// Starts the penalties for failed services, once they have stopped and the node releases its mastership.
     pub fn finish_giving_up(&mut self, now: Instant) {
         let delay = self.failures.finish_giving_up(now, self.settings.fail_time);
         info!("({}) waiting {} s before trying the services here again", self.settings.name, delay.as_secs());
@@ -251,7 +259,8 @@ impl Takeover {
         })
     }
 
-    /// Waits for a call that a predecessor process began. Its result must be passed to [`Self::ended`] under `call.id`.
+    /// Waits for an agent call that a previous VRRP process started. Its result must be passed to
+    /// [`Self::handle_exit`] under `call.id`.
     pub fn adopt(&mut self, call: RunningCall) {
         let RunningCall { id, service: settings, task, since } = call;
         if let Some(service) = self.all_mut().find(|known| known.settings().is_same(&settings)) {
@@ -356,7 +365,7 @@ impl Takeover {
         Ok(())
     }
 
-    /// When to call [`Self::go_on`] again.
+    /// Returns when [`Self::poll`] is due.
     pub fn deadline(&self) -> Option<Instant> {
         // Former services are not monitored.
         let former = self.former.iter().filter_map(|former| former.service.deadline(false));
@@ -386,7 +395,8 @@ impl Takeover {
         self.all().filter_map(Service::call).any(|call| call.id() == id)
     }
 
-    /// Takes the result of a call. [`Self::go_on`] must follow.
+    /// Processes the result of an agent call. The caller must call [`Self::poll`] afterwards.
+    //=> handle_exit
     pub fn ended(&mut self, now: Instant, id: CallId, result: CallResult) {
         let is_caller = |service: &Service| service.call().is_some_and(|call| call.id() == id);
         let context = Context { takeover: &self.settings.name, is_active: self.is_active() };
@@ -398,9 +408,10 @@ impl Takeover {
         }
     }
 
-    /// Takes the next steps toward `aim`. `next_id` is the number of the next call.
-    pub fn go_on(&mut self, now: Instant, aim: Aim, next_id: &mut u32, out: &mut Vec<Order>) {
-        self.aim = aim;
+    /// Takes the next steps toward `goal`. `next_id` is the counter for call IDs.
+    //=> poll
+    pub fn go_on(&mut self, now: Instant, goal: Aim, next_id: &mut u32, out: &mut Vec<Order>) {
+        self.aim = goal;
         if self.failures.expire(now) && !self.gives_up() {
             self.services.iter_mut().for_each(Service::expire_failure);
         }
@@ -409,7 +420,7 @@ impl Takeover {
         if std::mem::replace(&mut self.was_active, is_active) != is_active {
             self.services.iter_mut().for_each(|service| service.change_direction(now, is_active));
         }
-        if aim == Aim::Rest && !self.is_empty() {
+        if goal == Aim::Rest && !self.is_empty() {
             self.set_open(false, out);
         }
         while let Some(step) = self.next_step(now) {
@@ -445,7 +456,7 @@ impl Takeover {
         }
     }
 
-    /// What to do next; `None` when there is nothing to do or something to wait for.
+    /// Returns the next step, or `None` if there is nothing to do or an agent must finish first.
     fn next_step(&self, now: Instant) -> Option<Step> {
         if self.is_empty() {
             return (!self.is_open).then_some(Step::SetOpen(true));
@@ -587,7 +598,7 @@ impl Takeover {
     }
 }
 
-/// One step toward the aim.
+/// One step toward a takeover's goal.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// Call the agent of the service at this index of [`Takeover::all`].
@@ -598,5 +609,5 @@ enum Step {
 }
 
 #[cfg(test)]
-#[path = "takeover_tests.rs"]
+#[path = "sequence_tests.rs"]
 mod tests;
