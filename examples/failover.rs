@@ -1,97 +1,98 @@
-//! Two real daemons on one virtual cable; one is killed; what happened when, in milliseconds since the kill.
+//! Runs two daemons in network namespaces, kills the MASTER and prints a timeline of the failover.
 //!
-//! `cargo run --release --example failover`. Needs root, or a kernel that lets everybody make user namespaces.
+//! Run it with `cargo run --release --example failover`. It needs root or unprivileged user namespaces, and does not
+//! change the network of the host.
 
-mod lan;
-
-use std::ffi::OsString;
 use std::io;
 use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use lan::observer::{Observer, Seen, What};
-use lan::{Daemon, Host, say};
+use vrrpd_test_support::command::{exit_code, say};
+use vrrpd_test_support::lan::observer::{Observer, Seen, What};
+use vrrpd_test_support::lan::{self, Daemon, Host};
 
-const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
-const INTERVAL: Duration = Duration::from_secs(1);
-/// The priorities of the two.
-const A: u8 = 200;
-const B: u8 = 100;
-/// Longer than any step of the demonstration takes.
-const LIMIT: Duration = Duration::from_secs(10);
+/// The virtual IP that moves from node A to node B.
+const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
+const ADVERT_INTERVAL: Duration = Duration::from_secs(1);
+const PRIORITY_A: u8 = 200;
+const PRIORITY_B: u8 = 100;
+/// Timeout for each step of the demonstration.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
-    lan::daemon_or("failover", |_| demonstrate())
+    // `cargo run --example` does not build the vrrpd binary, so this program also runs as the daemon.
+    match lan::daemon_arguments() {
+        Some(arguments) => vrrpd::main(arguments),
+        None => exit_code("failover", demonstrate()),
+    }
+}
+
+fn configuration(priority: u8) -> String {
+    let interval = ADVERT_INTERVAL.as_secs_f64();
+    format!(
+        "vrrp_instance demo {{
+            interface eth0
+            version 3
+            virtual_router_id 51
+            priority {priority}
+            advert_int {interval}
+            virtual_ipaddress {{
+                {VIP}/24
+            }}
+        }}\n"
+    )
 }
 
 fn demonstrate() -> io::Result<()> {
     let [host_a, host_b] = lan::two_hosts()?;
     let directory = tempfile::tempdir()?;
-    let program: OsString = std::env::current_exe()?.into();
-    let start =
-        |host, priority| Host::start(host, &program, &["daemon"], directory.path(), &configuration(priority));
     let observer = Observer::new(&host_b)?;
+    let wait_for_advert_of_a = || observer.wait(TIMEOUT, |event| event.is_advert_of(&host_a));
 
     say(&format!(
-        "A ({}) and B ({}) share {ADDRESS}; A has priority {A}, B {B}.",
+        "A ({}) and B ({}) share {VIP}; A has priority {PRIORITY_A}, B {PRIORITY_B}.",
         host_a.address(),
         host_b.address()
     ))?;
-    let mut a = start(&host_a, A)?;
-    let from_a = |what: &What| matches!(what, What::Advert { from, .. } if *from == host_a.address());
-    observer.wait(LIMIT, from_a).map_err(|error| with_log(&error, &a))?;
-    let b = start(&host_b, B)?;
+    let mut a = Daemon::start_embedded(&host_a, directory.path(), &configuration(PRIORITY_A))?;
+    wait_for_advert_of_a().map_err(|error| a.with_log(&error))?;
+
+    let b = Daemon::start_embedded(&host_b, directory.path(), &configuration(PRIORITY_B))?;
     say("A serves, B is started and listens ...")?;
-    observer.wait(LIMIT, from_a)?;
-    observer.wait(LIMIT, from_a)?;
-    let mut seen = vec![observer.wait(LIMIT, from_a)?];
+    wait_for_advert_of_a()?;
+    wait_for_advert_of_a()?;
+    let mut events = vec![wait_for_advert_of_a()?];
+
     say("kill -9 of A.\n")?;
     let killed = a.kill();
-    let announced = observer.collect(LIMIT, |what| *what == What::Announced(ADDRESS));
-    seen.extend(announced.map_err(|error| with_log(&error, &b))?);
-    table(killed, &seen, &host_a, &host_b)
+    let takeover = observer.collect(TIMEOUT, |event| *event == What::Announced(VIP));
+    events.extend(takeover.map_err(|error| b.with_log(&error))?);
+    print_timeline(killed, &events, &host_a, &host_b)
 }
 
-/// The time line; rows stand in the order of their times.
-fn table(killed: Duration, seen: &[Seen], a: &Host, b: &Host) -> io::Result<()> {
-    let first =
-        |wanted: &dyn Fn(&What) -> bool| seen.iter().find(|seen| wanted(&seen.what)).map(|seen| seen.at);
-    let advert_of = |host: &Host| {
-        let address = host.address();
-        move |what: &What| matches!(what, What::Advert { from, .. } if *from == address)
-    };
-    let last_of_a = seen.iter().rfind(|seen| advert_of(a)(&seen.what)).map(|seen| seen.at);
-    let due = last_of_a.map(|last| last + INTERVAL * 3 + INTERVAL * (256 - u32::from(B)) / 256);
-    let mut rows = vec![
+/// Prints the steps of the failover in chronological order, relative to the time at which A was killed.
+fn print_timeline(killed: Duration, events: &[Seen], a: &Host, b: &Host) -> io::Result<()> {
+    let first = |wanted: &dyn Fn(&What) -> bool| events.iter().find(|it| wanted(&it.what)).map(|it| it.at);
+    let last_advert_of_a = events.iter().rfind(|it| it.what.is_advert_of(a)).map(|it| it.at);
+    // RFC 9568 §6.1.
+    let master_down_interval = ADVERT_INTERVAL * 3 + ADVERT_INTERVAL * (256 - u32::from(PRIORITY_B)) / 256;
+    let mut steps = vec![
         (Some(killed), "A is killed"),
-        (last_of_a, "last advert of A"),
-        (due, "B's down time for A ends: 3 intervals and (256 - priority)/256 after the last advert"),
-        (first(&advert_of(b)), "first advert of B"),
-        (first(&|what| *what == What::AddressCame(ADDRESS)), "the address is on B"),
-        (first(&|what| *what == What::Announced(ADDRESS)), "first gratuitous ARP of B: the network knows"),
+        (last_advert_of_a, "last advert of A"),
+        (
+            last_advert_of_a.map(|last| last + master_down_interval),
+            "B's down time for A ends: 3 intervals and (256 - priority)/256 after the last advert",
+        ),
+        (first(&|event| event.is_advert_of(b)), "first advert of B"),
+        (first(&|event| *event == What::AddressCame(VIP)), "the address is on B"),
+        (first(&|event| *event == What::Announced(VIP)), "first gratuitous ARP of B: the network knows"),
     ];
-    rows.sort_by_key(|(at, _)| *at);
+    steps.sort_by_key(|(at, _)| *at);
     say("     ms since the kill")?;
-    for (at, what) in rows {
-        match at {
-            Some(at) => {
-                say(&format!("{:>14.3}  {what}", (at.as_secs_f64() - killed.as_secs_f64()) * 1000.0))?
-            }
-            None => return Err(io::Error::other(format!("not seen: {what}"))),
-        }
+    for (at, step) in steps {
+        let at = at.ok_or_else(|| io::Error::other(format!("not observed: {step}")))?;
+        say(&format!("{:>14.3}  {step}", (at.as_secs_f64() - killed.as_secs_f64()) * 1000.0))?;
     }
     Ok(())
-}
-
-fn with_log(error: &io::Error, daemon: &Daemon<'_>) -> io::Error {
-    io::Error::other(format!("{error}\nlog of the daemon:\n{}", daemon.log()))
-}
-
-fn configuration(priority: u8) -> String {
-    format!(
-        "vrrp_instance demo {{\n    interface eth0\n    version 3\n    virtual_router_id 51\n    priority {priority}\n    \
-         advert_int {}\n    virtual_ipaddress {{\n        {ADDRESS}/24\n    }}\n}}\n",
-        INTERVAL.as_secs_f64()
-    )
 }

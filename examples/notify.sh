@@ -1,7 +1,7 @@
 #!/bin/sh
 # Called by notify-scripts.conf: keeps the role and the state of this node in files that other programs can read.
-# Put what must happen at a change where the file is written. It may take its time: hooks of the next state wait for
-# those of this one, at most 10 seconds.
+# Add your own actions where the file is written. They may be slow: the scripts of the next state wait for them for up to
+# 10 seconds.
 directory=/run/keepalived-notify
 mkdir -p "$directory"
 

@@ -1,4 +1,4 @@
-//! Somebody who asks all the time who has the address.
+//! A client that continuously sends ARP requests for the virtual IP (VIP) and records which hosts reply.
 
 use std::io;
 use std::mem::take;
@@ -6,52 +6,55 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::ADDRESS;
-use super::lan::Host;
-use super::lan::observer::{Observer, What};
+use vrrpd_test_support::lan::Host;
+use vrrpd_test_support::lan::observer::{Observer, What};
 
-/// Time between two questions.
-pub(super) const PACE: Duration = Duration::from_millis(5);
+use super::VIP;
 
-/// Who has answered a question: hosts by their numbers.
+/// Interval between two ARP requests.
+pub(super) const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The numbers of the hosts that replied to one ARP request.
+//=> Replies
 pub(super) type Tick = Vec<u8>;
 
-/// Asks for as long as the program runs.
+/// Sends ARP requests from a background thread until the program exits.
 pub(super) struct Client(Arc<Mutex<Vec<Tick>>>);
 
 impl Client {
     pub(super) fn start(host: &Host) -> io::Result<Self> {
         let observer = Observer::new(host)?;
-        let ticks = Arc::new(Mutex::new(Vec::new()));
-        let (noted, question) = (Arc::clone(&ticks), question(host));
+        let history = Arc::new(Mutex::new(Vec::new()));
+        let (recorded, request) = (Arc::clone(&history), arp_request(host));
         thread::spawn(move || {
             let mut next = Instant::now();
             loop {
-                // A question that cannot be sent has no answer.
-                let _unsent = observer.send(&question);
-                next += PACE;
-                let mut tick = Tick::new();
+                // A request that cannot be sent counts as unanswered.
+                let _unsent = observer.send(&request);
+                next += REQUEST_INTERVAL;
+                let mut replies = Tick::new();
                 while let Some(seen) = observer.next(next) {
                     match seen.what {
-                        What::Answer { host, address: ADDRESS } if !tick.contains(&host) => tick.push(host),
+                        What::Answer { host, address: VIP } if !replies.contains(&host) => replies.push(host),
                         _ => {}
                     }
                 }
-                noted.lock().unwrap_or_else(PoisonError::into_inner).push(tick);
+                recorded.lock().unwrap_or_else(PoisonError::into_inner).push(replies);
             }
         });
-        Ok(Self(ticks))
+        Ok(Self(history))
     }
 
-    /// All questions since this was last asked.
+    /// Returns the replies to each request sent since the previous call.
+    //=> take_replies
     pub(super) fn ticks(&self) -> Vec<Tick> {
         take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-/// Who has it? As a whole frame to everybody (RFC 826).
-fn question(host: &Host) -> Vec<u8> {
+/// Builds a broadcast Ethernet frame with an ARP request for the VIP (RFC 826).
+fn arp_request(host: &Host) -> Vec<u8> {
     let (mac, own) = (host.mac(), host.address().octets());
     let head = [&[0xff; 6][..], &mac, &[8, 6, 0, 1, 8, 0, 6, 4, 0, 1]].concat();
-    [&head[..], &mac, &own, &[0; 6], &ADDRESS.octets()].concat()
+    [&head[..], &mac, &own, &[0; 6], &VIP.octets()].concat()
 }

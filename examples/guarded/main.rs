@@ -1,17 +1,15 @@
-//! A service that must not run twice, and an address that needs a lease on etcd: every cable is cut in turn.
+//! Demonstrates how an etcd lease prevents split brain for a virtual IP (VIP) and a service that must not run
+//! twice.
 //!
-//! `cargo run --release --example guarded [SECONDS]` cuts each for so long. Needs etcd, and root or a kernel that lets
-//! everybody make user namespaces.
+//! `cargo run --release --example guarded [SECONDS]` isolates each host in turn for that many seconds. It
+//! needs etcd, and either root or unprivileged user namespaces.
 //!
-//! Two nodes, three members of etcd and a client are on one switch. The client asks every 5 ms who has the address. The status
-//! is 1 when two nodes ever had it, or ran the service.
-
-#[path = "../lan/mod.rs"]
-mod lan;
+//! Two nodes, three etcd members and a client share one switch. The client sends an ARP request for the VIP
+//! every 5 ms. The exit status is 1 if both nodes ever held the VIP or ran the service at the same time.
 
 mod client;
+mod etcd;
 mod service;
-mod store;
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -19,52 +17,57 @@ use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use vrrpd_test_support::command::{exit_code, say};
+use vrrpd_test_support::lan::observer::{Observer, Seen, What};
+use vrrpd_test_support::lan::switch::{Switch, hosts_on_a_switch};
+use vrrpd_test_support::lan::{self, Daemon, Host, now};
+
 use client::{Client, Tick};
-use lan::observer::{Observer, Seen, What};
-use lan::switch::{Switch, hosts_on_a_switch};
-use lan::{Daemon, Host, now, say};
+use etcd::Store;
 use service::Service;
-use store::Store;
 
-const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
-/// Longer than a lease and an election take.
+const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
+/// Default duration of a partition: longer than the lease TTL plus an election.
 const SECONDS: u64 = 15;
-/// Until one node serves.
-const SETTLED: Duration = Duration::from_secs(60);
-/// For which one node has served, and nobody else.
-const QUIET: Duration = Duration::from_secs(3);
+/// Timeout for exactly one node to hold the VIP.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long one node must hold the VIP alone before the cluster counts as stable.
+const STABLE_TIME: Duration = Duration::from_secs(3);
 
-/// Whose cables are cut: of the hosts in their order, given which node serves.
+/// Maps the index of the active node to the indices of the hosts to isolate.
+//=> Partition
 type Cut = fn(usize) -> Vec<usize>;
 
-const CUTS: [(&str, Cut); 7] = [
-    ("the node that serves", |serves| vec![serves]),
-    ("the other node", |serves| vec![1 - serves]),
+const PARTITIONS: [(&str, Cut); 7] = [
+    ("the active node", |active| vec![active]),
+    ("the standby node", |active| vec![1 - active]),
     ("both nodes", |_| vec![0, 1]),
-    ("the first member of the store", |_| vec![2]),
-    ("the second", |_| vec![3]),
-    ("the third", |_| vec![4]),
-    ("the whole store", |_| vec![2, 3, 4]),
+    ("etcd member 1", |_| vec![2]),
+    ("etcd member 2", |_| vec![3]),
+    ("etcd member 3", |_| vec![4]),
+    ("all etcd members", |_| vec![2, 3, 4]),
 ];
 
 fn main() -> ExitCode {
-    lan::daemon_or("guarded", |seconds| {
-        run(Duration::from_secs(seconds.and_then(|seconds| seconds.parse().ok()).unwrap_or(SECONDS)))
-    })
+    // `cargo run --example` does not build the vrrpd binary, so this program also runs as the daemon.
+    if let Some(arguments) = lan::daemon_arguments() {
+        return vrrpd::main(arguments);
+    }
+    let seconds = std::env::args().nth(1).and_then(|seconds| seconds.parse().ok()).unwrap_or(SECONDS);
+    exit_code("guarded", run(Duration::from_secs(seconds)))
 }
 
 fn run(time: Duration) -> io::Result<()> {
     let (hosts, switch) = hosts_on_a_switch::<6>()?;
-    let [_, _, members @ .., asks] = &hosts;
+    let [_, _, members @ .., client_host] = &hosts;
     let directory = tempfile::tempdir()?;
-    let store = Store::start(members, directory.path())?;
+    let etcd = Store::start(members, directory.path())?;
     let service = Service::new(directory.path())?;
-    let mut scene =
-        Scene { nodes: Nodes::watch(&hosts)?, client: Client::start(asks)?, hosts: &hosts, switch };
-    let program = std::env::current_exe()?;
+    let mut cluster =
+        Scene { nodes: Nodes::watch(&hosts)?, client: Client::start(client_host)?, hosts: &hosts, switch };
     let start = |node: usize| {
-        let text = configuration(node, &store.endpoints(), &service.agent(node)?);
-        hosts[node].start(program.as_os_str(), &["daemon"], directory.path(), &text)
+        let text = configuration(node, &etcd.endpoints(), &service.agent(node)?);
+        Daemon::start_embedded(&hosts[node], directory.path(), &text)
     };
     let daemons = [start(0)?, start(1)?];
     let logs = || daemons.iter().map(Daemon::log).collect::<Vec<_>>().join("\n");
@@ -72,29 +75,29 @@ fn run(time: Duration) -> io::Result<()> {
     let mut twice = false;
     say(&format!(
         "{:<34}{:>14}{:>14}{:>14}{:>14}",
-        "s; without a cable", "on two", "two answer", "none answers", "runs twice"
+        "isolated (times in s)", "split brain", "two replies", "no reply", "runs twice"
     ))?;
-    for (name, cut) in CUTS {
-        let Some(serves) = scene.settles() else {
-            return Err(io::Error::other(format!("before the cable of {name} nobody serves:\n{}", logs())));
+    for (name, cut) in PARTITIONS {
+        let Some(active) = cluster.settles() else {
+            return Err(io::Error::other(format!("no active node before isolating {name}:\n{}", logs())));
         };
-        let found = scene.cut(&cut(serves), time)?;
+        let outcome = cluster.cut(&cut(active), time)?;
         let runs_twice = service.ran_twice();
         let [on_two, two, none] =
-            [found.on_two, found.two_answer, found.none_answers].map(|time| time.as_secs_f64());
+            [outcome.on_two, outcome.two_answer, outcome.none_answers].map(|time| time.as_secs_f64());
         let runs = if runs_twice { "yes" } else { "no" };
         say(&format!("{name:<34}{on_two:>14.3}{two:>14.3}{none:>14.3}{runs:>14}"))?;
-        twice |= runs_twice || !found.on_two.is_zero();
+        twice |= runs_twice || !outcome.on_two.is_zero();
     }
-    if twice { Err(io::Error::other(format!("two have served at once:\n{}", logs()))) } else { Ok(()) }
+    if twice { Err(io::Error::other(format!("both nodes were active at once:\n{}", logs()))) } else { Ok(()) }
 }
 
-/// The better node does not take the address back: a service would have to stop for that.
+/// Sets `nopreempt`, because preemption by the higher-priority node would interrupt the service.
 fn configuration(node: usize, endpoints: &str, agent: &str) -> String {
     format!(
         "global_defs {{\n    script_user root\n}}\n\
          vrrp_instance web {{\n    state BACKUP\n    nopreempt\n    interface eth0\n    virtual_router_id 51\n    priority {}\n    \
-         virtual_ipaddress {{\n        {ADDRESS}/24\n    }}\n}}\n\
+         virtual_ipaddress {{\n        {VIP}/24\n    }}\n}}\n\
          vrrp_service work {{\n    agent {agent}\n}}\n\
          vrrp_takeover web {{\n    services {{\n        work\n        address\n    }}\n    lease {{\n        etcd {endpoints}\n        \
          on_store_loss release\n    }}\n}}\n",
@@ -102,7 +105,8 @@ fn configuration(node: usize, endpoints: &str, agent: &str) -> String {
     )
 }
 
-/// Everything on the switch.
+/// The switch and the hosts connected to it.
+//=> Cluster
 struct Scene<'a> {
     nodes: Nodes,
     client: Client,
@@ -110,50 +114,57 @@ struct Scene<'a> {
     switch: Switch,
 }
 
-/// For how long something was so.
+/// Time spent in each abnormal condition during one partition.
+//=> Outcome
 struct Found {
-    /// Two nodes had the address, whether or not anybody could reach them.
+    /// Both nodes held the VIP, whether or not the client could reach them.
+    //=> split_brain
     on_two: Duration,
     two_answer: Duration,
     none_answers: Duration,
 }
 
 impl Scene<'_> {
-    /// The node that serves, once one does and the other does not.
+    /// Waits until exactly one node holds the VIP and returns its index, or `None` on timeout.
+    //=> wait_for_active_node
     fn settles(&mut self) -> Option<usize> {
-        let end = Instant::now() + SETTLED;
-        let (mut serves, mut since) = (None, Instant::now());
+        let end = Instant::now() + SETTLE_TIMEOUT;
+        let (mut active, mut since) = (None, Instant::now());
         while Instant::now() < end {
-            sleep(QUIET / 10);
+            sleep(STABLE_TIME / 10);
             self.nodes.follow();
             let one = match self.nodes.have {
                 [true, false] => Some(0),
                 [false, true] => Some(1),
                 [false, false] | [true, true] => None,
             };
-            if one != serves {
-                (serves, since) = (one, Instant::now());
+            if one != active {
+                active = one;
+                since = Instant::now();
             }
-            if serves.is_some() && since.elapsed() > QUIET {
-                return serves;
+            if active.is_some() && since.elapsed() > STABLE_TIME {
+                return active;
             }
         }
         None
     }
 
-    /// Without these cables for `time`, and then until one serves again.
-    fn cut(&mut self, cables: &[usize], time: Duration) -> io::Result<Found> {
+    /// Isolates the hosts in `isolated` for `time`, reconnects them and waits until one node is active again.
+    //=> partition
+    fn cut(&mut self, isolated: &[usize], time: Duration) -> io::Result<Found> {
         self.nodes.judge();
         self.client.ticks();
-        let set =
-            |connected| cables.iter().try_for_each(|host| self.switch.connect(&self.hosts[*host], connected));
+        let set = |connected| {
+            isolated.iter().try_for_each(|host| self.switch.connect(&self.hosts[*host], connected))
+        };
         set(false)?;
         sleep(time);
         set(true)?;
         self.settles();
         let (on_two, ticks) = (self.nodes.judge(), self.client.ticks());
-        let count =
-            |so: fn(&Tick) -> bool| client::PACE * ticks.iter().filter(|tick| so(tick)).count() as u32;
+        let count = |condition: fn(&Tick) -> bool| {
+            client::REQUEST_INTERVAL * ticks.iter().filter(|tick| condition(tick)).count() as u32
+        };
         Ok(Found {
             on_two,
             two_answer: count(|tick| tick.len() > 1),
@@ -162,12 +173,15 @@ impl Scene<'_> {
     }
 }
 
-/// Which of the two nodes has the address, by their kernels.
+/// Tracks which of the two nodes holds the VIP, from their netlink notifications.
 struct Nodes {
     observers: [Observer; 2],
+    //=> holds_vip
     have: [bool; 2],
-    /// Since when both have it.
+    /// Start of the current split brain, if there is one.
+    //=> split_brain_since
     both: Option<Duration>,
+    //=> split_brain
     on_two: Duration,
 }
 
@@ -177,20 +191,21 @@ impl Nodes {
         Ok(Self { observers, have: [false; 2], both: None, on_two: Duration::ZERO })
     }
 
-    /// Takes in what has happened.
+    /// Processes the queued address notifications.
+    //=> update
     fn follow(&mut self) {
-        let mut news = Vec::new();
+        let mut changes = Vec::new();
         for (node, observer) in self.observers.iter().enumerate() {
             while let Some(Seen { at, what }) = observer.next(Instant::now()) {
                 match what {
-                    What::AddressCame(ADDRESS) => news.push((at, node, true)),
-                    What::AddressWent(ADDRESS) => news.push((at, node, false)),
+                    What::AddressCame(VIP) => changes.push((at, node, true)),
+                    What::AddressWent(VIP) => changes.push((at, node, false)),
                     _ => {}
                 }
             }
         }
-        news.sort_unstable();
-        for (at, node, has) in news {
+        changes.sort_unstable();
+        for (at, node, has) in changes {
             self.have[node] = has;
             match (self.have, self.both) {
                 ([true, true], None) => self.both = Some(at),
@@ -203,7 +218,8 @@ impl Nodes {
         }
     }
 
-    /// For how long both had it since this was last asked.
+    /// Returns the total duration of split brain since the previous call.
+    //=> take_split_brain_time
     fn judge(&mut self) -> Duration {
         self.follow();
         let now = now();

@@ -1,11 +1,11 @@
-//! The service: it says when it is started while it runs elsewhere.
+//! A dummy service that records whether it was started while it was running on the other node.
 
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// A folder that both nodes see, as they would see a disk.
+/// The service's state directory, which both nodes share like a disk.
 pub(super) struct Service(PathBuf);
 
 impl Service {
@@ -15,7 +15,7 @@ impl Service {
         Ok(Self(shared))
     }
 
-    /// Its agent on a node. The node that runs it has its name in a folder that can be made once.
+    /// Writes the resource agent of `node` and returns its path. The agent uses `mkdir` as an atomic lock.
     pub(super) fn agent(&self, node: usize) -> io::Result<String> {
         let (shared, path) = (self.0.display(), self.0.join(format!("agent-{node}")));
         let text = format!(
@@ -30,7 +30,7 @@ impl Service {
         Ok(path.display().to_string())
     }
 
-    /// Whether it has run on both since this was last asked.
+    /// Returns whether the service has run on both nodes at once since the previous call.
     pub(super) fn ran_twice(&self) -> bool {
         fs::remove_file(self.0.join("twice")).is_ok()
     }

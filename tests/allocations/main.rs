@@ -5,9 +5,6 @@
 //! second, so that what a start allocates plays no part.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-#[path = "../../examples/lan/mod.rs"]
-mod lan;
-
 use std::alloc::System;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
@@ -15,9 +12,10 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 
-use lan::observer::Observer;
-use lan::{Daemon, say};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+use vrrpd_test_support::command::{exit_code, say};
+use vrrpd_test_support::lan::observer::Observer;
+use vrrpd_test_support::lan::{self, Daemon};
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
@@ -47,7 +45,10 @@ const HMAC: &str = "auth_hmac {\n key 7 0123456789abcdef0123456789abcdef\n activ
 
 fn main() -> ExitCode {
     if !vrrpd::daemon::has_role() {
-        return lan::daemon_or("allocations", |_| a_running_daemon_allocates_nothing_for_its_adverts());
+        return match lan::daemon_arguments() {
+            Some(arguments) => vrrpd::main(arguments),
+            None => exit_code("allocations", a_running_daemon_allocates_nothing_for_its_adverts()),
+        };
     }
     thread::spawn(|| {
         loop {
@@ -61,10 +62,9 @@ fn main() -> ExitCode {
 fn a_running_daemon_allocates_nothing_for_its_adverts() -> io::Result<()> {
     let hosts = lan::two_hosts()?;
     let directory = tempfile::tempdir()?;
-    let program = std::env::current_exe()?;
     let observer = Observer::new(&hosts[0])?;
     let start = |node: usize, priority| {
-        hosts[node].start(program.as_os_str(), &["daemon"], directory.path(), &configuration(priority))
+        Daemon::start_embedded(&hosts[node], directory.path(), &configuration(priority))
     };
     let daemons = [start(0, 200)?, start(1, 100)?];
     let mut counts = Vec::new();

@@ -1,4 +1,4 @@
-//! When checks run, how often they may fail, and what pages, programs and files do.
+//! Scheduling and retries of health checks, and the behaviour of the HTTP, MISC, file and BFD checks.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use vrrpd_proto::bfd::News;
 
 use crate::stage::Stage;
 
-/// One real server of weight 10 with these checks.
+/// Returns a virtual server with one real server of weight 10 that has `checks`.
 fn server(settings: &str, checks: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 80 {{\n delay_loop 10\n warmup 0\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
@@ -16,18 +16,21 @@ fn server(settings: &str, checks: &str) -> String {
     )
 }
 
-/// Times in milliseconds at which looks began since `from`.
+/// Returns the start times, in milliseconds, of all probes from `from` on.
+//=> probe_times
 fn begun(stage: &Stage, from: u64) -> Vec<u64> {
     stage.begun.iter().map(|(at, _)| *at).filter(|at| *at >= from).collect()
 }
 
+//=> is_in_pool
 fn is_in(stage: &Stage) -> bool {
     stage.kernel.weight("10.0.0.1:tcp:80", "10.1.0.1:80").is_some_and(|weight| weight > 0)
 }
 
 #[test]
 fn each_kind_has_its_retries_and_pauses() {
-    // After the look at 11 s, which is the first one that fails: when it is tried again, and when once it is down.
+    // Probe times in seconds from the first failure at 11 s: the retries, then the probes while the server is
+    // down.
     let cases: [(&str, &[u64]); 9] = [
         ("TCP_CHECK { }", &[11, 12, 22, 32]),
         ("PING_CHECK { }", &[11, 12, 22, 32]),
@@ -52,6 +55,7 @@ fn each_kind_has_its_retries_and_pauses() {
 }
 
 #[test]
+//=> a_failed_first_probe_removes_the_server_but_smtp_is_retried
 fn one_failure_of_the_first_check_removes_but_smtp_is_tried_again() {
     for (check, left_at) in [("TCP_CHECK { }", 1), ("DNS_CHECK { }", 1), ("SMTP_CHECK { }", 2)] {
         let mut stage = Stage::new(&server("", check));
@@ -71,14 +75,14 @@ fn settings_pass_from_the_virtual_server_to_the_real_server_to_the_check() {
         ("connect_timeout 7", "connect_timeout 8\n TCP_CHECK { }", 8),
         ("connect_timeout 7", "connect_timeout 8\n TCP_CHECK {\n connect_timeout 9\n }", 9),
     ];
-    for (server_says, real_says, seconds) in cases {
-        let mut stage = Stage::new(&server(server_says, real_says));
+    for (virtual_options, real_options, seconds) in cases {
+        let mut stage = Stage::new(&server(virtual_options, real_options));
         stage.run(0);
         let mut out = Vec::new();
         let then = stage.now + Duration::from_secs(1);
         stage.balancer.handle(then, Event::Due, &mut out);
         let vrrpd_proto::balancer::Action::Check(_, probe) = &out[0] else { panic!("{out:?}") };
-        assert_eq!(probe.target.timeout, Duration::from_secs(seconds), "{server_says} {real_says}");
+        assert_eq!(probe.target.timeout, Duration::from_secs(seconds), "{virtual_options} {real_options}");
     }
 }
 
@@ -98,6 +102,7 @@ fn first_runs_are_spread_over_the_warm_up() {
 }
 
 #[test]
+//=> with_alpha_a_server_is_added_and_notified_after_its_checks_pass
 fn with_alpha_a_server_enters_when_its_checks_have_passed_and_scripts_hear_of_it() {
     let mut stage = Stage::new(&server("alpha", "notify_up /bin/up\n notify_down /bin/down\n TCP_CHECK { }"));
     stage.run(0);
@@ -117,6 +122,7 @@ fn with_alpha_a_server_enters_when_its_checks_have_passed_and_scripts_hear_of_it
 }
 
 #[test]
+//=> urls_are_checked_in_turn_and_a_failed_one_is_retried_alone
 fn all_pages_must_pass_in_turn_and_one_that_failed_is_asked_alone() {
     let check = "HTTP_GET {\n url {\n path /a\n }\n url {\n path /b\n }\n }";
     let mut stage = Stage::new(&server("", check));
@@ -129,12 +135,13 @@ fn all_pages_must_pass_in_turn_and_one_that_failed_is_asked_alone() {
     while !is_in(&stage) {
         stage.run(1);
     }
-    let asked: Vec<&str> = stage.begun.iter().map(|(_, label)| &label[label.len() - 1..]).collect();
-    assert_eq!(asked[..since].concat(), "ababbbb");
-    assert_eq!(asked[since..].concat(), "bab", "what failed, then all of them");
+    let requested: Vec<&str> = stage.begun.iter().map(|(_, label)| &label[label.len() - 1..]).collect();
+    assert_eq!(requested[..since].concat(), "ababbbb");
+    assert_eq!(requested[since..].concat(), "bab", "the failed URL, then all URLs");
 }
 
 #[test]
+//=> fast_recovery_checks_all_urls_at_once
 fn fast_recovery_asks_for_all_pages_at_once() {
     let urls = "url {\n path /a\n }\n url {\n path /b\n }\n url {\n path /c\n }\n";
     let mut stage = Stage::new(&server("alpha", &format!("HTTP_GET {{\n fast_recovery\n {urls} }}")));
@@ -156,6 +163,7 @@ fn fast_recovery_asks_for_all_pages_at_once() {
 }
 
 #[test]
+//=> dynamic_weights_of_misc_checks_add_up
 fn programs_say_weights_which_add_up() {
     let program = |path: &str| format!("MISC_CHECK {{\n misc_path {path}\n misc_dynamic\n }}\n");
     let mut stage = Stage::new(&server("", &(program("/bin/a") + &program("/bin/b"))));
@@ -175,7 +183,7 @@ fn programs_say_weights_which_add_up() {
     assert_eq!(weight(&stage), Some(35));
     stage.says("/bin/a", 0);
     stage.run(10);
-    assert_eq!(weight(&stage), Some(0), "never below");
+    assert_eq!(weight(&stage), Some(0), "the weight is never negative");
     stage.log();
     stage.world.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
     stage.run(10);
@@ -187,6 +195,7 @@ fn programs_say_weights_which_add_up() {
 }
 
 #[test]
+//=> a_misc_check_keeps_its_interval_however_long_it_runs
 fn a_program_runs_at_even_times_however_long_it_takes() {
     let mut stage = Stage::new(&server("", "MISC_CHECK {\n misc_path /bin/a\n }"));
     stage.takes = Duration::from_secs(4);
@@ -198,6 +207,7 @@ fn a_program_runs_at_even_times_however_long_it_takes() {
 }
 
 #[test]
+//=> a_local_error_does_not_fail_the_real_server
 fn what_a_host_cannot_do_says_nothing_of_a_server() {
     let mut stage = Stage::new(&server("", "TCP_CHECK { }"));
     stage.world.insert("10.1.0.1:80".to_owned(), Outcome::Unknown("too many open files".to_owned()));
@@ -205,13 +215,13 @@ fn what_a_host_cannot_do_says_nothing_of_a_server() {
     stage.log();
     stage.run(12);
     assert!(is_in(&stage));
-    // Not at each of its runs.
+    // The error is logged once, not on every run.
     stage.expect_log(&["TCP_CHECK for [10.1.0.1]:tcp:80: too many open files. Rescheduling."]);
 }
 
 #[test]
 fn numbers_in_files_are_multiplied_and_added() {
-    // Number, weight of the check, weight of the server afterwards.
+    // Value in the file, weight of the check, resulting weight of the real server.
     let cases = [
         (3, "2", Some(16)),
         (0, "2", Some(10)),
@@ -240,7 +250,7 @@ fn numbers_in_files_are_multiplied_and_added() {
     }
 }
 
-/// One real server that is up while the session `b` is.
+/// Returns a balancer with one real server that is up while the BFD session `b` is up.
 fn with_session(settings: &str) -> Stage {
     let bfd = "bfd_instance b {\n neighbor_ip 10.1.0.1\n source_ip 10.1.0.9\n}\n";
     Stage::new(&format!("{bfd}{}", server("", &format!("BFD_CHECK {{\n name b\n {settings}\n }}"))))
@@ -255,38 +265,40 @@ const SESSION_IS: &str = "BFD check of [b] RS([10.1.0.1]:tcp:80) is ";
 #[test]
 fn a_session_that_is_down_takes_its_server_out() {
     let mut stage = with_session("");
-    // What is told again and again is for those who look closely.
-    let said = |stage: &mut Stage| {
+    // Ignore the debug line that is logged for every BFD event.
+    let log_lines = |stage: &mut Stage| {
         let mut lines = stage.log();
         lines.retain(|line| !line.starts_with("Received BFD event"));
         lines
     };
     stage.run(0);
     stage.log();
-    for (up, word) in [(false, "DOWN"), (true, "UP"), (false, "DOWN")] {
+    for (up, state) in [(false, "DOWN"), (true, "UP"), (false, "DOWN")] {
         stage.handle(session(up));
         assert_eq!(is_in(&stage), up);
-        assert_eq!(said(&mut stage)[0], format!("{SESSION_IS}{word}"));
+        assert_eq!(log_lines(&mut stage)[0], format!("{SESSION_IS}{state}"));
         stage.handle(session(up));
-        assert!(said(&mut stage).is_empty(), "told again");
+        assert!(log_lines(&mut stage).is_empty(), "a repeated state was logged");
     }
 }
 
 #[test]
+//=> a_bfd_session_that_is_down_at_startup_keeps_its_server_out_and_is_logged
 fn a_server_whose_session_is_down_at_the_start_gets_nothing_and_the_log_says_why() {
     for settings in ["", "alpha"] {
         let mut stage = with_session(settings);
         stage.handle(session(false));
         stage.run(0);
         assert!(!is_in(&stage), "{settings}");
-        let told = stage.log().iter().filter(|line| **line == format!("{SESSION_IS}DOWN")).count();
-        assert_eq!(told, 1, "{settings}");
+        let actions = stage.log().iter().filter(|line| **line == format!("{SESSION_IS}DOWN")).count();
+        assert_eq!(actions, 1, "{settings}");
         stage.handle(session(true));
         assert!(is_in(&stage), "{settings}");
     }
 }
 
 #[test]
+//=> ha_suspend_pauses_checks_while_the_vip_is_absent
 fn checks_rest_while_no_address_of_the_virtual_server_is_here() {
     let own = server("ha_suspend", "TCP_CHECK { }");
     let group =
@@ -304,14 +316,15 @@ fn checks_rest_while_no_address_of_the_virtual_server_is_here() {
         stage.run(11);
         assert!(!is_in(&stage));
         held(&mut stage, address, false);
-        let looks = stage.begun.len();
+        let probes = stage.begun.len();
         stage.passes("10.1.0.1:80");
         stage.run(60);
-        assert_eq!((stage.begun.len(), is_in(&stage)), (looks, false));
+        assert_eq!((stage.begun.len(), is_in(&stage)), (probes, false));
     }
 }
 
 #[test]
+//=> each_check_type_logs_keepalived_s_failure_message
 fn each_kind_fails_in_keepalived_s_words() {
     let rs = "[10.1.0.1]:tcp:80";
     let cases = [
@@ -356,14 +369,15 @@ fn each_kind_fails_in_keepalived_s_words() {
 }
 
 #[test]
+//=> a_mail_reports_the_state_of_the_real_server_not_of_the_check
 fn a_mail_says_how_the_real_server_is_and_not_its_check() {
     let checks = "smtp_alert yes\n TCP_CHECK { }\n MISC_CHECK {\n misc_path /bin/a\n }";
     let mut stage = Stage::new(&server("alpha", checks));
     stage.fails("10.1.0.1:80");
     stage.run(5);
     let mails = |stage: &mut Stage| {
-        let told = stage.told().into_iter().filter(|line| line.starts_with("mail"));
-        told.map(|line| line.split(" - ").nth(1).unwrap().to_owned()).collect::<Vec<_>>()
+        let actions = stage.told().into_iter().filter(|line| line.starts_with("mail"));
+        actions.map(|line| line.split(" - ").nth(1).unwrap().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(mails(&mut stage), ["DOWN => MISC CHECK succeeded on service <="]);
     stage.passes("10.1.0.1:80");
@@ -372,6 +386,7 @@ fn a_mail_says_how_the_real_server_is_and_not_its_check() {
 }
 
 #[test]
+//=> without_nat_the_destination_has_the_virtual_port_and_checks_use_the_configured_one
 fn without_nat_packets_keep_their_port_and_checks_look_where_the_file_says() {
     let text = server("", "lvs_method DR\n TCP_CHECK { }")
         .replace("real_server 10.1.0.1 80", "real_server 10.1.0.1 81");
@@ -382,8 +397,9 @@ fn without_nat_packets_keep_their_port_and_checks_look_where_the_file_says() {
 }
 
 #[test]
+//=> mails_about_smtp_checks_use_keepalived_s_wording
 fn mails_about_mail_servers_have_keepalived_s_words() {
-    for (why, words) in [
+    for (why, wording) in [
         ("`500 no` after the connection, expected 220", "Bad greeting banner from"),
         ("`500 no` after HELO, expected 250", "Bad HELO response from"),
         ("closed the connection without greeting", "Read failure from"),
@@ -395,9 +411,9 @@ fn mails_about_mail_servers_have_keepalived_s_words() {
         let mut stage = Stage::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
         stage.world.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.to_owned()));
         stage.run(20);
-        let mail = format!("DOWN => CHECK failed on service : {words} server [10.1.0.1]:80 <=");
-        let told = stage.told();
-        assert!(told.iter().any(|line| line.ends_with(&mail)), "{why}: {told:#?}");
+        let mail = format!("DOWN => CHECK failed on service : {wording} server [10.1.0.1]:80 <=");
+        let actions = stage.told();
+        assert!(actions.iter().any(|line| line.ends_with(&mail)), "{why}: {actions:#?}");
     }
 }
 

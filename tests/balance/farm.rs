@@ -1,27 +1,27 @@
-//! Random files with virtual servers, and small changes of them.
+//! Random configurations with virtual servers, and small random changes to them.
 
 use std::fmt::Write as _;
 
 use vrrpd_simulate::lan::Random;
 
-/// What a file says.
+/// A random set of virtual servers.
 #[derive(Clone, Debug)]
 pub(crate) struct Farm {
     pub(crate) servers: Vec<Server>,
-    /// How many there ever were: each has a number of its own.
+    /// Number of virtual servers created so far, which gives each a unique id.
     count: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Server {
     pub(crate) id: usize,
-    /// It has more addresses than one.
+    /// Whether the virtual server uses a group with several addresses.
     pub(crate) is_group: bool,
     pub(crate) quorum: u64,
     pub(crate) hysteresis: u64,
     pub(crate) alpha: bool,
     pub(crate) inhibit: bool,
-    /// Whether the sorry server is inhibited.
+    /// Whether the sorry server, if there is one, is inhibited.
     pub(crate) sorry: Option<bool>,
     pub(crate) retry: u32,
     delay_loop: u32,
@@ -39,14 +39,16 @@ pub(crate) struct Real {
 pub(crate) enum Kind {
     Tcp,
     Smtp,
+    //=> Http
     Page,
+    //=> Misc
     Program,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Check {
     pub(crate) kind: Kind,
-    /// As [`crate::stage::label`] has it.
+    /// The name of the check, in the format of [`crate::stage::label`].
     pub(crate) label: String,
 }
 
@@ -60,7 +62,7 @@ impl Farm {
         Self { servers: (1..=count).map(|id| Server::any(random, id)).collect(), count }
     }
 
-    /// One to three things are other than before.
+    /// Applies one to three random changes.
     pub(crate) fn mutate(&mut self, random: &mut Random) {
         for _ in 0..=random.below(3) {
             let count = self.servers.len();
@@ -99,7 +101,7 @@ impl Server {
         server
     }
 
-    /// One that the reader of the file leaves as it is.
+    /// Chooses a quorum and a hysteresis that the configuration reader accepts unchanged.
     fn choose_quorum(&mut self, random: &mut Random) {
         let all = self.reals.iter().map(|real| real.weight).sum();
         let quorum = number(random, 1, all);
@@ -132,7 +134,7 @@ impl Server {
         self.choose_quorum(random);
     }
 
-    /// As the kernel's table has them, each with its ports.
+    /// Returns the names of the virtual server's IPVS services.
     pub(crate) fn services(&self) -> Vec<String> {
         let id = self.id;
         let single = format!("10.0.{id}.1:tcp:80");
@@ -141,7 +143,7 @@ impl Server {
         std::iter::once(single).chain(more).collect()
     }
 
-    /// As FIFOs have it.
+    /// Returns the name of the virtual server in FIFO lines.
     pub(crate) fn name(&self) -> String {
         if self.is_group { format!("[G{}]:0", self.id) } else { format!("[10.0.{}.1]:tcp:80", self.id) }
     }

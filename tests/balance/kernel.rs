@@ -1,4 +1,4 @@
-//! A table as the kernel would have it: it refuses what cannot be.
+//! A model of the kernel's IPVS table that rejects invalid changes.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,22 @@ use vrrpd_proto::balancer::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry,
 };
 
-/// By their names, so that it can be read and compared.
+/// An IPVS table, keyed by readable names so that tests can print and compare it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Kernel {
     services: BTreeMap<String, (ServiceId, ServiceSettings, Destinations)>,
 }
 
 type Destinations = BTreeMap<String, (DestinationId, DestinationSettings)>;
+
+/// A change that the kernel would reject.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidChange {
+    #[error("{0}: no such entry")]
+    Missing(String),
+    #[error("{0}: the entry already exists")]
+    Duplicate(String),
+}
 
 impl Kernel {
     pub(crate) fn of(entries: Vec<TableEntry>) -> Self {
@@ -35,14 +44,14 @@ impl Kernel {
         self.services.values().map(entry).collect()
     }
 
-    /// What it answers is what people read of the change.
-    pub(crate) fn change(&mut self, change: &Change) -> Result<String, String> {
-        let missing = || format!("{change:?}: there is no such thing");
-        let there = || format!("{change:?}: it is there already");
+    /// Applies a change and returns its description.
+    pub(crate) fn change(&mut self, change: &Change) -> Result<String, InvalidChange> {
+        let missing = || InvalidChange::Missing(format!("{change:?}"));
+        let duplicate = || InvalidChange::Duplicate(format!("{change:?}"));
         match change {
             Change::AddService(id, settings) => {
                 let before = self.services.insert(name(id), (*id, settings.clone(), BTreeMap::new()));
-                if before.is_some() { Err(there()) } else { Ok(format!("add {}", name(id))) }
+                if before.is_some() { Err(duplicate()) } else { Ok(format!("add {}", name(id))) }
             }
             Change::SetService(id, settings) => {
                 self.services.get_mut(&name(id)).ok_or_else(missing)?.1 = settings.clone();
@@ -56,7 +65,7 @@ impl Kernel {
                 let service = self.services.get_mut(&name(id)).ok_or_else(missing)?;
                 let before = service.2.insert(destination(server), (*server, *settings));
                 let text = format!("add {} > {} {}", name(id), destination(server), settings.weight);
-                if before.is_some() { Err(there()) } else { Ok(text) }
+                if before.is_some() { Err(duplicate()) } else { Ok(text) }
             }
             Change::SetDestination(id, server, settings) => {
                 let service = self.services.get_mut(&name(id)).ok_or_else(missing)?;
@@ -75,7 +84,7 @@ impl Kernel {
         }
     }
 
-    /// `SERVICE > SERVER WEIGHT` for each, sorted.
+    /// Returns one sorted line `SERVICE > SERVER WEIGHT` per destination.
     pub(crate) fn lines(&self) -> Vec<String> {
         let of = |(service, (_, _, destinations)): (&String, &(ServiceId, ServiceSettings, Destinations))| {
             let line = |(server, (_, settings)): (&String, &(DestinationId, DestinationSettings))| {
@@ -86,7 +95,7 @@ impl Kernel {
         self.services.iter().flat_map(of).collect()
     }
 
-    /// The weight of a server in a service; `None` when it is not there.
+    /// Returns the weight of a real server in a service, or `None` if it is absent.
     pub(crate) fn weight(&self, service: &str, server: &str) -> Option<u32> {
         Some(self.services.get(service)?.2.get(server)?.1.weight)
     }

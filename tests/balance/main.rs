@@ -1,5 +1,5 @@
-//! The rules of load balancing without a kernel: sentences about keepalived, one test each, and a simulation whose
-//! referee looks on.
+//! Tests of the load balancer's logic without a kernel: one test per behaviour of keepalived, and a random
+//! simulation that is checked against an independent model.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "all of this is test code: a failure ends the test")]
 

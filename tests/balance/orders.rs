@@ -1,4 +1,4 @@
-//! What people order for real servers, beside what the file and the checks say.
+//! Operator overrides for real servers: draining and changing the weight.
 
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ fn order(real: &str, task: ServerTask, stage: &Stage) -> ServerOrder {
     }
 }
 
+//=> running
 fn begun(text: &str) -> Stage {
     let mut stage = Stage::new(text);
     stage.run(30);
@@ -30,6 +31,7 @@ fn begun(text: &str) -> Stage {
 }
 
 #[test]
+//=> a_drained_server_gets_no_new_connections_and_keeps_existing_ones
 fn who_is_drained_gets_nothing_new_and_keeps_what_it_has() {
     let mut stage = begun(&pool("", "weight 2", ""));
     stage.handle(Event::Orders(vec![order("10.1.0.1:80", ServerTask::Drain, &stage)]));
@@ -48,6 +50,7 @@ fn who_is_drained_gets_nothing_new_and_keeps_what_it_has() {
 }
 
 #[test]
+//=> draining_the_last_server_adds_the_sorry_server_and_keeps_connections
 fn draining_the_last_one_calls_the_sorry_server_and_cuts_no_connection() {
     let mut stage = begun(&pool("sorry_server 10.1.0.9 80", "", ""));
     let drained = |real| order(real, ServerTask::Drain, &stage);
@@ -59,13 +62,14 @@ fn draining_the_last_one_calls_the_sorry_server_and_cuts_no_connection() {
         "add 10.0.0.1:tcp:80 > 10.1.0.9:80 1",
         "VS [10.0.0.1]:tcp:80 DOWN",
     ]);
-    let told = stage.balancer.told_of(SERVER, "10.1.0.1:80").unwrap();
+    let actions = stage.balancer.told_of(SERVER, "10.1.0.1:80").unwrap();
     let quorum = "10.0.0.1:80/tcp HAS NO QUORUM (weight 0 of 1): \
                   its sorry server 10.1.0.9:80 gets all new connections";
-    assert!(told.ends_with(quorum), "{told}");
+    assert!(actions.ends_with(quorum), "{actions}");
 }
 
 #[test]
+//=> a_weight_override_survives_reloads_and_respawns
 fn a_weight_counts_instead_of_the_file_s_over_reloads_and_deaths() {
     let text = pool("", "weight 2", "");
     let mut stage = begun(&text);
@@ -75,7 +79,7 @@ fn a_weight_counts_instead_of_the_file_s_over_reloads_and_deaths() {
     stage.reload(&text);
     stage.reload(&pool("", "weight 3", ""));
     stage.expect(&[]);
-    // A successor hears of them before his time begins.
+    // A respawned checker process receives the overrides before its first timer event.
     stage.balancer =
         vrrpd_proto::balancer::Balancer::new(&crate::stage::model(&text), &stage.kernel.entries(), stage.now);
     stage.handle(Event::Orders(orders));
@@ -87,6 +91,7 @@ fn a_weight_counts_instead_of_the_file_s_over_reloads_and_deaths() {
 }
 
 #[test]
+//=> an_override_expires_and_that_is_logged
 fn an_order_ends_when_its_time_is_over_and_says_so() {
     let mut stage = begun(&pool("", "", ""));
     let until = Some(stage.now + Duration::from_secs(3600));

@@ -1,4 +1,4 @@
-//! Whether the real servers that are alive are enough, and who takes their place.
+//! Quorum, hysteresis and the sorry server.
 
 use crate::stage::Stage;
 use crate::start::pool;
@@ -42,6 +42,7 @@ fn the_sorry_server_comes_when_the_quorum_is_lost_and_leaves_when_it_is_gained()
 }
 
 #[test]
+//=> an_inhibited_server_stays_in_the_table_with_weight_0
 fn who_is_inhibited_stays_in_the_table_with_weight_0() {
     let sorry =
         "quorum 2\nsmtp_alert no\ninhibit_on_failure\nsorry_server 10.9.0.1 8080\nsorry_server_inhibit";
@@ -58,8 +59,8 @@ fn who_is_inhibited_stays_in_the_table_with_weight_0() {
     stage.fails("10.1.0.1:80");
     stage.run(10);
     assert_eq!(stage.kernel.lines(), all([0, 0, 1]));
-    let told = stage.told();
-    assert!(!told.iter().any(|line| line.starts_with("remove")), "{told:?}");
+    let actions = stage.told();
+    assert!(!actions.iter().any(|line| line.starts_with("remove")), "{actions:?}");
     let log = stage.log();
     for line in [
         "Disabling service [10.1.0.1]:tcp:80 of VS [10.0.0.1]:tcp:80",
@@ -77,8 +78,8 @@ fn hysteresis_keeps_the_quorum_on_its_side() {
     // Weights 3 and 2, quorum 3, hysteresis 1: gained with 4, lost below 2.
     let mut stage = Stage::new(&pool("quorum 3\nhysteresis 1\nsmtp_alert no", "weight 3", "weight 2"));
     let quorum = |stage: &mut Stage| {
-        let told = stage.told().into_iter().filter(|line| line.starts_with("VS "));
-        told.map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect::<Vec<_>>()
+        let actions = stage.told().into_iter().filter(|line| line.starts_with("VS "));
+        actions.map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect::<Vec<_>>()
     };
     stage.run(5);
     assert_eq!(quorum(&mut stage), ["UP"]);
@@ -97,6 +98,7 @@ fn hysteresis_keeps_the_quorum_on_its_side() {
 }
 
 #[test]
+//=> a_quorum_above_the_total_weight_can_be_reached
 fn a_quorum_that_asks_for_more_than_there_is_can_be_reached() {
     let mut stage = Stage::new(&pool("quorum 5\nhysteresis 9\nsmtp_alert no", "weight 2", "weight 1"));
     stage.run(0);
@@ -128,6 +130,7 @@ fn a_start_without_a_quorum_begins_with_the_sorry_server() {
 }
 
 #[test]
+//=> smtp_alert_sends_mails_about_the_quorum
 fn a_virtual_server_mails_when_it_is_told_to() {
     let mut stage = Stage::new(&pool("smtp_alert", "", ""));
     stage.run(0);
@@ -138,5 +141,5 @@ fn a_virtual_server_mails_when_it_is_told_to() {
     ["10.1.0.1:80", "10.1.0.2:80"].iter().for_each(|server| stage.fails(server));
     stage.run(20);
     let lost = "mail Virtualserver [10.0.0.1]:tcp:80 - DOWN => Lost quorum 1+0=1 <= 0 <=";
-    assert!(stage.told().iter().any(|line| line == lost), "with the signs of one that is gained");
+    assert!(stage.told().iter().any(|line| line == lost), "keepalived uses the operators of a gained quorum");
 }

@@ -1,4 +1,4 @@
-//! Who should get traffic, found out by a second way: everything is counted anew after each look.
+//! An independent model of which real servers should get traffic. It recomputes everything after each probe.
 
 use std::collections::BTreeMap;
 
@@ -7,27 +7,41 @@ use vrrpd_proto::balancer::Outcome;
 use crate::farm::{Check, Farm, Kind, Server};
 use crate::kernel::Kernel;
 
-/// What should be.
+/// The expected state of the balancer.
 #[derive(Default)]
 pub(crate) struct Referee {
     farm: Vec<Server>,
-    /// By label.
+    /// The state of each health check, by label.
     checks: BTreeMap<String, Known>,
-    /// By server and real server: whether it is alive, and whether scripts know.
+    /// For each virtual and real server id: whether the real server is alive, and whether that has been
+    /// notified.
     alive: BTreeMap<(usize, usize), (bool, bool)>,
     quorum: BTreeMap<usize, bool>,
-    /// Lines that FIFOs must have got since the last look at them.
+    /// The FIFO lines that are expected since the last comparison.
     lines: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
+//=> CheckState
 struct Known {
     is_up: bool,
     failures: u32,
+    //=> is_first_probe
     on_trial: bool,
-    /// Of a page: the next success counts.
+    /// For an HTTP check that is down: whether the next success brings it up.
+    //=> next_success_recovers
     nearly: bool,
+    //=> dynamic_weight
     says: Option<u32>,
+}
+
+/// A difference between the balancer and the model.
+#[derive(Debug, thiserror::Error)]
+#[error("{subject} should be\n{}\nbut found\n{}", expected.join("\n"), actual.join("\n"))]
+pub(crate) struct Mismatch {
+    subject: &'static str,
+    expected: Vec<String>,
+    actual: Vec<String>,
 }
 
 impl Known {
@@ -35,17 +49,18 @@ impl Known {
         Self { is_up, failures: 0, on_trial, nearly: true, says: None }
     }
 
-    /// Answers whether that was a failure which counts.
+    /// Records the result of a probe and returns whether it was a failure with no retries left.
+    //=> record
     fn hear(&mut self, kind: Kind, retry: u32, outcome: &Outcome) -> bool {
-        // SMTP is forgiven also while it is down.
-        let forgives = (self.is_up || kind == Kind::Smtp) && !self.on_trial && self.failures < retry;
+        // An SMTP check is retried even while it is down.
+        let retries = (self.is_up || kind == Kind::Smtp) && !self.on_trial && self.failures < retry;
         match outcome {
             Outcome::Unknown(_) => {}
             Outcome::Passed { .. } if kind == Kind::Page && !self.is_up && !self.nearly => self.nearly = true,
             Outcome::Passed { weight } => {
                 *self = Self { says: weight.filter(|_| kind == Kind::Program), ..Self::new(true, false) };
             }
-            Outcome::Failed(_) if forgives => self.failures += 1,
+            Outcome::Failed(_) if retries => self.failures += 1,
             Outcome::Failed(_) => {
                 *self = Self { nearly: false, ..Self::new(false, false) };
                 return true;
@@ -68,7 +83,8 @@ impl Referee {
         checks.iter().all(|check| self.checks[&check.label].is_up)
     }
 
-    /// A look has ended.
+    /// Records the result of the probe named `label`.
+    //=> record_probe
     pub(crate) fn hear(&mut self, label: &str, outcome: &Outcome) {
         for server in self.farm.clone() {
             for real in &server.reals {
@@ -80,23 +96,28 @@ impl Referee {
         }
     }
 
-    /// Whoever changed is told, then the quorum; `failed` may be one of whom nothing was known.
+    /// Expects a FIFO line for each real server that changed state, then updates the quorum.
+    ///
+    /// `failed` is a real server whose check has just failed; it is notified even if it was down from the
+    /// start.
+    //=> update_real_servers
     fn count(&mut self, server: &Server, failed: Option<usize>) {
         for real in &server.reals {
             let is_alive = self.passes(&real.checks);
             let before = self.alive.get_mut(&(server.id, real.id)).unwrap();
-            let is_news = before.0 != is_alive || (!before.1 && failed == Some(real.id));
+            let has_changed = before.0 != is_alive || (!before.1 && failed == Some(real.id));
             before.0 = is_alive;
-            if is_news {
+            if has_changed {
                 before.1 = true;
-                let word = if is_alive { "UP" } else { "DOWN" };
+                let state = if is_alive { "UP" } else { "DOWN" };
                 let name = format!("[10.1.{}.{}]:tcp:80", server.id, real.id);
-                self.lines.push(format!("RS {name} {} {word}", server.name()));
+                self.lines.push(format!("RS {name} {} {state}", server.name()));
             }
         }
         self.count_quorum(server);
     }
 
+    //=> update_quorum
     fn count_quorum(&mut self, server: &Server) {
         let weights = (0..server.reals.len()).map(|place| self.weight(server, place));
         let weights: Vec<u64> = weights.collect();
@@ -113,7 +134,8 @@ impl Referee {
         }
     }
 
-    /// The daemon starts, or has another file.
+    /// Loads a configuration, at startup or on a reload.
+    //=> load
     pub(crate) fn read(&mut self, farm: &Farm, is_start: bool) {
         let before = std::mem::replace(&mut self.farm, farm.servers.clone());
         let old_checks = std::mem::take(&mut self.checks);
@@ -160,13 +182,16 @@ impl Referee {
         }
     }
 
+    //=> remove_real_server
     fn bury(&mut self, server: &Server, real: usize) {
         if self.alive.remove(&(server.id, real)).unwrap().0 {
             self.lines.push(format!("RS [10.1.{}.{real}]:tcp:80 {} DOWN", server.id, server.name()));
         }
     }
 
-    /// A worker died. Whoever is not in the table must pass a check again.
+    /// Models a respawn of the checker process: a real server that is not in the table must pass a check
+    /// again.
+    //=> respawn
     pub(crate) fn forget(&mut self, kernel: &Kernel) {
         for server in self.farm.clone() {
             let service = &server.services()[0];
@@ -185,7 +210,7 @@ impl Referee {
             }
             let alive = (0..server.reals.len()).filter(|place| self.passes(&server.reals[*place].checks));
             let sum: u64 = alive.map(|place| self.weight(&server, place)).sum();
-            // The table does not show on which side the quorum was.
+            // Within the hysteresis band, the table does not show whether the quorum was met.
             let (least, most) = (server.quorum - server.hysteresis, server.quorum + server.hysteresis);
             if server.sorry.is_none() && (least.max(1)..most).contains(&sum) {
                 self.quorum.insert(server.id, true);
@@ -194,25 +219,29 @@ impl Referee {
         }
     }
 
-    /// Holds the table and the lines to what should be.
-    pub(crate) fn judge(&mut self, kernel: &Kernel, told: Vec<String>) -> Result<(), String> {
-        let (should, is) = (self.table(), kernel.lines());
-        if should != is {
-            return Err(format!("the table should be\n{}\nand is\n{}", should.join("\n"), is.join("\n")));
+    /// Compares the IPVS table and the FIFO lines with the expected ones.
+    //=> verify
+    pub(crate) fn judge(&mut self, kernel: &Kernel, actual: Vec<String>) -> Result<(), Mismatch> {
+        let (expected, is) = (self.table(), kernel.lines());
+        if expected != is {
+            return Err(Mismatch { subject: "the table", expected, actual: is });
         }
-        self.judge_lines(told)
+        self.judge_lines(actual)
     }
 
-    /// The same for the lines alone. A reload may tell in another order.
-    pub(crate) fn judge_lines(&mut self, told: Vec<String>) -> Result<(), String> {
+    /// Compares only the FIFO lines. Their order is ignored, because a reload may change it.
+    //=> verify_lines
+    pub(crate) fn judge_lines(&mut self, actual: Vec<String>) -> Result<(), Mismatch> {
         let mut lines = std::mem::take(&mut self.lines);
         let is_line = |line: &String| line.starts_with("RS ") || line.starts_with("VS ");
-        let mut told: Vec<String> = told.into_iter().filter(is_line).collect();
+        let mut actual: Vec<String> = actual.into_iter().filter(is_line).collect();
         lines.sort();
-        told.sort();
-        let wrong =
-            || format!("these should be told\n{}\nand these are\n{}", lines.join("\n"), told.join("\n"));
-        if lines == told { Ok(()) } else { Err(wrong()) }
+        actual.sort();
+        if lines == actual {
+            Ok(())
+        } else {
+            Err(Mismatch { subject: "the FIFO lines", expected: lines, actual })
+        }
     }
 
     fn table(&self) -> Vec<String> {

@@ -1,9 +1,9 @@
-//! From one file to the next: only what differs changes, and whoever stays keeps its connections.
+//! A reload changes only what differs, and the real servers that remain keep their connections.
 
 use crate::stage::Stage;
 use crate::start::pool;
 
-/// A pool that has run for a while, and nothing told yet.
+/// Returns a balancer that has run for five seconds, with its recorded actions and log cleared.
 fn running(text: &str) -> Stage {
     let mut stage = Stage::new(text);
     stage.run(5);
@@ -13,6 +13,7 @@ fn running(text: &str) -> Stage {
 }
 
 #[test]
+//=> an_unchanged_configuration_changes_nothing
 fn the_same_file_changes_nothing() {
     let text = pool("sorry_server 10.9.0.1 80", "", "inhibit_on_failure");
     let mut stage = running(&text);
@@ -23,13 +24,14 @@ fn the_same_file_changes_nothing() {
     stage.reload(&text);
     stage.expect(&[]);
     stage.expect_log(&[]);
-    let looks = stage.begun.len();
+    let probes = stage.begun.len();
     stage.run(10);
-    assert_eq!(stage.begun.len(), looks + 2, "checks go on in their time");
+    assert_eq!(stage.begun.len(), probes + 2, "checks keep their schedule");
     stage.expect(&[]);
 }
 
 #[test]
+//=> each_edit_causes_only_its_own_actions
 fn each_change_costs_its_own_order() {
     let before = pool("smtp_alert no", "", "");
     let cases: [(String, &[&str]); 7] = [
@@ -61,7 +63,7 @@ fn each_change_costs_its_own_order() {
             ],
         ),
         (
-            // Another word for the same addresses: the table stays.
+            // A group with the same address leaves the table unchanged.
             before.replace("virtual_server 10.0.0.1 80", "virtual_server group G")
                 + "virtual_server_group G {\n 10.0.0.1 80\n}\n",
             &[
@@ -72,14 +74,15 @@ fn each_change_costs_its_own_order() {
             ],
         ),
     ];
-    for (after, told) in cases {
+    for (after, actions) in cases {
         let mut stage = running(&before);
         stage.reload(&after);
-        stage.expect(told);
+        stage.expect(actions);
     }
 }
 
 #[test]
+//=> a_new_address_of_a_group_gets_all_live_real_servers
 fn a_new_address_of_a_group_gets_everybody_who_is_alive() {
     let group = |more: &str| {
         pool("smtp_alert no", "", "").replace("virtual_server 10.0.0.1 80", "virtual_server group G")
@@ -103,6 +106,7 @@ fn a_new_address_of_a_group_gets_everybody_who_is_alive() {
 }
 
 #[test]
+//=> a_changed_check_must_pass_before_a_dead_server_returns
 fn another_check_of_a_dead_server_must_pass_before_it_comes_back() {
     let text = |port| pool("smtp_alert no", &format!("TCP_CHECK {{\n connect_port {port}\n }}"), "");
     let mut stage = running(&text(81));
@@ -116,6 +120,7 @@ fn another_check_of_a_dead_server_must_pass_before_it_comes_back() {
 }
 
 #[test]
+//=> a_changed_check_does_not_interrupt_a_live_server
 fn another_check_of_a_server_that_serves_interrupts_nothing() {
     let text = |port| pool("smtp_alert no\nalpha", &format!("TCP_CHECK {{\n connect_port {port}\n }}"), "");
     let mut stage = running(&text(81));
@@ -132,11 +137,12 @@ fn the_quorum_is_not_lost_when_new_servers_take_the_place_of_old_ones() {
     let before = pool("smtp_alert no", "", "");
     let mut stage = running(&before);
     stage.reload(&before.replace("10.1.0.1", "10.1.0.3").replace("10.1.0.2", "10.1.0.4"));
-    let told = stage.told();
-    assert!(!told.iter().any(|line| line.starts_with("VS ")), "{told:?}");
+    let actions = stage.told();
+    assert!(!actions.iter().any(|line| line.starts_with("VS ")), "{actions:?}");
 }
 
 #[test]
+//=> a_dynamic_weight_survives_a_reload
 fn the_weight_that_a_program_said_stays() {
     let text = |weight: &str| {
         pool(
@@ -158,6 +164,7 @@ fn the_weight_that_a_program_said_stays() {
 }
 
 #[test]
+//=> removing_all_virtual_servers_empties_the_table
 fn a_file_without_virtual_servers_leaves_nothing() {
     let mut stage = running(&pool("smtp_alert no", "", ""));
     stage.reload("");
@@ -167,6 +174,7 @@ fn a_file_without_virtual_servers_leaves_nothing() {
 }
 
 #[test]
+//=> new_thresholds_of_an_existing_real_server_take_effect
 fn new_limits_of_a_known_real_server_count() {
     let text = |limit: &str| pool("", limit, "");
     let mut stage = Stage::new(&text("uthreshold 10"));

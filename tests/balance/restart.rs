@@ -51,7 +51,7 @@ fn with_alpha_a_restored_quorum_is_reported_only_after_a_check_has_passed() {
     stage.fails("10.1.0.1:80");
     stage.fails("10.1.0.2:80");
     stage.run(30);
-    let told = stage.told();
-    assert!(!told.iter().any(|line| line.ends_with("UP")), "{told:?}");
-    assert_eq!(told.last().unwrap(), DOWN);
+    let actions = stage.told();
+    assert!(!actions.iter().any(|line| line.ends_with("UP")), "{actions:?}");
+    assert_eq!(actions.last().unwrap(), DOWN);
 }

@@ -1,7 +1,7 @@
-//! Files that nobody wrote, servers that fail and come back, reloads, workers that die: whoever should get traffic gets
-//! it, and nobody else.
+//! Random configurations, server failures, reloads and respawns: exactly the real servers that should get
+//! traffic get it.
 //!
-//! `SEEDS=N` sets how many farms live and die; a failure names its seed.
+//! `SEEDS=N` sets the number of simulations; a failure names its seed.
 
 use std::time::Duration;
 
@@ -16,24 +16,26 @@ const SEEDS: u64 = 60;
 const FAULTS: usize = 60;
 
 #[test]
+//=> a_server_gets_traffic_exactly_when_it_should
 fn whatever_happens_a_server_gets_traffic_if_it_should_and_only_then() {
     let seeds = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
-    let mut looks = 0;
+    let mut probes = 0;
     for seed in 0..seeds {
-        let mut life = Life::new(seed);
+        let mut simulation = Life::new(seed);
         for _ in 0..FAULTS {
-            life.fault();
-            let pause = life.random.up_to(Duration::from_secs(30));
-            life.run_for(pause);
+            simulation.fault();
+            let pause = simulation.random.up_to(Duration::from_secs(30));
+            simulation.run_for(pause);
         }
-        life.refusals();
-        life.stage.handle(Event::Stop);
-        assert!(life.stage.kernel.is_empty(), "seed {seed}");
-        looks += life.stage.begun.len();
+        simulation.refusals();
+        simulation.stage.handle(Event::Stop);
+        assert!(simulation.stage.kernel.is_empty(), "seed {seed}");
+        probes += simulation.stage.begun.len();
     }
-    println!("{looks} looks over {seeds} seeds");
+    println!("{probes} probes over {seeds} seeds");
 }
 
+//=> Simulation
 struct Life {
     seed: u64,
     random: Random,
@@ -48,24 +50,25 @@ impl Life {
         let farm = Farm::any(&mut random);
         let mut stage = Stage::new(&farm.text());
         stage.takes = random.up_to(Duration::from_millis(900));
-        let mut life = Self { seed, random, farm, stage, referee: Referee::default() };
-        // The table first, then who is to be told of it.
-        life.stage.handle(Event::Due);
-        life.stage.handle(Event::Due);
-        life.referee.read(&life.farm, true);
-        life.judge("the start");
-        life
+        let mut simulation = Self { seed, random, farm, stage, referee: Referee::default() };
+        // The first event fills the table and the second sends the notifications.
+        simulation.stage.handle(Event::Due);
+        simulation.stage.handle(Event::Due);
+        simulation.referee.read(&simulation.farm, true);
+        simulation.judge("the start");
+        simulation
     }
 
+    //=> verify
     fn judge(&mut self, after: &str) {
-        let told = self.stage.told();
-        if let Err(wrong) = self.referee.judge(&self.stage.kernel, told.clone()) {
+        let actions = self.stage.told();
+        if let Err(mismatch) = self.referee.judge(&self.stage.kernel, actions.clone()) {
             let log = self.stage.log();
             let last = log[log.len().saturating_sub(20)..].join("\n");
             panic!(
-                "seed {}, after {after}: {wrong}\n\norders\n{}\n\nlog\n{last}\n\n{}",
+                "seed {}, after {after}: {mismatch}\n\nactions\n{}\n\nlog\n{last}\n\n{}",
                 self.seed,
-                told.join("\n"),
+                actions.join("\n"),
                 self.farm.text()
             );
         }
@@ -81,6 +84,7 @@ impl Life {
         }
     }
 
+    //=> inject_fault
     fn fault(&mut self) {
         match self.random.below(20) {
             0..3 => {
@@ -99,7 +103,8 @@ impl Life {
         }
     }
 
-    /// One check finds something else from now on.
+    /// Changes the result of one random health check.
+    //=> change_one_result
     fn turn_one(&mut self) {
         let checks = self.farm.servers.iter().flat_map(|server| &server.reals).flat_map(|real| &real.checks);
         let checks: Vec<_> = checks.collect();
@@ -108,16 +113,17 @@ impl Life {
         }
         let check = checks[self.random.below(checks.len())];
         let weight = 1 + u32::try_from(self.random.below(9)).unwrap();
-        let finds = match self.random.below(10) {
+        let result = match self.random.below(10) {
             0 => Outcome::Unknown("no memory".to_owned()),
             1..4 if check.kind == Kind::Program => Outcome::Passed { weight: Some(weight) },
             1..3 => Outcome::Passed { weight: None },
             _ => Outcome::Failed("no route to host".to_owned()),
         };
-        self.stage.world.insert(check.label.clone(), finds);
+        self.stage.world.insert(check.label.clone(), result);
     }
 
-    /// The kernel refuses much for a while; in the end everything is as it should be.
+    /// Makes the kernel reject a third of all changes for a while. The table must be correct afterwards.
+    //=> reject_changes
     fn refusals(&mut self) {
         self.stage.refuses = Some((Random::new(self.seed), 3));
         for _ in 0..10 {

@@ -1,4 +1,4 @@
-//! The rules with a world around them: servers that answer or do not, a kernel, somebody who writes everything down.
+//! A balancer in a simulated environment: real servers, an IPVS table, and a record of its actions and log.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -14,43 +14,54 @@ use vrrpd_proto::balancer::{
 };
 use vrrpd_simulate::lan::Random;
 
-use crate::kernel::Kernel;
+use crate::kernel::{InvalidChange, Kernel};
 
-/// When every stage begins.
+/// The simulated time at which every test starts.
 const START: Instant = Instant::from_nanos(1_000_000_000_000);
 
+//=> Harness
 pub(crate) struct Stage {
     pub(crate) balancer: Balancer,
     pub(crate) now: Instant,
     pub(crate) kernel: Kernel,
-    /// What looks find, by [`label`]; all others pass.
+    /// The result of each probe, by [`label`]. Probes that are not listed pass.
+    //=> results
     pub(crate) world: HashMap<String, Outcome>,
-    /// How long a look takes.
+    /// Duration of every probe.
+    //=> probe_duration
     pub(crate) takes: Duration,
+    //=> running_probes
     looks: BTreeMap<(Instant, CheckId), Arc<Probe>>,
-    /// What happened since it was last asked for, without the log.
+    /// Descriptions of the actions that the test has not yet taken out.
+    //=> actions
     told: Vec<String>,
     /// The notify scripts; none runs unless the test takes it from here.
     pub(crate) scripts: HookQueue,
-    /// What people who watch were told since somebody took it.
+    /// The state changes that were published to status clients.
+    //=> state_changes
     pub(crate) turns: Vec<Turn>,
     log: Arc<Mutex<Vec<String>>>,
-    /// The next changes that the kernel refuses: one in so many.
+    /// If set, the kernel rejects one in this many changes at random.
+    //=> rejection_rate
     pub(crate) refuses: Option<(Random, u64)>,
     /// The kernel rejects services with this scheduler.
     pub(crate) missing_scheduler: Option<&'static str>,
-    /// Something was refused since this was last set to false.
+    /// Set when the kernel rejects a change. While set, the balancer's table is not compared with the
+    /// kernel's.
+    //=> has_rejected
     pub(crate) has_refused: bool,
-    /// Looks that ended since somebody took them, with what they found.
+    /// Label and result of each finished probe that the test has not yet taken out.
+    //=> finished_probes
     pub(crate) ended: Vec<(String, Outcome)>,
-    /// Every look that began: its time since the start in milliseconds, and its label.
+    /// Start time in milliseconds and label of every probe.
+    //=> started_probes
     pub(crate) begun: Vec<(u64, String)>,
 }
 
 pub(crate) fn model(text: &str) -> Model {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keepalived.conf");
-    // Who wants no mails about quorums wants none about real servers either, which their block does not say.
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
+    // `smtp_alert no` in a virtual server does not cover its real servers, so turn their mails off too.
     let quiet = if text.contains("smtp_alert no") { "global_defs {\nsmtp_alert_checker no\n}\n" } else { "" };
     std::fs::write(&file, format!("{quiet}{text}")).unwrap();
     let reading = read(&Request {
@@ -64,7 +75,8 @@ pub(crate) fn model(text: &str) -> Model {
     reading.model.unwrap()
 }
 
-/// What a look is called in tests: `10.1.0.1:80`, with the path of a page; the command of a program.
+/// Returns the name of a probe in tests: `10.1.0.1:80`, followed by the path for HTTP, or a MISC_CHECK's
+/// command.
 pub(crate) fn label(probe: &Probe) -> String {
     let target = &probe.target;
     match &probe.kind {
@@ -112,6 +124,7 @@ impl Stage {
         self.world.insert(label.to_owned(), Outcome::Failed("connection refused".to_owned()));
     }
 
+    //=> reports_weight
     pub(crate) fn says(&mut self, label: &str, weight: u32) {
         self.world.insert(label.to_owned(), Outcome::Passed { weight: Some(weight) });
     }
@@ -120,11 +133,11 @@ impl Stage {
         self.world.remove(label);
     }
 
-    /// The worker dies, and another one finds the table.
+    /// Replaces the balancer as a respawn of the checker process would. The table stays.
     pub(crate) fn replace_worker(&mut self, text: &str) {
         self.balancer = Balancer::new(&model(text), &self.kernel.entries(), self.now);
         self.looks.clear();
-        // The table first, then who is to be told of it.
+        // The first event fills the table and the second sends the notifications.
         self.handle(Event::Due);
         self.handle(Event::Due);
     }
@@ -141,11 +154,15 @@ impl Stage {
             }
         });
         if !self.has_refused {
-            assert_eq!(Kernel::of(self.balancer.table()), self.kernel, "what the rules believe");
+            assert_eq!(
+                Kernel::of(self.balancer.table()),
+                self.kernel,
+                "the balancer's table differs from the kernel's"
+            );
         }
     }
 
-    /// As the worker does it: what is there already, or gone already, is well.
+    /// Applies a change like the checker process, for which removing an absent entry is not an error.
     fn change(&mut self, change: Change) -> Result<String, Box<Event>> {
         if let Some((random, one_in)) = &mut self.refuses
             && random.draw() % *one_in == 0
@@ -160,7 +177,7 @@ impl Stage {
             let reason = format!("no scheduler {}", settings.scheduler);
             return Err(Box::new(Event::Refused(change, reason)));
         }
-        let missing = |refused: String| Box::new(Event::Refused(change.clone(), refused));
+        let missing = |error: InvalidChange| Box::new(Event::Refused(change.clone(), error.to_string()));
         let result = self.kernel.change(&change);
         if !self.has_refused {
             return Ok(result.unwrap());
@@ -174,7 +191,7 @@ impl Stage {
         }
     }
 
-    /// Answers what came of it.
+    /// Performs an action and returns the event that results from it, if any.
     fn perform(&mut self, action: Action) -> Option<Event> {
         let told = match action {
             Action::Change(change) => match self.change(change) {
@@ -182,7 +199,10 @@ impl Stage {
                 Err(refused) => return Some(*refused),
             },
             Action::Check(id, probe) => {
-                assert!(!self.looks.keys().any(|(_, known)| *known == id), "two looks of one check");
+                assert!(
+                    !self.looks.keys().any(|(_, known)| *known == id),
+                    "two concurrent probes of one check"
+                );
                 let since = u64::try_from(self.now.since(START).as_millis()).unwrap();
                 self.begun.push((since, label(&probe)));
                 self.looks.insert((self.now + self.takes, id), probe);
@@ -191,7 +211,7 @@ impl Stage {
             Action::Cancel(id) => {
                 let before = self.looks.len();
                 self.looks.retain(|(_, known), _| *known != id);
-                assert_eq!(self.looks.len() + 1, before, "what is cancelled runs");
+                assert_eq!(self.looks.len() + 1, before, "the cancelled probe was not running");
                 return None;
             }
             Action::Run(hook) => {
@@ -214,16 +234,17 @@ impl Stage {
         None
     }
 
-    /// Lets the next thing happen, if it happens before `end`.
+    /// Processes the next event and returns true, or advances the time to `end` and returns false.
     pub(crate) fn step(&mut self, end: Instant) -> bool {
-        let look = self.looks.first_key_value().map(|(key, _)| *key);
+        let next_probe = self.looks.first_key_value().map(|(key, _)| *key);
         let due = self.balancer.deadline();
-        let Some(next) = look.map(|(at, _)| at).into_iter().chain(due).min().filter(|at| *at <= end) else {
+        let Some(next) = next_probe.map(|(at, _)| at).into_iter().chain(due).min().filter(|at| *at <= end)
+        else {
             self.now = end;
             return false;
         };
         self.now = next.max(self.now);
-        match look.filter(|(at, _)| *at <= self.now) {
+        match next_probe.filter(|(at, _)| *at <= self.now) {
             Some(key) => {
                 let probe = self.looks.remove(&key).unwrap();
                 let found = self.world.get(&label(&probe)).cloned();
@@ -249,30 +270,31 @@ impl Stage {
         self.handle(Event::Reload(Box::new(model(text))));
     }
 
-    /// What was ordered since the last call, without looks.
+    /// Returns the actions since the previous call, apart from probes.
+    //=> actions
     pub(crate) fn told(&mut self) -> Vec<String> {
         std::mem::take(&mut self.told)
     }
 
-    /// What was logged since the last call.
+    /// Returns the log lines since the previous call.
     pub(crate) fn log(&mut self) -> Vec<String> {
         std::mem::take(&mut *self.log.lock().unwrap())
     }
 
-    /// What was ordered is this and nothing else.
+    /// Asserts that exactly these actions occurred since they were last taken.
     pub(crate) fn expect(&mut self, told: &[&str]) {
         let is = self.told();
         assert_eq!(is, told, "\n{}\n", is.join("\n"));
     }
 
-    /// What was logged is this and nothing else.
+    /// Asserts that exactly these lines were logged since the log was last taken.
     pub(crate) fn expect_log(&mut self, lines: &[&str]) {
         let is = self.log();
         assert_eq!(is, lines, "\n{}\n", is.join("\n"));
     }
 }
 
-/// Writes the text of each line down.
+/// A tracing layer that collects the message of each event.
 struct Log(Arc<Mutex<Vec<String>>>);
 
 struct Message<'m>(&'m mut Vec<String>);

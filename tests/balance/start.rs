@@ -1,8 +1,8 @@
-//! A start, one server that dies and comes back, a stop.
+//! Startup, the failure and recovery of one real server, and shutdown.
 
 use crate::stage::Stage;
 
-/// Two real servers whose checks run each 10 s, the first time after 1 s.
+/// Returns a virtual server with two real servers, which are checked after 1 s and then every 10 s.
 pub(crate) fn pool(server: &str, first: &str, second: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 80 {{\n delay_loop 10\n warmup 0\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
@@ -12,6 +12,7 @@ pub(crate) fn pool(server: &str, first: &str, second: &str) -> String {
 }
 
 #[test]
+//=> all_servers_are_added_at_startup_and_the_quorum_is_notified
 fn everybody_is_in_at_the_start_and_the_quorum_is_told() {
     let mut stage = Stage::new(&pool("quorum_up /bin/qup\nquorum_down /bin/qdown", "weight 2", ""));
     stage.run(0);
@@ -76,6 +77,7 @@ fn a_server_that_dies_leaves_after_its_retries_and_comes_back_with_one_success()
 }
 
 #[test]
+//=> shutdown_removes_everything_and_notifies_with_omega
 fn a_stop_gives_everything_up_and_with_omega_tells_so() {
     let scripts = "quorum_down /bin/qdown";
     let mut stage = Stage::new(&pool(scripts, "notify_down /bin/down", ""));
@@ -99,17 +101,18 @@ fn a_stop_gives_everything_up_and_with_omega_tells_so() {
     stage.run(5);
     stage.told();
     stage.handle(vrrpd_proto::balancer::Event::Stop);
-    let told = [
+    let actions = [
         "run /bin/down",
         "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
         "RS [10.1.0.2]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
         "run /bin/qdown",
         "VS [10.0.0.1]:tcp:80 DOWN",
     ];
-    stage.expect(&[&removed[..], &told].concat());
+    stage.expect(&[&removed[..], &actions].concat());
 }
 
 #[test]
+//=> rs_init_notifies_reports_new_real_servers
 fn real_servers_that_are_new_are_told_when_that_is_asked_for() {
     let hooks = "notify_up /bin/up";
     let text = |server: &str, second: &str| {
@@ -127,8 +130,8 @@ fn real_servers_that_are_new_are_told_when_that_is_asked_for() {
     stage.run(5);
     stage.told();
     stage.reload(&text("", "").replace("10.1.0.2", "10.1.0.3"));
-    let told = stage.told();
-    let new: Vec<&String> = told.iter().filter(|line| line.ends_with("UP")).collect();
+    let actions = stage.told();
+    let new: Vec<&String> = actions.iter().filter(|line| line.ends_with("UP")).collect();
     assert_eq!(new, ["RS [10.1.0.3]:tcp:80 [10.0.0.1]:tcp:80 UP"]);
     let successor = text("", "");
     stage.replace_worker(&successor.replace("10.1.0.2", "10.1.0.3"));
@@ -136,6 +139,7 @@ fn real_servers_that_are_new_are_told_when_that_is_asked_for() {
 }
 
 #[test]
+//=> no_checker_emails_sends_mails_only_about_real_servers
 fn mails_are_about_real_servers_alone_when_that_is_asked_for() {
     for (global, mails) in [("", 4), ("no_checker_emails", 2)] {
         let second = "retry 0\n MISC_CHECK {\n misc_path /bin/a\n }";
@@ -149,12 +153,13 @@ fn mails_are_about_real_servers_alone_when_that_is_asked_for() {
         }
         stage.world.clear();
         stage.run(25);
-        let told = stage.told();
-        assert_eq!(told.iter().filter(|line| line.starts_with("mail")).count(), mails, "{told:#?}");
+        let actions = stage.told();
+        assert_eq!(actions.iter().filter(|line| line.starts_with("mail")).count(), mails, "{actions:#?}");
     }
 }
 
 #[test]
+//=> checker_log_all_failures_logs_each_failure_of_a_live_server
 fn every_failure_of_a_server_that_is_up_is_logged_when_that_is_asked_for() {
     let text = format!("global_defs {{\n checker_log_all_failures\n}}\n{}", pool("", "", ""));
     let mut stage = Stage::new(&text);

@@ -1,10 +1,10 @@
-//! What people who ask hear of virtual servers.
+//! The status of virtual servers that the balancer reports to clients.
 
 use vrrpd_proto::balancer::{Outcome, Part, Piece, Place, RealStatus, Serving, Turn};
 
 use crate::stage::Stage;
 
-/// A file with one real server and these checks.
+/// Returns a virtual server with one real server that has `checks`.
 fn one(checks: &str) -> String {
     format!(
         "virtual_server 10.0.0.1 80 {{\nprotocol TCP\nlb_algo rr\nlb_kind NAT\ndelay_loop 10\n\
@@ -12,7 +12,8 @@ fn one(checks: &str) -> String {
     )
 }
 
-/// Everything, in parts of this size.
+/// Reads the whole status in parts of at most `most` entries.
+//=> read_status
 fn told(stage: &Stage, most: usize) -> Vec<Piece> {
     let (mut pieces, mut from) = (Vec::new(), Some(Place::default()));
     while let Some(place) = from {
@@ -42,13 +43,14 @@ fn lines(turns: &[Turn]) -> Vec<String> {
 }
 
 #[test]
+//=> a_failed_server_is_reported_with_the_result_of_its_check
 fn a_server_that_fails_is_told_of_with_what_the_check_found() {
     let mut stage = Stage::new(&one("TCP_CHECK {\nretry 0\n}"));
     stage.run(0);
     let [real] = &reals(&stage)[..] else { panic!("one real server") };
     assert!(real.serving == Serving::Up && !real.is_checked && real.checks[0].last.is_none());
     stage.run(120);
-    assert_eq!(stage.turns, [], "it began so");
+    assert_eq!(stage.turns, [], "the initial state is not a change");
     stage.fails("10.1.0.1:80");
     stage.run(120);
     let why = "TCP_CHECK 10.1.0.1:80: connection refused";
@@ -60,10 +62,11 @@ fn a_server_that_fails_is_told_of_with_what_the_check_found() {
         Piece::Turn(turn) => Some(turn),
         Piece::Server(_) | Piece::Real(_) => None,
     });
-    assert_eq!(known.collect::<Vec<_>>(), stage.turns, "who asks later hears the same");
+    assert_eq!(known.collect::<Vec<_>>(), stage.turns, "the history equals the published changes");
 }
 
 #[test]
+//=> paged_status_is_complete_and_restarts_after_a_reload
 fn who_reads_in_parts_hears_the_same_and_begins_anew_after_a_reload() {
     let server = |id: u32| {
         let reals: String =
@@ -85,6 +88,7 @@ fn who_reads_in_parts_hears_the_same_and_begins_anew_after_a_reload() {
 }
 
 #[test]
+//=> status_hides_command_arguments_and_url_queries
 fn nobody_hears_a_command_line_or_the_query_of_a_page() {
     let checks = "MISC_CHECK {\nmisc_path \"/bin/check --password hidden\"\n}\n\
                   HTTP_GET {\nurl {\npath /health?token=hidden\n}\n}";
@@ -108,6 +112,7 @@ fn nobody_hears_a_command_line_or_the_query_of_a_page() {
 }
 
 #[test]
+//=> the_history_stays_bounded_when_ten_thousand_real_servers_fail
 fn ten_thousand_real_servers_that_fail_together_take_little_room() {
     let real = |id: u32| {
         format!("real_server 10.1.{}.{} 80 {{\nTCP_CHECK {{\nretry 0\n}}\n}}\n", id / 250, id % 250 + 1)
@@ -116,7 +121,7 @@ fn ten_thousand_real_servers_that_fail_together_take_little_room() {
     let mut stage = Stage::new(&format!(
         "virtual_server 10.0.0.1 80 {{\nprotocol TCP\nlb_algo rr\nlb_kind NAT\ndelay_loop 10\n{reals}}}\n"
     ));
-    // To compare the whole table after each of them would take minutes.
+    // Skip the comparison of the whole table after each event, which would take minutes.
     stage.has_refused = true;
     stage.run(0);
     (0..10_000).for_each(|id| stage.fails(&format!("10.1.{}.{}:80", id / 250, id % 250 + 1)));

@@ -1,5 +1,5 @@
-//! Ten thousand real servers that fail, come back and fail again: people and processors are spared, and in the end
-//! everybody knows how things are.
+//! Ten thousand flapping real servers: mails and concurrent scripts stay bounded, and every final state is
+//! notified.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
@@ -12,27 +12,30 @@ use crate::stage::Stage;
 
 const SERVERS: usize = 100;
 const REALS: usize = 100;
-/// How long a script takes.
-const SCRIPT: Duration = Duration::from_millis(200);
+/// Duration of every notify script.
+const SCRIPT_DURATION: Duration = Duration::from_millis(200);
 
-/// Scripts that take their time, and what each said last.
+/// Simulates slow notify scripts and records the last one that started for each real server.
 #[derive(Default)]
 struct Scripts {
     running: BTreeMap<(Instant, u64), HookId>,
     started: u64,
+    //=> max_concurrent
     most: usize,
+    //=> last_script
     last_word: HashMap<String, String>,
 }
 
 impl Scripts {
-    /// As the worker does it.
+    /// Finishes and starts scripts as the checker process does.
+    //=> advance
     fn turn(&mut self, stage: &mut Stage) {
         while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= stage.now) {
             stage.scripts.ended(first.remove());
         }
         while let Some((id, Hook { command, .. })) = stage.scripts.next(stage.now) {
             self.started += 1;
-            self.running.insert((stage.now + SCRIPT, self.started), id);
+            self.running.insert((stage.now + SCRIPT_DURATION, self.started), id);
             self.last_word.insert(command.argv[1].clone(), command.argv[0].clone());
         }
         self.most = self.most.max(self.running.len());
@@ -57,12 +60,12 @@ fn farm() -> String {
 #[test]
 fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
     let (mut stage, mut scripts, mut mails) = (Stage::new(&farm()), Scripts::default(), 0);
-    // To compare the whole table after each event takes too long.
+    // Skip the comparison of the whole table after each event, which would take too long.
     stage.has_refused = true;
     let mut run = |stage: &mut Stage, scripts: &mut Scripts, seconds: u64| {
         let end = stage.now + Duration::from_secs(seconds);
         while stage.now < end {
-            let next = (stage.now + SCRIPT / 4).min(end);
+            let next = (stage.now + SCRIPT_DURATION / 4).min(end);
             while stage.step(next) {}
             scripts.turn(stage);
             mails += stage.told().iter().filter(|line| line.starts_with("mail ")).count();
@@ -76,15 +79,15 @@ fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
         all.iter().for_each(|real| if round % 2 == 0 { stage.fails(real) } else { stage.passes(real) });
         run(&mut stage, &mut scripts, 12);
     }
-    // Half of them stay away.
+    // Half of the real servers stay down.
     all.iter().step_by(2).for_each(|real| stage.passes(real));
     run(&mut stage, &mut scripts, 120);
     assert!(scripts.most <= HookQueue::MOST, "{} scripts at a time", scripts.most);
     assert!(stage.scripts.is_empty());
     assert!(mails < 70, "{mails} mails");
     for (place, real) in all.iter().enumerate() {
-        let word = if place % 2 == 0 { "/bin/up" } else { "/bin/down" };
-        assert_eq!(scripts.last_word[real.trim_end_matches(":80")], word, "{real}");
+        let script = if place % 2 == 0 { "/bin/up" } else { "/bin/down" };
+        assert_eq!(scripts.last_word[real.trim_end_matches(":80")], script, "{real}");
     }
     stage.has_refused = false;
     stage.handle(Event::Due);

@@ -1,11 +1,11 @@
-//! A worker that died: its successor finds the table, and nobody loses a connection.
+//! A respawned checker process adopts the existing table without breaking connections.
 
 use vrrpd_proto::balancer::{Change, Event};
 
 use crate::stage::Stage;
 use crate::start::pool;
 
-/// A successor over what is left of `stage`.
+/// Returns a respawned balancer over the table of `stage`.
 fn successor(stage: &Stage, text: &str) -> Stage {
     let mut next = Stage::over(text, &stage.kernel.entries());
     next.world.clone_from(&stage.world);
@@ -14,6 +14,7 @@ fn successor(stage: &Stage, text: &str) -> Stage {
 }
 
 #[test]
+//=> a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check
 fn nothing_changes_and_who_was_out_comes_back_after_a_check() {
     for more in ["", "sorry_server 10.9.0.1 80", "inhibit_on_failure"] {
         let text = pool(&format!("smtp_alert no\n{more}"), "", "");
@@ -24,13 +25,14 @@ fn nothing_changes_and_who_was_out_comes_back_after_a_check() {
         next.expect(&[]);
         next.passes("10.1.0.1:80");
         next.run(1);
-        let told = next.told();
-        assert_eq!(told.len(), 2, "{told:?}");
-        assert!(told[0].ends_with("10.0.0.1:tcp:80 > 10.1.0.1:80 1"), "{told:?}");
+        let actions = next.told();
+        assert_eq!(actions.len(), 2, "{actions:?}");
+        assert!(actions[0].ends_with("10.0.0.1:tcp:80 > 10.1.0.1:80 1"), "{actions:?}");
     }
 }
 
 #[test]
+//=> an_adopted_server_has_all_its_retries
 fn one_that_was_in_has_all_its_retries() {
     let text = pool("smtp_alert no", "", "");
     let mut stage = Stage::new(&text);
@@ -61,6 +63,7 @@ fn the_sorry_server_stays_until_there_is_a_quorum() {
 }
 
 #[test]
+//=> the_configuration_overrides_weights_and_members_of_the_table
 fn the_file_is_right_about_weights_and_about_who_is_there() {
     let stage = {
         let mut stage = Stage::new(&pool("", "weight 2", ""));
@@ -75,6 +78,7 @@ fn the_file_is_right_about_weights_and_about_who_is_there() {
 }
 
 #[test]
+//=> foreign_services_are_left_alone_and_ours_are_added
 fn services_of_others_are_left_alone_and_ours_are_new() {
     let mut stage = Stage::new(&pool("", "", "").replace("10.0.0.1", "10.0.0.99"));
     stage.run(5);
@@ -85,6 +89,7 @@ fn services_of_others_are_left_alone_and_ours_are_new() {
 }
 
 #[test]
+//=> a_stop_before_the_first_event_empties_the_table
 fn a_stop_before_the_first_moment_leaves_nothing_either() {
     let text = pool("", "", "");
     let mut stage = Stage::new(&text);
@@ -95,6 +100,7 @@ fn a_stop_before_the_first_moment_leaves_nothing_either() {
 }
 
 #[test]
+//=> a_rejected_change_is_retried
 fn what_the_kernel_refuses_is_tried_again() {
     let mut stage = Stage::new(&pool("smtp_alert no", "", ""));
     stage.run(5);
@@ -105,7 +111,7 @@ fn what_the_kernel_refuses_is_tried_again() {
         stage.run(1);
     }
     let (service, settings) = (before.entries()[0].id, before.entries()[0].destinations[0]);
-    // As if it had never been removed.
+    // Restore the destination, as if its removal had failed.
     stage.kernel = before;
     let refused = Event::Refused(Change::RemoveDestination(service, settings.0), "Busy(16)".to_owned());
     stage.told();

@@ -1,4 +1,4 @@
-//! What `global_defs` says of the kernel's table: how it is left, and marks in the place of addresses.
+//! The IPVS table as a whole: flushing at shutdown, fwmarks for groups, and changes by other programs.
 
 use vrrpd::config::model::virtual_server::Forwarding;
 use vrrpd_proto::balancer::{DestinationId, Event, Piece, Place, TableEntry};
@@ -19,14 +19,16 @@ fn after_a_stop(settings: &str) -> Vec<String> {
 }
 
 #[test]
+//=> lvs_flush_on_stop_notifies_only_the_quorum
 fn whoever_flushes_at_a_stop_tells_of_quorums_only() {
-    let told = ["run /bin/qdown", "VS [10.0.0.1]:tcp:80 DOWN"];
-    let with = |first: &'static str| [&[first][..], &told].concat();
+    let actions = ["run /bin/qdown", "VS [10.0.0.1]:tcp:80 DOWN"];
+    let with = |first: &'static str| [&[first][..], &actions].concat();
     assert_eq!(after_a_stop("lvs_flush_on_stop"), with("flush"));
     assert_eq!(after_a_stop("lvs_flush_on_stop VS"), with("remove 10.0.0.1:tcp:80"));
 }
 
 #[test]
+//=> a_flushed_table_is_restored_but_an_incomplete_one_is_left_alone
 fn a_table_that_somebody_emptied_is_filled_again_and_one_that_lacks_something_is_left() {
     let mut stage = Stage::new(&pool("", "weight 2", ""));
     stage.run(2);
@@ -41,10 +43,10 @@ fn a_table_that_somebody_emptied_is_filled_again_and_one_that_lacks_something_is
     stage.expect_log(&[]);
     stage.kernel = Kernel::default();
     stage.handle(Event::Table(Vec::new()));
-    let mut told = stage.told();
-    told.sort();
+    let mut actions = stage.told();
+    actions.sort();
     let server = "add 10.0.0.1:tcp:80 > 10.1.0";
-    assert_eq!(told, ["add 10.0.0.1:tcp:80", &format!("{server}.1:80 2"), &format!("{server}.2:80 1")]);
+    assert_eq!(actions, ["add 10.0.0.1:tcp:80", &format!("{server}.1:80 2"), &format!("{server}.2:80 1")]);
     stage.expect_log(&["The IPVS table was flushed; restoring the virtual servers"]);
 }
 
@@ -60,8 +62,8 @@ fn a_group_with_a_mark_is_one_service_for_each_family() {
     let marked = group("marked", "10.0.1.1 80\nfwmark 7");
     let mut stage = Stage::new(&format!("global_defs {{\nnftables_ipvs\n}}\n{marked}{addresses}"));
     stage.run(0);
-    let told = stage.told();
-    let services: Vec<&str> = told
+    let actions = stage.told();
+    let services: Vec<&str> = actions
         .iter()
         .filter(|line| line.starts_with("add") && !line.contains('>'))
         .map(String::as_str)

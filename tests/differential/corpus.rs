@@ -1,29 +1,29 @@
-//! The files that both programs read: our own, and keepalived's samples.
+//! The configuration files that both programs read: our own corpus and keepalived's samples.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Where keepalived's package puts its samples.
+/// The directory in which keepalived's package installs its samples.
 const SAMPLES: &str = "/usr/share/doc/keepalived/samples";
 
 /// A configuration file.
 pub(crate) struct File {
     /// `theme/name`, or `samples/name`.
     pub(crate) id: String,
-    /// Folder below the lab's, from which relative includes are looked up.
-    pub(crate) folder: String,
+    /// The subdirectory of the test's `/etc/keepalived` in which relative includes are resolved.
+    pub(crate) directory: String,
     pub(crate) text: String,
 }
 
-/// The folder of our own files, with the parts and scripts that they name.
-pub(crate) fn folder() -> PathBuf {
+/// Returns the directory of the corpus, which also holds the files that it includes and its scripts.
+pub(crate) fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/differential/files")
 }
 
-/// Our own files, in the order of their ids.
+/// Returns the files of the corpus, sorted by id.
 pub(crate) fn own() -> Vec<File> {
     let mut files = Vec::new();
-    for theme in entries(&folder()).into_iter().filter(|path| path.is_dir()) {
+    for theme in entries(&directory()).into_iter().filter(|path| path.is_dir()) {
         let configurations =
             entries(&theme).into_iter().filter(|path| path.extension().is_some_and(|e| e == "conf"));
         files.extend(configurations.map(|path| file(&name(&theme), &path, path.file_stem())));
@@ -31,24 +31,24 @@ pub(crate) fn own() -> Vec<File> {
     files
 }
 
-/// keepalived's samples.
+/// Returns keepalived's sample configurations.
 pub(crate) fn samples() -> Vec<File> {
     let samples =
         entries(Path::new(SAMPLES)).into_iter().filter(|path| name(path).starts_with("keepalived.conf"));
     samples.map(|path| file("samples", &path, path.file_name())).collect()
 }
 
-fn file(folder: &str, path: &Path, shown: Option<&std::ffi::OsStr>) -> File {
+fn file(directory: &str, path: &Path, shown: Option<&std::ffi::OsStr>) -> File {
     let text = fs::read(path).unwrap();
     File {
-        id: format!("{folder}/{}", shown.unwrap().to_string_lossy()),
-        folder: folder.to_owned(),
+        id: format!("{directory}/{}", shown.unwrap().to_string_lossy()),
+        directory: directory.to_owned(),
         text: String::from_utf8(text).unwrap(),
     }
 }
 
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     paths

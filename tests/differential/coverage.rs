@@ -1,4 +1,4 @@
-//! Whether the corpus names every keyword of keepalived, in the block where it belongs.
+//! Checks that the corpus uses every keyword of keepalived in its proper block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,9 @@ use crate::corpus::File;
 /// keepalived 2.4.3's keywords.
 const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
 
-/// The blocks in which the words of a shared grammar stand; a word of another grammar may stand anywhere.
-const HOMES: &[(&str, &[&str])] = &[
+/// For each line grammar in `keywords.tsv`, the blocks that use it. Tokens of other grammars may appear in
+/// any block.
+const GRAMMAR_BLOCKS: &[(&str, &[&str])] = &[
     ("@ipaddress-line", &["virtual_ipaddress", "virtual_ipaddress_excluded", "static_ipaddress"]),
     ("@route-line", &["virtual_routes", "static_routes"]),
     ("@nexthop-opts", &["virtual_routes", "static_routes"]),
@@ -24,14 +25,16 @@ const HOMES: &[(&str, &[&str])] = &[
     ("@linkbeat-line", &["linkbeat_interfaces"]),
 ];
 
-/// Words by the path of blocks around them: of keywords only for the first word of a line.
+/// The tokens of the corpus by the path of their block: `first` has those that begin a line, and `any` has
+/// all.
 #[derive(Default)]
+//=> Tokens
 struct Words {
     first: BTreeMap<String, BTreeSet<String>>,
     any: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// Keywords that no file names, with their block.
+/// Returns the keywords that no file uses, each with its block.
 pub(crate) fn missing(files: &[File]) -> Vec<String> {
     let mut words = Words::default();
     for file in files {
@@ -43,7 +46,7 @@ pub(crate) fn missing(files: &[File]) -> Vec<String> {
         (fields.next().unwrap(), fields.next().unwrap())
     });
     let named = |block: &str, keyword: &str| match block.strip_prefix('@') {
-        // A place in the line, not a word.
+        // A name in parentheses is a positional argument, not a keyword.
         _ if keyword.starts_with('(') => true,
         Some(_) => words.has_word(block, keyword),
         None => words.first.get(block).is_some_and(|found| found.contains(keyword)),
@@ -79,15 +82,17 @@ impl Words {
         }
     }
 
+    //=> has_token
     fn has_word(&self, grammar: &str, word: &str) -> bool {
-        let homes = HOMES.iter().find(|(name, _)| *name == grammar).map(|(_, homes)| *homes);
+        let homes = GRAMMAR_BLOCKS.iter().find(|(name, _)| *name == grammar).map(|(_, homes)| *homes);
         let at_home =
             |path: &str| homes.is_none_or(|homes| homes.contains(&path.rsplit('/').next().unwrap_or(path)));
         self.any.iter().filter(|(path, _)| at_home(path)).any(|(_, words)| words.contains(word))
     }
 }
 
-/// Words without quotes, signs and comments; braces stand alone, and names joined by `|` are taken apart.
+/// Splits a line into tokens, dropping quotes, comments and a leading `+`. Braces are separate tokens, and
+/// `|` is a separator.
 fn tokens(line: &str) -> impl Iterator<Item = &str> {
     let line = line.split(['#', '!']).next().unwrap_or(line);
     let words = line.split([' ', '\t', '\r', '"', '|']).filter(|word| !word.is_empty());

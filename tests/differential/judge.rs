@@ -1,37 +1,40 @@
-//! Both answers to each case, and what they come to.
+//! Runs the configuration test of both programs on each case, and tallies the results.
 
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::corpus::File;
-use crate::lab::{Answer, FOLDER, Lab};
+use crate::lab::{Answer, DIRECTORY, Lab};
 use crate::unknown::{self, Named};
 
-/// A text to judge.
+/// A configuration to test: a file of the corpus, or a mutation of one.
 pub(crate) struct Case {
-    /// That of the file; `~` and a number for a mutation.
+    /// The id of the file, followed by `~` and a number for a mutation.
     pub(crate) id: String,
-    pub(crate) folder: String,
+    pub(crate) directory: String,
     pub(crate) text: String,
-    /// How it differs from the file; empty for the file itself.
+    /// Describes the mutation; empty for the unchanged file.
+    //=> mutations
     pub(crate) slips: String,
 }
 
-/// Both answers to a case.
+/// The results of both programs for one case.
+//=> Verdicts
 pub(crate) struct Judged {
     pub(crate) theirs: Answer,
     pub(crate) ours: Answer,
-    /// Of a file that both find faulty.
+    /// Whether vrrpd reported the keywords that keepalived calls unknown.
+    //=> unknown_keywords
     pub(crate) named: Named,
 }
 
-/// What all answers come to.
+/// Totals over all cases.
 #[derive(Default)]
 pub(crate) struct Tally {
     files: usize,
     mutations: usize,
-    /// Verdicts of keepalived: it crashed or hung in the others.
+    /// Cases in which keepalived neither crashed nor hung.
     judged: usize,
     agreed: usize,
     same_status: usize,
@@ -39,16 +42,17 @@ pub(crate) struct Tally {
     named: usize,
     missed: usize,
     echoes: usize,
-    /// Cases to which keepalived gave no verdict.
+    /// Ids of the cases in which keepalived crashed or hung.
     crashed: Vec<String>,
 }
 
 impl Case {
-    /// A file as it stands.
+    /// Creates the case for an unchanged file.
+    //=> unchanged
     pub(crate) fn whole(file: &File) -> Self {
         Self {
             id: file.id.clone(),
-            folder: file.folder.clone(),
+            directory: file.directory.clone(),
             text: file.text.clone(),
             slips: String::new(),
         }
@@ -56,7 +60,8 @@ impl Case {
 }
 
 impl Judged {
-    /// Whether both say usable, or both say faulty; a crash is no verdict to agree with.
+    /// Returns whether both accept the file or both reject it. If keepalived crashed, any verdict of vrrpd
+    /// agrees.
     pub(crate) fn agrees(&self) -> bool {
         match (self.theirs.status, self.ours.status) {
             (None, ours) => ours.is_some(),
@@ -64,7 +69,7 @@ impl Judged {
         }
     }
 
-    /// For people: the end of both, and what they said.
+    /// Describes the exit status and output of both programs, for a failure message.
     pub(crate) fn describe(&self, case: &Case) -> String {
         let status =
             |answer: &Answer| answer.status.map_or("no verdict".to_owned(), |status| status.to_string());
@@ -81,12 +86,12 @@ impl Judged {
     }
 }
 
-/// Judges every case, on all processors.
+/// Runs all cases on all CPUs and returns the results in the same order.
 pub(crate) fn all(lab: &Lab, cases: &[Case]) -> Vec<Judged> {
     let next = AtomicUsize::new(0);
     let done = Mutex::new(Vec::with_capacity(cases.len()));
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
-    // Threads live in the namespaces of the one that starts them.
+    // These threads inherit the namespaces of the calling thread.
     std::thread::scope(|scope| {
         for _ in 0..workers {
             scope.spawn(|| {
@@ -108,8 +113,8 @@ fn take<'a>(next: &AtomicUsize, cases: &'a [Case]) -> Option<(usize, &'a Case)> 
 }
 
 fn judge(lab: &Lab, case: &Case, index: usize) -> Judged {
-    // Another name than any of the corpus, in the folder from which includes are looked up.
-    let path = format!("{FOLDER}/{}/case-{index}.judged", case.folder);
+    // Use a name that no corpus file has, in the directory in which the case's includes are resolved.
+    let path = format!("{DIRECTORY}/{}/case-{index}.judged", case.directory);
     std::fs::write(&path, &case.text).unwrap();
     let (theirs, ours) = (lab.keepalived(Path::new(&path)), lab.vrrpd(Path::new(&path)));
     std::fs::remove_file(&path).unwrap();
@@ -117,7 +122,7 @@ fn judge(lab: &Lab, case: &Case, index: usize) -> Judged {
     Judged { theirs, ours, named }
 }
 
-/// Cases to which vrrpd gives no verdict: there must be none.
+/// Describes the cases in which vrrpd crashed or hung.
 pub(crate) fn without_verdict(cases: &[Case], judged: &[Judged]) -> Vec<String> {
     let pairs = cases.iter().zip(judged);
     pairs
@@ -127,7 +132,6 @@ pub(crate) fn without_verdict(cases: &[Case], judged: &[Judged]) -> Vec<String> 
 }
 
 impl Tally {
-    /// Counts everything.
     pub(crate) fn of(cases: &[Case], judged: &[Judged]) -> Self {
         let mut tally = Self::default();
         for (case, judged) in cases.iter().zip(judged) {
@@ -151,16 +155,16 @@ impl Tally {
         self.echoes += judged.named.echoes;
     }
 
-    /// Of the files to which keepalived gave a verdict.
+    /// Returns the percentage of keepalived's verdicts that vrrpd agrees with.
     pub(crate) fn agreed_percent(&self) -> f64 {
         percent(self.agreed, self.judged)
     }
 
-    /// One line.
+    /// Returns a one-line summary.
     pub(crate) fn summary(&self) -> String {
         format!(
             "differential: {} files, {} mutations, {} of them faulty for keepalived; agreed {} of {} ({:.2} %), same \
-             status {:.2} %, unknown keywords named {}/{} ({} more only echo a fault named once); keepalived crashed or \
+             status {:.2} %, unknown keywords named {}/{} ({} more only follow from an error that is reported once); keepalived crashed or \
              hung {}: {}",
             self.files,
             self.mutations,

@@ -1,97 +1,79 @@
-//! A network namespace with the interfaces that the files name, a private `/etc/keepalived` with the files, and both
-//! programs.
+//! Runs both programs in a network namespace with the corpus's interfaces, and a private `/etc/keepalived`
+//! with its files.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use vrrpd::config::{Level, Request, read};
+use vrrpd_test_support::command::run;
+use vrrpd_test_support::keepalived::{self, Release};
+use vrrpd_test_support::namespace;
 
 use crate::corpus;
 
-/// Configuration id of both, for `@` conditions.
+/// The configuration id of both programs, for `@` conditions.
 pub(crate) const ID: &str = "node1";
-/// Where the files stand in the lab: a file system of its own, which nobody else sees.
-pub(crate) const FOLDER: &str = "/etc/keepalived";
-/// Every interface that the files name, as the two ends of cables, with an address each.
-const CABLES: &[[(&str, &str); 2]] = &[
+/// The mount point of the private tmpfs that holds the corpus.
+pub(crate) const DIRECTORY: &str = "/etc/keepalived";
+/// The interfaces that the corpus uses, as veth pairs with an address on each end.
+const VETH_PAIRS: &[[(&str, &str); 2]] = &[
     [("eth0", "192.0.2.1/24"), ("eth1", "192.0.2.65/24")],
     [("eth2", "198.51.100.1/24"), ("eth3", "198.51.100.65/24")],
     [("eth0.100", "10.100.0.1/24"), ("eth0.200", "10.200.0.1/24")],
 ];
-/// A program that takes longer hangs.
-const LIMIT_SECONDS: &str = "20";
-/// The least status by which `timeout` says that the program did not end by itself.
+/// Timeout for one configuration test.
+const TIMEOUT_SECONDS: &str = "20";
+/// Exit statuses of `timeout` from this value up mean that the program did not exit by itself.
 const NO_VERDICT: i32 = 124;
 
-/// The namespaces of the thread that made it, and of the threads which that one starts.
+/// The test environment of the thread that created it, and of the threads that it starts.
 pub(crate) struct Lab {
     pub(crate) keepalived: PathBuf,
     pub(crate) release: Release,
 }
 
-/// The releases of keepalived whose answers are known.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Release {
-    /// 2.2.7, which Debian 12 has.
-    Debian12,
-    /// 2.4.3, the measure.
-    Measure,
-}
-
-/// What a program said to a file.
+/// The result of one configuration test.
+//=> Verdict
 pub(crate) struct Answer {
-    /// Exit status; `None` for a crash or no end in time.
+    /// The exit status, or `None` after a crash or a timeout.
     pub(crate) status: Option<i32>,
     pub(crate) text: String,
 }
 
-impl Release {
-    fn of(path: &Path) -> Self {
-        let output = Command::new(path).arg("-v").output();
-        let output = output.unwrap_or_else(|error| panic!("{} cannot be run: {error}", path.display()));
-        let text = String::from_utf8_lossy(&output.stderr).into_owned();
-        match text.split_whitespace().nth(1) {
-            Some("v2.4.3") => Self::Measure,
-            Some("v2.2.7") => Self::Debian12,
-            _ => panic!("{} is neither keepalived 2.4.3 nor 2.2.7: {text}", path.display()),
-        }
-    }
-}
-
 impl Lab {
-    /// Enters fresh namespaces of network and mounts, and fills them.
+    /// Moves the calling thread into new network and mount namespaces and sets them up.
     pub(crate) fn new() -> Self {
-        let keepalived = std::env::var_os("KEEPALIVED").map_or("keepalived".into(), PathBuf::from);
+        let keepalived = std::path::absolute(keepalived::path().unwrap()).unwrap();
         let release = Release::of(&keepalived);
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNS).expect("a mount namespace needs root");
-        run("mount", &["--make-rprivate", "/"]);
-        std::fs::create_dir_all(FOLDER).unwrap();
-        run("mount", &["-t", "tmpfs", "tmpfs", FOLDER]);
-        // Pipes, tracked files and pids of daemons are nobody else's business either.
+        namespace::enter_private_mounts();
+        std::fs::create_dir_all(DIRECTORY).unwrap();
+        run("mount", &["-t", "tmpfs", "tmpfs", DIRECTORY]);
+        // Keep FIFOs, tracked files and pid files off the host too.
         run("mount", &["-t", "tmpfs", "tmpfs", "/run"]);
-        let all = format!("{}/.", corpus::folder().display());
-        run("cp", &["-r", &all, FOLDER]);
-        std::fs::create_dir(format!("{FOLDER}/samples")).unwrap();
-        // What git does not keep: keepalived wants keys that nobody else may read.
-        run("chmod", &["600", &format!("{FOLDER}/scripts/hmac.key")]);
+        let all = format!("{}/.", corpus::directory().display());
+        run("cp", &["-r", &all, DIRECTORY]);
+        std::fs::create_dir(format!("{DIRECTORY}/samples")).unwrap();
+        // keepalived requires key files that only their owner can read, and git does not store that mode.
+        run("chmod", &["600", &format!("{DIRECTORY}/scripts/hmac.key")]);
         enter_network();
         Self { keepalived, release }
     }
 
-    /// keepalived's answer to `-t`.
+    /// Runs `keepalived -t` on a file.
     pub(crate) fn keepalived(&self, file: &Path) -> Answer {
         let mut command = limited(&self.keepalived);
         for (option, name) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers"), ("-b", "bfd")] {
-            command.args([option, &format!("{FOLDER}/{name}")]);
+            command.args([option, &format!("{DIRECTORY}/{name}")]);
         }
         answer(command.arg("-t").arg("-f").arg(file))
     }
 
-    /// Our answer.
+    /// Runs `vrrpd -t` on a file.
     pub(crate) fn vrrpd(&self, file: &Path) -> Answer {
         let mut command = limited(Path::new(env!("CARGO_BIN_EXE_vrrpd")));
         let mut answer = answer(command.args(["-t", "--message-format", "json", "-f"]).arg(file));
-        // `keepalived -t` passes where vrrpd would not start: with what it does not support yet, or elsewhere.
+        // `vrrpd -t` also fails for an unsupported feature or a missing namespace, which `keepalived -t`
+        // accepts. Use the keepalived-compatible status in those cases.
         let refuses =
             |text: &str| ["\"not-supported-yet\"", "cannot be entered"].iter().any(|why| text.contains(why));
         if answer.status == Some(5) && refuses(&answer.text) {
@@ -109,11 +91,11 @@ impl Lab {
     }
 }
 
-/// Enters a fresh network namespace with all interfaces up.
+/// Moves the calling thread into a new network namespace with the corpus's interfaces.
 pub(crate) fn enter_network() {
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).expect("a network namespace needs root");
+    namespace::enter_new_network();
     run("ip", &["link", "set", "lo", "up"]);
-    for [(one, one_address), (other, other_address)] in CABLES {
+    for [(one, one_address), (other, other_address)] in VETH_PAIRS {
         run("ip", &["link", "add", one, "type", "veth", "peer", "name", other]);
         for (name, address) in [(one, one_address), (other, other_address)] {
             run("ip", &["link", "set", name, "up"]);
@@ -122,10 +104,11 @@ pub(crate) fn enter_network() {
     }
 }
 
+//=> with_timeout
 fn limited(program: &Path) -> Command {
     let mut command = Command::new("timeout");
-    command.args(["-s", "KILL", LIMIT_SECONDS]).arg(program).args(["-i", ID]);
-    command.env("DIFFERENTIAL_VRID", "51").current_dir(FOLDER);
+    command.args(["-s", "KILL", TIMEOUT_SECONDS]).arg(program).args(["-i", ID]);
+    command.env("DIFFERENTIAL_VRID", "51").current_dir(DIRECTORY);
     command
 }
 
@@ -133,9 +116,4 @@ fn answer(command: &mut Command) -> Answer {
     let output = command.output().unwrap();
     let status = output.status.code().filter(|status| *status < NO_VERDICT);
     Answer { status, text: String::from_utf8_lossy(&output.stderr).into_owned() }
-}
-
-fn run(program: &str, arguments: &[&str]) {
-    let output = Command::new(program).args(arguments).output().unwrap();
-    assert!(output.status.success(), "{program} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
 }

@@ -1,8 +1,8 @@
-//! Whole configurations beside keepalived's judgement of them: the verdict of `-t`, the words that it does not know,
-//! and its own dump beside ours.
+//! Compares vrrpd with keepalived on whole configurations: the verdict of `-t`, unknown keywords, and the
+//! dumps.
 //!
-//! Needs root, `ip`, `mount`, keepalived as `$KEEPALIVED` or on `PATH`, and its samples; fails when one is missing.
-//! `DIFFERENTIAL_MUTATIONS=N` asks for N mutations of each file in place of [`mutation::EACH`].
+//! Needs root, `ip`, `mount`, keepalived (`KEEPALIVED` or in `PATH`) and its samples; fails if one is
+//! missing. `DIFFERENTIAL_MUTATIONS=N` tests N mutations of each file instead of [`mutation::EACH`].
 
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "the whole crate is a test")]
 
@@ -15,13 +15,16 @@ mod lab;
 mod mutation;
 mod unknown;
 
+use vrrpd_test_support::keepalived::Release;
+
 use differences::Differences;
 use judge::{Case, Tally};
-use lab::{Lab, Release};
+use lab::Lab;
 
-/// How many of a hundred verdicts must agree with the measure, and with the other release.
-const AGREE_WITH_MEASURE: f64 = 98.0;
-/// Debian 12's 2.2.7 knows fewer words; 95.3 % were measured.
+/// Percentage of verdicts that must agree with keepalived 2.4.3.
+const AGREE_WITH_REFERENCE: f64 = 98.0;
+/// Percentage of verdicts that must agree with keepalived 2.2.7, which knows fewer keywords. 95.3 % were
+/// measured.
 const AGREE_WITH_DEBIAN_12: f64 = 94.0;
 
 #[test]
@@ -34,7 +37,7 @@ fn the_corpus_is_large_partly_faulty_and_names_every_keyword() {
     assert!(missing.is_empty(), "in no file:\n{}", missing.join("\n"));
 }
 
-/// Verdicts on the corpus, on keepalived's samples, and on mutations of both.
+/// Covers the corpus, keepalived's samples, and mutations of both.
 #[test]
 fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
     let lab = Lab::new();
@@ -47,36 +50,38 @@ fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
     println!("{}", tally.summary());
 
     let differences = Differences::read();
-    let (bar, mut wrong) = match lab.release {
-        Release::Measure => (AGREE_WITH_MEASURE, differences.unexplained(&cases, &judged)),
+    let (threshold, mut errors) = match lab.release {
+        Release::Reference => (AGREE_WITH_REFERENCE, differences.unexplained(&cases, &judged)),
         Release::Debian12 => (AGREE_WITH_DEBIAN_12, Vec::new()),
     };
-    wrong.extend(judge::without_verdict(&cases, &judged));
-    assert!(wrong.is_empty(), "{}\n{}", tally.summary(), wrong.join("\n"));
-    assert!(tally.agreed_percent() >= bar, "{}", tally.summary());
+    errors.extend(judge::without_verdict(&cases, &judged));
+    assert!(errors.is_empty(), "{}\n{}", tally.summary(), errors.join("\n"));
+    assert!(tally.agreed_percent() >= threshold, "{}", tally.summary());
 }
 
-/// Needs 2.4.3: the dump of another release says other things in other words.
+/// Needs keepalived 2.4.3, because other releases have a different dump format.
 #[test]
+//=> dumps_match_keepalived_s
 fn what_keepalived_dumps_is_what_we_dump() {
     let lab = Lab::new();
     let files = dump::files(corpus::own());
     assert!(files.len() >= 50, "{} files", files.len());
-    if lab.release != Release::Measure {
+    if lab.release != Release::Reference {
         println!("differential: dumps are compared with 2.4.3 only");
         return;
     }
-    let (lines, wrong) = dump::compare_all(&lab, &files);
+    let (lines, errors) = dump::compare_all(&lab, &files);
     let summary =
-        format!("differential: dumps of {} files, {lines} lines, {} differ", files.len(), wrong.len());
+        format!("differential: dumps of {} files, {lines} lines, {} differ", files.len(), errors.len());
     println!("{summary}");
-    assert!(wrong.is_empty(), "{summary}\n{}", wrong.join("\n"));
+    assert!(errors.is_empty(), "{summary}\n{}", errors.join("\n"));
 }
 
-/// Any kernel will do: the dump is a recorded one.
+/// Uses a recorded dump, so it does not need IPVS.
 #[test]
+//=> virtual_servers_match_keepalived_s_recorded_dump
 fn what_keepalived_dumped_of_virtual_servers_is_what_our_model_says() {
-    let (fields, wrong) = dump::lvs::compare_recorded();
-    println!("differential: recorded dump of virtual servers, {fields} fields, {} differ", wrong.len());
-    assert!(fields >= 50 && wrong.is_empty(), "{fields} fields\n{}", wrong.join("\n"));
+    let (fields, errors) = dump::lvs::compare_recorded();
+    println!("differential: recorded dump of virtual servers, {fields} fields, {} differ", errors.len());
+    assert!(fields >= 50 && errors.is_empty(), "{fields} fields\n{}", errors.join("\n"));
 }

@@ -1,13 +1,15 @@
-//! Files with a slip of the kind that people make, by a fixed seed: the n-th mutation of a text is always the same.
+//! Mutates configurations with typical editing mistakes. The seed is fixed, so a file's n-th mutation never
+//! changes.
 
 use crate::corpus::File;
 use crate::judge::Case;
 
-/// Mutations of each file when nothing else is asked for.
+/// Default number of mutations per file.
 pub(crate) const EACH: u64 = 4;
 
-/// Slips that people make.
+/// A kind of editing mistake.
 #[derive(Clone, Copy, Debug)]
+//=> Mistake
 enum Slip {
     DeletedLine,
     DeletedBrace,
@@ -21,7 +23,7 @@ enum Slip {
     MissingWord,
 }
 
-const SLIPS: &[Slip] = &[
+const MISTAKES: &[Slip] = &[
     Slip::DeletedLine,
     Slip::DeletedBrace,
     Slip::AddedBrace,
@@ -34,12 +36,12 @@ const SLIPS: &[Slip] = &[
     Slip::MissingWord,
 ];
 
-/// Numbers that few keywords take.
+/// Replacement numbers that most keywords reject.
 const NUMBERS: &[&str] = &["0", "-1", "256", "99999", "x", "1.5", "254", "5000000000"];
-/// Values that stand in the wrong place.
+/// Replacement arguments that are wrong for most keywords.
 const WORDS: &[&str] = &["foo", "100", "", "\"a b\"", "eth9", "10.1.1.1", "yes", "\""];
 
-/// The mutations of a file; every fourth has two slips.
+/// Returns the mutations of a file. Every fourth one has two mistakes.
 pub(crate) fn all(file: &File) -> impl Iterator<Item = Case> + '_ {
     let each = std::env::var("DIFFERENTIAL_MUTATIONS").map_or(EACH, |text| text.parse().unwrap());
     (0..each).map(move |number| {
@@ -52,25 +54,27 @@ pub(crate) fn all(file: &File) -> impl Iterator<Item = Case> + '_ {
         let text = lines.join("\n") + "\n";
         Case {
             id: format!("{}~{number}", file.id),
-            folder: file.folder.clone(),
+            directory: file.directory.clone(),
             text,
             slips: slips.join(", "),
         }
     })
 }
 
-/// Makes one slip; says which, and in which line.
+/// Applies one random mistake and returns its kind and line.
+//=> mutate
 fn slip(lines: &mut Vec<String>, random: &mut Random) -> String {
     let meaningful =
         |line: &&usize| !matches!(lines[**line].trim_start().chars().next(), None | Some('!' | '#'));
     let candidates: Vec<usize> =
         (0..lines.len()).collect::<Vec<_>>().iter().filter(meaningful).copied().collect();
     let Some(&line) = random.pick(&candidates) else { return "nothing".to_owned() };
-    let kind = *random.pick(SLIPS).unwrap();
+    let kind = *random.pick(MISTAKES).unwrap();
     make(kind, line, &candidates, lines, random);
     format!("{kind:?} in line {}", line + 1)
 }
 
+//=> apply
 fn make(kind: Slip, at: usize, candidates: &[usize], lines: &mut Vec<String>, random: &mut Random) {
     let words: Vec<String> = lines[at].split_whitespace().map(str::to_owned).collect();
     match kind {
@@ -110,7 +114,7 @@ fn make(kind: Slip, at: usize, candidates: &[usize], lines: &mut Vec<String>, ra
     }
 }
 
-/// Two neighbouring letters changed places.
+/// Swaps two adjacent letters.
 fn swapped(word: &str, random: &mut Random) -> String {
     let mut letters: Vec<char> = word.chars().collect();
     if letters.len() > 2 {
@@ -132,11 +136,12 @@ fn with_first_number(line: &str, number: &str) -> String {
     format!("{}{number}{}", &line[..start], &line[end..])
 }
 
-/// splitmix64.
+/// A SplitMix64 random number generator.
 struct Random(u64);
 
 impl Random {
-    /// By the text of an id and a number (FNV-1a), so that one more file changes no other's mutations.
+    /// Seeds from the file's id (FNV-1a) and the mutation's number, so that adding a file changes no other
+    /// mutations.
     fn of(id: &str, number: u64) -> Self {
         let hash = id.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

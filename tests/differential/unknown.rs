@@ -1,44 +1,48 @@
-//! Words that keepalived calls unknown, and whether we name them.
+//! Checks that vrrpd reports the keywords that keepalived calls unknown.
 
 use std::collections::BTreeSet;
 
-/// A word that keepalived does not know.
+/// A keyword that keepalived reports as unknown.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Unknown {
     pub(crate) line: usize,
     pub(crate) word: String,
 }
 
-/// What became of them.
+/// How vrrpd treated the keywords that keepalived calls unknown.
 #[derive(Clone, Debug, Default)]
+//=> UnknownKeywords
 pub(crate) struct Named {
-    /// Words that we name.
+    /// Number of keywords that vrrpd reports too.
     pub(crate) named: usize,
-    /// Words that follow from a fault which we name once: what stands in or below an unknown or misplaced block, and
-    /// what a missing or surplus brace drags along. keepalived reports each of them.
+    /// Number of keywords that follow from an error that vrrpd reports once: the contents and successors of
+    /// an unknown or misplaced block, or the lines after a missing or surplus brace. keepalived reports each
+    /// of them.
     pub(crate) echoes: usize,
-    /// Words that we do not name.
+    /// The keywords that vrrpd does not report.
     pub(crate) missed: Vec<Unknown>,
 }
 
-/// One of our problems.
+/// A problem that vrrpd reported.
+//=> Problem
 struct Ours {
     line: usize,
     code: String,
     message: String,
 }
 
-/// Problems after which keepalived loses its place in the blocks.
+/// Codes of the problems after which keepalived loses track of the block structure.
 const BRACES: &[&str] =
     &["missing-brace", "unexpected-brace", "surplus-brace", "unclosed-block", "unclosed-quote"];
 
 /// keepalived 2.4.3's keywords.
 const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
 
-/// Stands for a line of an included file, which is read later than what is wrong with the main file.
+/// Stands in for the number of a line in an included file, which counts as later than any line of the main
+/// file.
 const OTHER_FILE: usize = usize::MAX;
 
-/// Compares the words that keepalived's text calls unknown with our JSON lines about the same `text` of `file`.
+/// Compares keepalived's output with vrrpd's JSON lines for the configuration `text` in `file`.
 pub(crate) fn compare(theirs: &str, ours: &str, file: &str, text: &str) -> Named {
     let ours: Vec<Ours> = ours.lines().filter_map(ours_of).collect();
     let mut outcome = Named::default();
@@ -54,7 +58,8 @@ pub(crate) fn compare(theirs: &str, ours: &str, file: &str, text: &str) -> Named
     outcome
 }
 
-/// Each once, however many passes report it; braces are no keywords.
+/// Extracts the unknown keywords from keepalived's output, without braces and without the repeats of later
+/// passes.
 fn unknown(text: &str, file: &str) -> BTreeSet<Unknown> {
     let found = text.lines().filter_map(|line| {
         let (place, rest) = line.split_once(") Unknown keyword '")?;
@@ -66,6 +71,7 @@ fn unknown(text: &str, file: &str) -> BTreeSet<Unknown> {
     found.filter(|unknown| !["{", "}"].contains(&unknown.word.as_str())).collect()
 }
 
+//=> parse_problem
 fn ours_of(line: &str) -> Option<Ours> {
     let value: serde_json::Value = serde_json::from_str(line).ok()?;
     Some(Ours {
@@ -86,20 +92,22 @@ fn is_echo(unknown: &Unknown, ours: &[Ours], text: &str) -> bool {
     })
 }
 
-/// Whether the word stands below a block that keepalived did not know: the `}` of that one closes the block around it,
-/// and what follows is read one level too high.
+/// Returns whether the keyword follows a block that keepalived did not know.
+///
+/// The `}` of such a block closes the enclosing one, so keepalived reads what follows at the wrong level.
 fn follows_block(unknown: &Unknown, problem: &Ours, text: &str) -> bool {
     let opens = text.lines().nth(problem.line.saturating_sub(1)).is_some_and(|line| line.contains('{'));
     unknown.line == OTHER_FILE || (opens && problem.line < unknown.line)
 }
 
-/// Whether the word is a keyword somewhere, or a value such as an address.
+/// Returns whether `word` is a keyword of some block, or a value such as an address.
+//=> is_keyword_or_value
 fn is_no_slip(word: &str) -> bool {
     let keyword = KEYWORDS.lines().any(|row| row.split('\t').nth(1) == Some(word));
     keyword || word.contains(|c: char| c.is_ascii_digit())
 }
 
-/// The lines of the block that opens at `line`; only that line when none does.
+/// Returns the lines of the block that opens at `line`, or only that line if it opens none.
 fn block_at(text: &str, line: usize) -> std::ops::RangeInclusive<usize> {
     let mut depth = 0_usize;
     for (index, content) in text.lines().enumerate().skip(line.saturating_sub(1)) {

@@ -1,7 +1,7 @@
-# What a daemon costs, beside keepalived. The program is an example that measures (examples/lan/guest.rs).
+# Runs a benchmark that compares vrrpd with keepalived. `daemon` is the benchmark program here; see
+# tests/bench/performance/guest.rs.
 
-# It lists libraries, so that each daemon gets copies of its own.
+# The benchmark calls ldd to give each daemon private copies of its libraries.
 printf '#!/bin/sh\nLD_TRACE_LOADED_OBJECTS=1 exec "$1"\n' > /bin/ldd
 chmod +x /bin/ldd
-[ ! -e /usr/bin/vrrpd ] || export VRRPD=vrrpd
-daemon in-the-guest $(cat /words) || touch /failed
+IN_GUEST=1 VRRPD=vrrpd daemon --bench $(cat /words) || touch /failed

@@ -61,7 +61,7 @@ fn run(daemon: &str, cases: &[(&Case, Verdict)]) -> Vec<String> {
     let files = ["keepalived.conf", "servers"].map(|name| directory.path().join(name));
     fs::write(&files[0], configuration.replace(';', "\n")).unwrap();
     fs::write(&files[1], servers).unwrap();
-    let mut guest = Command::new(format!("{ROOT}/tests/guest/uml.sh"));
+    let mut guest = vrrpd_test_support::guest::uml();
     guest.args(["python3", &format!("{ROOT}/tests/health_checks/guest.py"), daemon]);
     let output = guest.args(&files).arg(TIME_LIMIT_SECONDS).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);

@@ -1,4 +1,4 @@
-//! Services and real servers of every kind, each beside what `ipvsadm -Sn` says of it.
+//! IPVS services and destinations of every kind, each with its expected `ipvsadm -Sn` output.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,12 +8,12 @@ use vrrpd::units::Family;
 pub(crate) use vrrpd_proto::balancer::DestinationSettings;
 use vrrpd_proto::balancer::{DestinationId, Selector, ServiceId, ServiceSettings, TableEntry};
 
-/// A TCP service by round robin.
+/// Returns a TCP service with the round-robin scheduler.
 pub(crate) fn service(address: &str) -> (ServiceId, ServiceSettings) {
     (of(Protocol::Tcp, address), scheduled("rr"))
 }
 
-/// A real server behind NAT.
+/// Returns a NAT destination.
 pub(crate) fn destination(address: &str) -> (DestinationId, DestinationSettings) {
     let address: SocketAddr = address.parse().unwrap();
     let forwarding = Forwarding::Nat;
@@ -21,6 +21,7 @@ pub(crate) fn destination(address: &str) -> (DestinationId, DestinationSettings)
     (DestinationId { address: address.ip(), port: address.port() }, settings)
 }
 
+//=> service_id
 fn of(protocol: Protocol, address: &str) -> ServiceId {
     let address: SocketAddr = address.parse().unwrap();
     let selector = Selector::Address { protocol, address: address.ip(), port: address.port() };
@@ -50,6 +51,7 @@ fn persistent(by: &str, seconds: u64, granularity: Option<u32>) -> ServiceSettin
     ServiceSettings { persistence: Some(Duration::from_secs(seconds)), granularity, ..scheduled(by) }
 }
 
+//=> forwarded
 fn by(address: &str, forwarding: Forwarding) -> (DestinationId, DestinationSettings) {
     let (id, settings) = destination(address);
     (id, DestinationSettings { forwarding, ..settings })

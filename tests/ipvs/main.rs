@@ -1,7 +1,7 @@
-//! The kernel's table of virtual servers (IPVS): what our code writes, and reads again, is what ipvsadm says of it.
+//! Checks that the IPVS entries that vrrpd writes and reads back match the output of ipvsadm.
 //!
-//! This host's kernel may have no IPVS, and its table may serve somebody. So the program runs itself in a guest
-//! (tests/guest/ipvs.sh), where it does the checks.
+//! The host's kernel may lack IPVS, and its table may be in use, so this program runs itself in a guest
+//! (`tests/guest/ipvs.sh`).
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 #![allow(clippy::print_stdout, reason = "it is its own test harness")]
@@ -9,22 +9,21 @@
 mod every_kind;
 
 use std::env;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use every_kind::{DestinationSettings, destination, every_kind, service};
 use vrrpd::units::IfName;
 use vrrpd_proto::balancer::{Change, ServiceId, TableEntry};
 use vrrpd_sys::kernel::{Ipvs, SyncDaemon, SyncRole, Timeouts};
-
-const IN_THE_GUEST: &str = "in-the-guest";
+use vrrpd_test_support::command::run;
+use vrrpd_test_support::guest::{self, IN_THE_GUEST};
 
 fn main() -> ExitCode {
     if env::args().nth(1).is_some_and(|word| word == IN_THE_GUEST) {
         return checks();
     }
-    let guest = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/run.sh");
-    let status = Command::new(guest).arg(env::current_exe().unwrap()).arg("ipvs.sh").status().unwrap();
+    let status = guest::qemu("ipvs.sh", &[]).status().unwrap();
     if status.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -32,13 +31,10 @@ type Case = (&'static str, fn(&mut Ipvs));
 
 fn checks() -> ExitCode {
     let cases: [Case; 7] = [
-        (
-            "every kind of service is what ipvsadm says of it",
-            every_kind_of_service_is_what_ipvsadm_says_of_it,
-        ),
-        ("what is there already or gone already is right", what_is_there_already_or_gone_already_is_right),
+        ("every kind of service matches ipvsadm", every_kind_of_service_is_what_ipvsadm_says_of_it),
+        ("additions and removals are idempotent", what_is_there_already_or_gone_already_is_right),
         ("changes are made in their order", changes_are_made_in_their_order),
-        ("a refusal concerns one change and has a reason", a_refusal_concerns_one_change_and_has_a_reason),
+        ("a rejection affects one change and has a reason", a_refusal_concerns_one_change_and_has_a_reason),
         ("timeouts are kept where none is given", timeouts_are_kept_where_none_is_given),
         ("both ends of the synchronisation start and stop", both_ends_of_the_synchronisation_start_and_stop),
         ("thousands of real servers take one call", thousands_of_real_servers_take_one_call),
@@ -58,6 +54,7 @@ fn checks() -> ExitCode {
     ExitCode::SUCCESS
 }
 
+//=> every_kind_of_service_matches_ipvsadm
 fn every_kind_of_service_is_what_ipvsadm_says_of_it(ipvs: &mut Ipvs) {
     let (entries, lines): (Vec<TableEntry>, Vec<&str>) = every_kind().into_iter().unzip();
     succeed(ipvs, &entries.iter().flat_map(additions).collect::<Vec<_>>());
@@ -75,6 +72,7 @@ fn every_kind_of_service_is_what_ipvsadm_says_of_it(ipvs: &mut Ipvs) {
     }
 }
 
+//=> additions_and_removals_are_idempotent
 fn what_is_there_already_or_gone_already_is_right(ipvs: &mut Ipvs) {
     let (service, settings) = service("10.0.0.100:80");
     let (id, got) = destination("10.1.1.2:80");
@@ -102,7 +100,7 @@ fn changes_are_made_in_their_order(ipvs: &mut Ipvs) {
             Change::AddDestination(service, first, got),
             Change::SetDestination(service, first, weight(0)),
             Change::SetDestination(service, first, weight(7)),
-            // It is missing, so it comes; and goes.
+            // Setting a missing destination adds it.
             Change::SetDestination(service, second, weight(3)),
             Change::RemoveDestination(service, second),
         ],
@@ -113,6 +111,7 @@ fn changes_are_made_in_their_order(ipvs: &mut Ipvs) {
     assert_eq!(ipvs.table().unwrap(), only(vec![(second, got)]));
 }
 
+//=> a_rejection_affects_one_change_and_has_a_reason
 fn a_refusal_concerns_one_change_and_has_a_reason(ipvs: &mut Ipvs) {
     let (id, settings) = service("10.0.0.100:80");
     let (other, _) = service("10.0.0.100:81");
@@ -126,8 +125,8 @@ fn a_refusal_concerns_one_change_and_has_a_reason(ipvs: &mut Ipvs) {
         Change::AddService(id, settings),
         Change::AddDestination(id, real, got),
     ]);
-    let words = answers.iter().map(|answer| answer.as_ref().map_err(ToString::to_string).err());
-    let words: Vec<String> = words.map(Option::unwrap_or_default).collect();
+    let messages = answers.iter().map(|answer| answer.as_ref().map_err(ToString::to_string).err());
+    let messages: Vec<String> = messages.map(Option::unwrap_or_default).collect();
     let expected = [
         "IPVS cmd IP_VS_SO_SET_ADD(1154) error: Scheduler or persistence engine not found(2) (10.0.0.100:tcp:81)",
         "IPVS cmd IP_VS_SO_SET_ADDDEST(1159) error: No such file or directory(2) (10.0.0.100:tcp:81 -> 10.1.1.2:80)",
@@ -135,7 +134,7 @@ fn a_refusal_concerns_one_change_and_has_a_reason(ipvs: &mut Ipvs) {
         "",
         "",
     ];
-    assert_eq!(words, expected);
+    assert_eq!(messages, expected);
     assert_eq!(ipvs.table().unwrap().len(), 1);
 }
 
@@ -216,7 +215,7 @@ fn thousands_of_real_servers_take_one_call(ipvs: &mut Ipvs) {
     );
 }
 
-/// What brings an entry into the table.
+/// Returns the changes that add an entry to the table.
 fn additions(entry: &TableEntry) -> Vec<Change> {
     let service: ServiceId = entry.id;
     let add = Change::AddService(service, entry.settings.clone());
@@ -224,7 +223,7 @@ fn additions(entry: &TableEntry) -> Vec<Change> {
     std::iter::once(add).chain(real).collect()
 }
 
-/// The kernel tells them in an order of its own.
+/// Sorts the destinations of an entry, which the kernel lists in its own order.
 fn sorted(entry: &TableEntry) -> TableEntry {
     let mut entry = entry.clone();
     entry.destinations.sort_by_key(|(id, _)| (id.address, id.port));
@@ -238,7 +237,5 @@ fn succeed(ipvs: &mut Ipvs, changes: &[Change]) {
 }
 
 fn ipvsadm(options: &str) -> String {
-    let output = Command::new("ipvsadm").args(options.split(' ')).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    run("ipvsadm", &options.split(' ').collect::<Vec<_>>())
 }

@@ -1,4 +1,4 @@
-//! Addresses with their options, as `ip` shows them.
+//! Adding and removing addresses with all their options, verified with `ip`.
 
 use serde_json::{Value, json};
 use vrrpd::config::model::{AddressFlags, Prefix, VirtualAddress};
@@ -7,7 +7,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 use vrrpd_sys::kernel::{AddressError, Addresses, Fact, Monitor, OwnRemovals, Refusal};
 
-use crate::namespace::{alone, index, ip, wait, with_link, write};
+use crate::fixtures::{alone, index, ip, wait, with_link, write};
 
 const FOREVER: u32 = u32::MAX;
 
@@ -34,7 +34,7 @@ fn addresses() -> Addresses {
     Addresses::new(OwnRemovals::default()).unwrap()
 }
 
-/// What `ip -j addr` says of the addresses of an interface.
+/// Returns the addresses of an interface from `ip -j addr`.
 fn shown(device: &str) -> Vec<Value> {
     let all: Value = serde_json::from_str(&ip(&format!("-j addr show dev {device}"))).unwrap();
     all[0]["addr_info"].as_array().cloned().unwrap_or_default()
@@ -44,7 +44,8 @@ fn shown_address(device: &str, local: &str) -> Option<Value> {
     shown(device).into_iter().find(|entry| entry["local"] == local)
 }
 
-/// Each line beside what keepalived 2.4.3 made of the same line of `virtual_ipaddress` on `hv0`.
+/// Returns lines of `virtual_ipaddress`, each with its parsed form and the address that keepalived 2.4.3
+/// creates on `hv0`.
 fn cases() -> Vec<(&'static str, VirtualAddress, Value)> {
     let v4 = |rest: Value| merge(json!({"family": "inet", "label": "hv0", "scope": "global"}), rest);
     let v6 = |rest: Value| merge(json!({"family": "inet6", "scope": "global", "nodad": true}), rest);
@@ -219,6 +220,7 @@ fn removing_what_is_not_there_succeeds() {
 }
 
 #[test]
+//=> rejections_in_a_large_batch_are_reported_by_index_and_the_rest_is_added
 fn each_refusal_is_told_by_its_place_among_hundreds_and_the_rest_are_added() {
     with_link(|| {
         let gone = IfIndex::new(4_000_000).unwrap();
@@ -239,6 +241,7 @@ fn each_refusal_is_told_by_its_place_among_hundreds_and_the_rest_are_added() {
 }
 
 #[test]
+//=> a_rejection_includes_the_kernel_s_message
 fn a_refusal_carries_the_kernel_s_own_words() {
     with_link(|| {
         ip("addr add 192.0.2.1/24 dev hv0");
@@ -271,6 +274,7 @@ fn what_a_predecessor_left_is_removed_and_nothing_else() {
 }
 
 #[test]
+//=> a_dump_reports_the_secondary_and_tentative_flags
 fn a_dump_tells_what_an_address_is_good_for() {
     alone(|| {
         ip("link add d0 type veth peer name d1");
@@ -280,7 +284,7 @@ fn a_dump_tells_what_an_address_is_good_for() {
         ip("addr add 198.51.100.1 peer 198.51.100.2/32 dev d0");
         ip("addr add 2001:db8::1/64 dev d0 nodad");
         let all = addresses().dump().unwrap();
-        let told: Vec<_> = all
+        let dumped: Vec<_> = all
             .iter()
             .filter(|found| found.interface == index("d0") && !found.address.to_string().starts_with("fe80"))
             .map(|found| {
@@ -293,7 +297,7 @@ fn a_dump_tells_what_an_address_is_good_for() {
             "192.0.2.2/24 true false",
             "2001:db8::1/64 false false",
         ];
-        assert_eq!(told, want);
+        assert_eq!(dumped, want);
     });
 }
 
@@ -305,7 +309,7 @@ fn errno(error: &AddressError) -> i32 {
     }
 }
 
-/// Waits until the kernel has told of everything so far, and lets `addresses` look for what it removed.
+/// Lets `addresses` check, against the monitor's current view, that the addresses it removed are gone.
 fn verify(addresses: &mut Addresses, monitor: &mut Monitor, now: Instant) {
     addresses.verify(now, monitor.addresses());
 }
@@ -321,18 +325,18 @@ fn an_address_that_is_back_after_its_removal_is_removed_again_until_it_stays_awa
             assert_eq!(addresses.add(&ours), []);
             assert_eq!(addresses.remove(&ours), []);
             let mut now = Instant::ZERO;
-            // Somebody who wants it there.
+            // Another program keeps adding the address back.
             for _ in 0..3 {
                 ip("address add 10.0.0.100/24 dev hv0");
                 now = addresses.deadline().unwrap();
                 verify(&mut addresses, &mut monitor, now);
                 assert_eq!(shown_address("hv0", "10.0.0.100"), None);
             }
-            assert!(now > Instant::ZERO, "it is not tried without a pause");
+            assert!(now > Instant::ZERO, "retries are delayed");
             verify(&mut addresses, &mut monitor, now);
             assert_eq!(addresses.deadline(), None, "all are gone");
 
-            // What is wanted again is not taken away.
+            // An address that is added again is not removed.
             assert_eq!(addresses.remove(&ours), []);
             assert_eq!(addresses.add(&ours), []);
             assert_eq!(addresses.deadline(), None);
@@ -341,18 +345,19 @@ fn an_address_that_is_back_after_its_removal_is_removed_again_until_it_stays_awa
 }
 
 #[test]
+//=> lifetimes_are_renewed_a_few_addresses_at_a_time
 fn the_kernel_is_told_of_an_end_a_few_addresses_at_a_time() {
     with_link(|| {
         let (mut addresses, holder) = (addresses(), Some(InstanceId(1)));
         let ours: Vec<InterfaceAddress> =
             (1..=40).map(|last| on("hv0", address(&format!("10.0.0.{last}/24")))).collect();
-        let lives = || {
-            let mut lives: Vec<u64> =
+        let lifetimes = || {
+            let mut lifetimes: Vec<u64> =
                 shown("hv0").iter().filter_map(|one| one["valid_life_time"].as_u64()).collect();
-            lives.retain(|life| *life != u64::from(FOREVER));
-            lives
+            lifetimes.retain(|lifetime| *lifetime != u64::from(FOREVER));
+            lifetimes
         };
-        let give_all = |addresses: &mut Addresses, now| {
+        let renew_all = |addresses: &mut Addresses, now| {
             let mut refused = Vec::new();
             while addresses.owes_time() {
                 refused.extend(addresses.give_time(now));
@@ -362,28 +367,29 @@ fn the_kernel_is_told_of_an_end_a_few_addresses_at_a_time() {
         let at = |seconds| Instant::ZERO + std::time::Duration::from_secs(seconds);
         addresses.expire(holder, Some(at(102)));
         assert_eq!(addresses.keep(at(1), holder, &ours), []);
-        assert_eq!(lives().len(), 40);
+        assert_eq!(lifetimes().len(), 40);
         addresses.expire(holder, Some(at(1_002)));
         assert_eq!(addresses.give_time(at(1)), []);
-        let renewed = |lives: Vec<u64>| lives.iter().filter(|life| **life > 900).count();
-        assert!((1..40).contains(&renewed(lives())), "adverts are due in between");
-        assert_eq!(give_all(&mut addresses, at(1)), []);
-        assert_eq!(renewed(lives()), 40);
+        let renewed = |lifetimes: Vec<u64>| lifetimes.iter().filter(|lifetime| **lifetime > 900).count();
+        assert!((1..40).contains(&renewed(lifetimes())), "adverts are due in between");
+        assert_eq!(renew_all(&mut addresses, at(1)), []);
+        assert_eq!(renewed(lifetimes()), 40);
         addresses.expire(holder, None);
-        assert_eq!(give_all(&mut addresses, at(1)), []);
-        assert_eq!(lives(), [0_u64; 0]);
+        assert_eq!(renew_all(&mut addresses, at(1)), []);
+        assert_eq!(lifetimes(), [0_u64; 0]);
 
         addresses.expire(holder, Some(at(102)));
         assert_eq!(addresses.keep(at(1), holder, &ours[..1]), []);
         ip("link delete hv0");
-        for news in [1, 0] {
+        for errors in [1, 0] {
             addresses.expire(holder, Some(at(102)));
-            assert_eq!(give_all(&mut addresses, at(1)).len(), news, "it is said once");
+            assert_eq!(renew_all(&mut addresses, at(1)).len(), errors, "the error is reported once");
         }
     });
 }
 
 #[test]
+//=> the_host_s_address_with_another_prefix_length_stays
 fn the_host_s_own_address_of_the_same_name_stays() {
     with_link(|| {
         wait(async {
@@ -402,6 +408,7 @@ fn the_host_s_own_address_of_the_same_name_stays() {
 }
 
 #[test]
+//=> removing_a_primary_address_keeps_its_secondaries
 fn the_first_address_of_a_subnet_goes_without_the_others() {
     with_link(|| {
         let setting = "/proc/sys/net/ipv4/conf/hv0/promote_secondaries";

@@ -17,7 +17,7 @@ use vrrpd_proto::track::{Link, LinkAddress};
 use vrrpd_proto::vrrp::{self, InterfaceAddress, State, Transmission};
 use vrrpd_sys::kernel::{self, Firewall, VrrpSockets};
 
-use crate::namespace::{Namespace, index, ip, wait, with_link, with_peer};
+use crate::fixtures::{Namespace, index, ip, wait, with_link, with_peer};
 
 /// Adverts after which everything has the size that it keeps.
 const WARM_UP: usize = 10;
@@ -171,7 +171,7 @@ fn a_master_allocates_nothing_to_send_an_advert() {
 /// Has a master in `peer` send this many adverts.
 fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
     let kind = kind.clone();
-    peer.run(move || {
+    peer.inside(move || {
         wait(async {
             let mut sockets = VrrpSockets::new().unwrap();
             let mut actions = Vec::new();
@@ -189,7 +189,7 @@ fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
 fn a_backup_allocates_nothing_to_hear_an_advert() {
     with_peer(|peer| {
         ip("address add 10.0.0.1/24 dev hv0");
-        peer.run(|| {
+        peer.inside(|| {
             ip("address add 10.0.0.2/24 dev peer0");
             ip("neighbour replace 10.0.0.1 lladdr 02:00:00:00:00:01 dev peer0")
         });

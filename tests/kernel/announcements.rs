@@ -1,4 +1,4 @@
-//! Gratuitous ARP and neighbour advertisements as the other end of the link sees them.
+//! Gratuitous ARP and unsolicited neighbour advertisements, as captured at the other end of the link.
 
 use std::cell::Cell;
 use std::collections::HashSet;
@@ -12,7 +12,7 @@ use vrrpd::units::{IfIndex, MacAddr};
 use vrrpd_proto::vrrp::Announcement;
 use vrrpd_sys::kernel::{Announcer, Claims, now};
 
-use crate::namespace::{index, wait, with_peer, write};
+use crate::fixtures::{index, wait, with_peer, write};
 use crate::wire::{Wire, bytes};
 
 const ARP: &str =
@@ -20,7 +20,7 @@ const ARP: &str =
 const NA: &str = "333300000001 020000000001 86dd 6000000000203aff fe800000000000000000000000000100 \
                   ff020000000000000000000000000001 8800559d20000000 fe800000000000000000000000000100 \
                   0201020000000001";
-/// Where the checksum and the flags of the advertisement stand, and what they are when the host forwards.
+/// Offset of the neighbour advertisement's ICMPv6 header, and its first bytes when the host is a router.
 const FORWARDING: (usize, [u8; 8]) = (54, [0x88, 0x00, 0xd5, 0x9c, 0xa0, 0x00, 0x00, 0x00]);
 
 fn announcement(address: &str) -> Announcement {
@@ -35,7 +35,7 @@ fn is_announcement(frame: &[u8]) -> bool {
 #[test]
 fn rounds_of_announcements_reach_the_link_byte_by_byte_and_in_order() {
     with_peer(|peer| {
-        let wire = peer.run(Wire::tap);
+        let wire = peer.inside(Wire::tap);
         let list = [announcement("fe80::100"), announcement("10.0.0.100")];
         assert_eq!(Announcer::new().unwrap().announce(&list, 2, now()), 0);
         for want in [NA, ARP, NA, ARP] {
@@ -45,9 +45,10 @@ fn rounds_of_announcements_reach_the_link_byte_by_byte_and_in_order() {
 }
 
 #[test]
+//=> the_router_flag_follows_forwarding_within_five_seconds
 fn a_host_that_forwards_says_so_within_five_seconds() {
     with_peer(|peer| {
-        let wire = peer.run(Wire::tap);
+        let wire = peer.inside(Wire::tap);
         let (mut announcer, list, start) = (Announcer::new().unwrap(), [announcement("fe80::100")], now());
         let mut announced = |at| {
             assert_eq!(announcer.announce(&list, 1, at), 0);
@@ -73,47 +74,50 @@ fn each_frame_for_a_link_that_is_gone_is_a_failure() {
     });
 }
 
-const STRANGER: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
+const FOREIGN_MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
-/// Counts how often the future inside is looked at again.
-async fn counting<T>(looks: &Cell<u32>, future: impl Future<Output = T>) -> T {
+/// Counts in `poll_count` how often `future` is polled.
+async fn counting<T>(poll_count: &Cell<u32>, future: impl Future<Output = T>) -> T {
     let mut future = pin!(future);
     poll_fn(|context| {
-        looks.set(looks.get() + 1);
+        poll_count.set(poll_count.get() + 1);
         future.as_mut().poll(context)
     })
     .await
 }
 
 #[test]
+//=> a_claim_to_a_vip_is_received_and_other_traffic_causes_no_wake_up
 fn a_claim_to_an_address_that_is_served_is_heard_and_other_traffic_wakes_nobody() {
     with_peer(|peer| {
         let hv0 = index("hv0");
-        let served: [IpAddr; 2] = ["10.0.0.100".parse().unwrap(), "fe80::100".parse().unwrap()];
+        let vips: [IpAddr; 2] = ["10.0.0.100".parse().unwrap(), "fe80::100".parse().unwrap()];
         wait(async {
             let mut claims = Claims::default();
-            claims.listen_for(served.map(|address| (hv0, address)).into()).unwrap();
-            let looks = Cell::new(0);
-            for address in served {
-                peer.run(move || {
+            claims.listen_for(vips.map(|address| (hv0, address)).into()).unwrap();
+            let poll_count = Cell::new(0);
+            for address in vips {
+                peer.inside(move || {
                     let (mut announcer, interface) = (Announcer::new().unwrap(), index("peer0"));
                     let claim = |address: &str| {
                         let address = address.parse().unwrap();
-                        Announcement { interface, mac: STRANGER, address }
+                        Announcement { interface, mac: FOREIGN_MAC, address }
                     };
                     let others =
                         [claim("10.0.0.99"), claim("10.0.0.101"), claim("fe80::101"), claim("2001:db8::99")];
                     assert_eq!(announcer.announce(&others, 100, now()), 0);
                     assert_eq!(announcer.announce(&[claim(&address.to_string())], 3, now()), 0);
                 });
-                looks.set(0);
-                let claim =
-                    ReceivedClaim { claim: Claim { address, mac: STRANGER }, kind: ClaimKind::Announcement };
-                assert_eq!(counting(&looks, claims.next()).await, (hv0, claim));
-                // Asked, at rest after the last look, woken by the socket.
-                assert!(looks.get() <= 4, "looked {} times", looks.get());
+                poll_count.set(0);
+                let claim = ReceivedClaim {
+                    claim: Claim { address, mac: FOREIGN_MAC },
+                    kind: ClaimKind::Announcement,
+                };
+                assert_eq!(counting(&poll_count, claims.next()).await, (hv0, claim));
+                // The first poll, one to clear the previous readiness, and the wake-up by the socket.
+                assert!(poll_count.get() <= 4, "polled {} times", poll_count.get());
             }
-            // Nobody serves anything: nothing is heard, and no socket has to be opened when somebody does again.
+            // An empty set of addresses must be accepted too.
             claims.listen_for(HashSet::new()).unwrap();
         });
     });

@@ -1,4 +1,4 @@
-//! The firewall against others who change nftables, with many addresses, and for VMACs that are not there yet.
+//! The nftables rules: changes by other programs, many addresses, and VMAC interfaces that do not exist yet.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 use vrrpd_sys::kernel::Firewall;
 
-use crate::namespace::{BOUND, index, ip, wait, with_link};
+use crate::fixtures::{TIMEOUT, index, ip, wait, with_link};
 
 const ONE: InstanceId = InstanceId(1);
 const TWO: InstanceId = InstanceId(2);
@@ -23,27 +23,28 @@ fn placed(addresses: &[&str]) -> Arc<[InterfaceAddress]> {
     addresses.iter().map(one).collect()
 }
 
-fn nft(words: &str) -> String {
-    let output = Command::new("nft").args(words.split_whitespace()).output().expect("nftables is installed");
-    assert!(output.status.success(), "nft {words}: {}", String::from_utf8_lossy(&output.stderr));
+fn nft(arguments: &str) -> String {
+    let output =
+        Command::new("nft").args(arguments.split_whitespace()).output().expect("nftables is installed");
+    assert!(output.status.success(), "nft {arguments}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
 fn block(firewall: &mut Firewall, id: InstanceId, addresses: &[&str]) {
-    let ordered = firewall.block(id, placed(addresses));
-    wait(firewall.wait_for(ordered)).unwrap();
+    let ticket = firewall.block(id, placed(addresses));
+    wait(firewall.wait_for(ticket)).unwrap();
 }
 
 fn unblock(firewall: &mut Firewall, id: InstanceId, addresses: &[&str]) {
-    let ordered = firewall.unblock(id, placed(addresses));
-    wait(firewall.wait_for(ordered)).unwrap();
+    let ticket = firewall.unblock(id, placed(addresses));
+    wait(firewall.wait_for(ticket)).unwrap();
 }
 
-/// Waits for what nobody tells: how nftables looks.
-fn wait_until(what: &str, is_so: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < BOUND, "{what}: {}", nft("list ruleset"));
+/// Polls a condition on the nftables ruleset until it holds.
+fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    let started = Instant::now();
+    while !condition() {
+        assert!(started.elapsed() < TIMEOUT, "{what}: {}", nft("list ruleset"));
         std::thread::sleep(Duration::from_millis(1));
     }
 }
@@ -79,6 +80,7 @@ fn an_address_of_two_instances_is_blocked_until_both_have_left_it() {
 }
 
 #[test]
+//=> a_flushed_ruleset_is_restored_immediately
 fn what_others_flush_is_put_back_at_once() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
@@ -88,7 +90,7 @@ fn what_others_flush_is_put_back_at_once() {
             let rules = nft("list ruleset");
             rules.contains("192.0.2.1") && rules.contains("2001:db8::1")
         });
-        // The next loss is not put back at once, but with whatever is ordered next.
+        // A second deletion is repaired with the next change, not immediately.
         nft("delete table ip keepalived");
         block(&mut firewall, ONE, &["192.0.2.3"]);
         assert!(nft("list ruleset").contains("192.0.2.1, 192.0.2.3"));
@@ -109,11 +111,12 @@ fn tables_of_others_may_come_and_go() {
         nft("add table ip6 keepalived_ipvs");
         nft("flush table ip6 keepalived_ipvs");
         block(&mut firewall, ONE, &["192.0.2.1"]);
-        assert_eq!(nft("-a list table ip keepalived"), before, "it was not made anew");
+        assert_eq!(nft("-a list table ip keepalived"), before, "the table was recreated");
     });
 }
 
 #[test]
+//=> the_first_table_has_the_pending_addresses_and_no_leftovers
 fn the_first_table_has_what_will_follow_and_nothing_that_a_predecessor_left() {
     with_link(|| {
         let mut predecessor = Firewall::new(FirewallTable::default());
@@ -123,19 +126,20 @@ fn the_first_table_has_what_will_follow_and_nothing_that_a_predecessor_left() {
         firewall.block(TWO, placed(&["192.0.2.3", "fe80::3"]));
         block(&mut firewall, ONE, &["192.0.2.2"]);
         let rules = nft("list ruleset");
-        for (words, there) in [
+        for (text, is_expected) in [
             ("192.0.2.1", false),
             ("192.0.2.2, 192.0.2.3", true),
             ("2001:db8::1", false),
             ("fe80::3 . \"hv0\"", true),
             ("fe80::1", false),
         ] {
-            assert_eq!(rules.contains(words), there, "{words}: {rules}");
+            assert_eq!(rules.contains(text), is_expected, "{text}: {rules}");
         }
     });
 }
 
 #[test]
+//=> a_sweep_deletes_unused_tables
 fn a_sweep_deletes_what_nobody_wants() {
     with_link(|| {
         let mut predecessor = Firewall::new(FirewallTable::default());
@@ -152,6 +156,7 @@ fn a_sweep_deletes_what_nobody_wants() {
 }
 
 #[test]
+//=> new_settings_replace_the_table_and_keep_its_addresses
 fn other_settings_take_the_place_of_the_first_with_everything_in_it() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
@@ -161,8 +166,8 @@ fn other_settings_take_the_place_of_the_first_with_everything_in_it() {
         block(&mut firewall, ONE, &["192.0.2.1"]);
         assert_eq!(nft("list tables"), "table ip guard\ntable ip6 guard\n");
         let rules = nft("list ruleset");
-        for words in ["192.0.2.1", "2001:db8::1", "priority raw", "counter"] {
-            assert!(rules.contains(words), "{words}: {rules}");
+        for text in ["192.0.2.1", "2001:db8::1", "priority raw", "counter"] {
+            assert!(rules.contains(text), "{text}: {rules}");
         }
     });
 }
@@ -181,6 +186,7 @@ fn thousands_of_addresses_are_blocked_in_one_transaction() {
 }
 
 #[test]
+//=> a_rejected_change_is_retried_with_the_next_one
 fn what_the_kernel_refuses_is_tried_again_with_the_next_order() {
     with_link(|| {
         let longest = FirewallTable { name: "x".repeat(300), ..FirewallTable::default() };
@@ -194,30 +200,31 @@ fn what_the_kernel_refuses_is_tried_again_with_the_next_order() {
 }
 
 #[test]
+//=> vmac_rules_precede_the_interface_and_are_removed_with_it
 fn what_vmacs_must_not_say_is_known_before_they_exist_and_forgotten_with_them() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         let (four, six) = (vmac(Family::V4), vmac(Family::V6));
-        let ordered = firewall.guard_all(std::slice::from_ref(&four));
-        wait(firewall.wait_for(ordered)).unwrap();
+        let ticket = firewall.guard_all(std::slice::from_ref(&four));
+        wait(firewall.wait_for(ticket)).unwrap();
         let rules = nft("list ruleset");
         let wanted =
             "ip protocol igmp meta oifkind \"macvlan\" dup to ip daddr device oifname map @vmac_map drop";
-        for words in ["type ifname : iface_index", "\"vrrp.51\" : \"hv0\"", wanted] {
-            assert!(rules.contains(words), "{words}: {rules}");
+        for text in ["type ifname : iface_index", "\"vrrp.51\" : \"hv0\"", wanted] {
+            assert!(rules.contains(text), "{text}: {rules}");
         }
         assert!(!rules.contains("ip6") && !rules.contains("hook input"), "{rules}");
         firewall.unguard(&four);
-        // Its parent is another one now.
+        // Give the parent's name to another interface.
         ip("link set hv0 down");
         ip("link set hv0 name hv1");
         ip("link set peer0 name hv0");
         firewall.guard(&four, None);
-        let ordered = firewall.guard(
+        let ticket = firewall.guard(
             &OwnInterface { name: IfName::new("vrrp6.51").unwrap(), ..six.clone() },
             Some("fe80::7".parse().unwrap()),
         );
-        wait(firewall.wait_for(ordered)).unwrap();
+        wait(firewall.wait_for(ticket)).unwrap();
         let rules = nft("list ruleset");
         let wanted = [
             "\"vrrp.51\" : \"hv0\"",
@@ -227,8 +234,8 @@ fn what_vmacs_must_not_say_is_known_before_they_exist_and_forgotten_with_them() 
             "icmpv6 type @mld-report meta oifkind \"macvlan\" dup to ip6 daddr device oifname map @vmac_map drop",
             "icmpv6 type nd-router-solicit meta oifkind \"macvlan\" oifname @vmac_set drop",
         ];
-        for words in wanted {
-            assert!(rules.contains(words), "{words}: {rules}");
+        for text in wanted {
+            assert!(rules.contains(text), "{text}: {rules}");
         }
     });
 }

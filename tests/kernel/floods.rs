@@ -1,4 +1,4 @@
-//! What the kernel keeps from the receive sockets during a flood, and what it must not.
+//! The socket filter that drops a flood in the kernel, and the packets that it must let through.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -8,13 +8,14 @@ use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, Seconds, Vrid};
 use vrrpd_sys::kernel::{self, VrrpSockets};
 
-use crate::namespace::{Namespace, ip, wait, with_peer};
+use crate::fixtures::{Namespace, ip, wait, with_peer};
 use crate::packets::{GROUP4, GROUP6, Heard, group, hear, transmission};
 
-/// What a socket has room for.
-const AT_ONCE: usize = 200;
+/// Number of packets that fit into the receive buffer.
+const BURST: usize = 200;
 
 #[test]
+//=> a_flood_of_an_unknown_vrid_is_filtered_temporarily_and_known_vrids_pass
 fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_own_packet() {
     for (group_address, source, known) in [(GROUP4, "10.0.0.2", 51), (GROUP6, "fe80::2", 61)] {
         with_peer(move |peer| {
@@ -22,15 +23,16 @@ fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_o
                 let mut sockets = VrrpSockets::new().unwrap();
                 sockets.listen(&group("hv0", group_address)).unwrap();
                 let wanted = || Some([Vrid::new(known).unwrap()].into());
-                // How many of the others are heard; the last packet is for an instance here.
+                // Sends packets of an unknown VRID, then one of a known VRID, and counts how many of the
+                // former arrive.
                 let heard = |sockets: &mut VrrpSockets| {
-                    peer.run(move || {
+                    peer.inside(move || {
                         wait(async {
                             let mut sockets = VrrpSockets::new().unwrap();
                             let own = transmission(Some("peer0"), source, group_address);
                             let mut other = own.clone();
                             other.advert.vrid = Vrid::new(77).unwrap();
-                            (0..AT_ONCE).for_each(|_| sockets.send(&other).unwrap());
+                            (0..BURST).for_each(|_| sockets.send(&other).unwrap());
                             sockets.send(&own).unwrap();
                         });
                     });
@@ -38,28 +40,30 @@ fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_o
                     std::iter::from_fn(|| Some(hear(sockets))).take_while(|heard| !is_own(heard)).count()
                 };
                 sockets.want(wanted());
-                assert_eq!(heard(&mut sockets), AT_ONCE);
-                // A machine that is busy takes longer to send enough of them within a second.
+                assert_eq!(heard(&mut sockets), BURST);
+                // A busy machine may need many attempts to send enough packets within one second.
                 assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
-                // Who joins may be the one that was unknown.
+                // A change of the VRIDs removes the filter, because the unknown VRID may now be configured.
                 sockets.want(None);
-                assert_eq!(heard(&mut sockets), AT_ONCE);
+                assert_eq!(heard(&mut sockets), BURST);
                 sockets.want(wanted());
                 assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
                 let until = kernel::now() + Duration::from_millis(1_100);
                 while kernel::now() < until {
                     sockets.wait(kernel::now(), until).unwrap();
                 }
-                assert_eq!(heard(&mut sockets), AT_ONCE, "a second later");
+                assert_eq!(heard(&mut sockets), BURST, "a second later");
             });
         });
     }
 }
 
-/// Somebody at the other end of the link who sends any bytes, and our sockets.
+/// A raw socket at the far end of the link that sends arbitrary bytes, and the sockets under test.
 struct Link {
     sender: Socket,
+    //=> endpoints
     way: [IpAddr; 2],
+    //=> advert
     usual: Advert,
     sockets: VrrpSockets,
 }
@@ -68,7 +72,7 @@ impl Link {
     fn new(peer: &Namespace) -> Self {
         let usual = transmission(None, "10.0.0.2", GROUP4);
         let from = SocketAddr::new(usual.source, 0);
-        let sender = peer.run(move || {
+        let sender = peer.inside(move || {
             ip("address add 10.0.0.2 dev peer0");
             let socket =
                 Socket::new(Domain::for_address(from), Type::RAW, Some(Protocol::from(112))).unwrap();
@@ -78,7 +82,7 @@ impl Link {
         });
         let mut sockets = VrrpSockets::new().unwrap();
         sockets.listen(&group("hv0", GROUP4)).unwrap();
-        // The longest filter that there is.
+        // All 255 VRIDs give the longest possible filter.
         sockets.want(Some((1..=255).filter_map(Vrid::new).collect()));
         Self { sender, way: [usual.source, usual.destination], usual: usual.advert, sockets }
     }
@@ -89,7 +93,8 @@ impl Link {
         message
     }
 
-    /// Those of these that come through.
+    /// Sends `messages` and returns those that are received.
+    //=> exchange
     fn heard(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let last = self.encode(&self.usual, ChecksumForm::PseudoHeader);
         for message in messages.iter().chain([&last]) {
@@ -102,16 +107,18 @@ impl Link {
 
     fn flood(&mut self) -> usize {
         let garbled = garbled(&self.encode(&self.usual, ChecksumForm::PseudoHeader));
-        self.heard(&vec![garbled; AT_ONCE]).len()
+        self.heard(&vec![garbled; BURST]).len()
     }
 
-    /// The same as [`Self::heard`] under the filter, which goes after a second.
+    /// Like `exchange`, but while the filter is active. Retries, because the filter expires after one
+    /// second.
+    //=> exchange_in_a_flood
     fn heard_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let mut attempt = || {
             let (before, heard, after) = (self.flood(), self.heard(messages), self.flood());
             (before == 0 && after == 0).then_some(heard)
         };
-        (0..1_000).find_map(|_| attempt()).expect("the flood is not kept away")
+        (0..1_000).find_map(|_| attempt()).expect("the flood is filtered")
     }
 }
 
@@ -122,14 +129,15 @@ fn garbled(message: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+//=> a_flood_of_wrong_checksums_is_filtered_until_the_filter_is_removed
 fn a_flood_of_wrong_checksums_is_kept_away_and_each_is_heard_again_afterwards() {
     with_peer(|peer| {
         wait(async {
             let mut link = Link::new(&peer);
-            assert_eq!(link.flood(), AT_ONCE);
+            assert_eq!(link.flood(), BURST);
             assert!((0..1_000).any(|_| link.flood() == 0));
             link.sockets.want(None);
-            assert_eq!(link.flood(), AT_ONCE);
+            assert_eq!(link.flood(), BURST);
         });
     });
 }
@@ -150,7 +158,7 @@ fn no_advert_of_any_length_or_form_is_lost_in_a_flood_of_wrong_checksums() {
                     Addresses::new(Family::V4, (0..count).map(|nth| [223, 255, count, 255 - nth].into()))
                         .unwrap();
                 let right = link.encode(&Advert { interval, addresses, ..link.usual.clone() }, form);
-                // Neither padding nor a trailer is a part of the sum.
+                // The checksum covers neither padding nor a trailer.
                 let [padded, signed] = [2, 28].map(|more| [right.clone(), vec![0x5a; more]].concat());
                 let all = [right.clone(), padded, signed, garbled(&right)];
                 let through = if right.len() <= 96 { &all[..3] } else { &all };

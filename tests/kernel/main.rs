@@ -1,6 +1,6 @@
-//! The hands on a real kernel: each test in fresh network namespaces, which vanish with its threads.
+//! Tests of the kernel interfaces against a real kernel, each in its own network namespaces.
 //!
-//! Needs root; without it every test fails and says so.
+//! They need root and fail with a clear message without it.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
@@ -9,9 +9,9 @@ mod allocations;
 mod announcements;
 mod dumps;
 mod firewall;
+mod fixtures;
 mod floods;
 mod links;
-mod namespace;
 mod packets;
 mod processes;
 mod routing;

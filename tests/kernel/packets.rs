@@ -1,4 +1,4 @@
-//! Adverts on the wire and in the receive sockets.
+//! Sending and receiving adverts through raw sockets.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::vrrp::Transmission;
 use vrrpd_sys::kernel::{self, Contents, VrrpSockets};
 
-use crate::namespace::{Namespace, alone, index, ip, wait, with_link, with_peer};
+use crate::fixtures::{Namespace, alone, index, ip, wait, with_link, with_peer};
 use crate::wire::{Wire, bytes, is_vrrp};
 
 pub(crate) const GROUP4: &str = "224.0.0.18";
@@ -53,19 +53,20 @@ pub(crate) fn group(device: &str, group: &str) -> Listen {
     }
 }
 
-/// All own addresses of the family that this one is of.
+/// Returns a listener for all local addresses of the same family as `address`.
 fn unicast(interface: Option<IfIndex>, address: &str) -> Listen {
     let family = Family::of(address.parse().unwrap());
     Listen { family, sealed: false, interface, to: ListenTo::Unicast }
 }
 
-/// Sends once from the other end of the link.
+/// Sends one advert from the namespace `from`.
 fn send(from: &Namespace, transmission: impl FnOnce() -> Transmission + Send + 'static) {
-    from.run(|| wait(async { VrrpSockets::new().unwrap().send(&transmission()).unwrap() }));
+    from.inside(|| wait(async { VrrpSockets::new().unwrap().send(&transmission()).unwrap() }));
 }
 
-/// What of a received packet the tests look at.
+/// The fields of a received packet that the tests inspect.
 #[derive(Debug, PartialEq)]
+//=> ReceivedPacket
 pub(crate) struct Heard {
     listen: Listen,
     source: String,
@@ -75,6 +76,7 @@ pub(crate) struct Heard {
     pub(crate) payload: Vec<u8>,
 }
 
+//=> try_receive
 fn try_hear(sockets: &mut VrrpSockets) -> Option<Heard> {
     let received = sockets.try_receive()?;
     let datagram = received.datagram().unwrap();
@@ -88,22 +90,24 @@ fn try_hear(sockets: &mut VrrpSockets) -> Option<Heard> {
     })
 }
 
+//=> receive
 pub(crate) fn hear(sockets: &mut VrrpSockets) -> Heard {
     loop {
-        if let Some(heard) = try_hear(sockets) {
-            return heard;
+        if let Some(incoming) = try_hear(sockets) {
+            return incoming;
         }
         wait_for_one(sockets);
     }
 }
 
-/// No packet takes longer.
+/// Waits for a packet, for at most 20 s.
 fn wait_for_one(sockets: &mut VrrpSockets) {
     let now = kernel::now();
     sockets.wait(now, now + Duration::from_secs(20)).unwrap();
 }
 
-/// How often the sockets wake a task within a time in which nothing arrives, as far as that is worth counting.
+/// Counts the wake-ups during 50 ms in which no packet arrives.
+//=> spurious_wake_ups
 fn wake_ups_in_vain(sockets: &mut VrrpSockets) -> u32 {
     let (mut woken, until) = (0, kernel::now() + Duration::from_millis(50));
     while kernel::now() < until {
@@ -123,7 +127,7 @@ fn a_wait_vouches_for_its_deadline_only_when_it_has_lasted_until_then() {
             sockets.wait(kernel::now(), soon).unwrap();
             assert!(sockets.looked() <= kernel::now());
         }
-        // The runtime has something to do, which ends the next one at once.
+        // Pending work in the runtime ends the next wait immediately.
         let (_writable, began) = (tokio::net::UnixStream::pair().unwrap(), kernel::now());
         assert!(sockets.wait(began, began + Duration::from_secs(20)).unwrap());
         assert_eq!(sockets.looked(), began);
@@ -133,7 +137,7 @@ fn a_wait_vouches_for_its_deadline_only_when_it_has_lasted_until_then() {
 #[test]
 fn an_ipv4_advert_on_the_wire_is_keepalived_s_byte_by_byte() {
     with_peer(|peer| {
-        let wire = peer.run(Wire::tap);
+        let wire = peer.inside(Wire::tap);
         wait(async {
             let advert = transmission(Some("hv0"), "10.0.0.1", GROUP4);
             VrrpSockets::new().unwrap().send(&advert).unwrap();
@@ -147,7 +151,7 @@ fn an_ipv4_advert_on_the_wire_is_keepalived_s_byte_by_byte() {
 #[test]
 fn an_ipv6_advert_on_the_wire_is_keepalived_s_but_for_the_flow_label() {
     with_peer(|peer| {
-        let wire = peer.run(Wire::tap);
+        let wire = peer.inside(Wire::tap);
         wait(async {
             let advert = transmission(Some("hv0"), "fe80::ff:fe00:1", GROUP6);
             VrrpSockets::new().unwrap().send(&advert).unwrap();
@@ -165,6 +169,7 @@ fn an_ipv6_advert_on_the_wire_is_keepalived_s_but_for_the_flow_label() {
 }
 
 #[test]
+//=> a_received_packet_has_its_addresses_and_hop_limit
 fn what_is_received_says_where_from_and_how_far() {
     with_peer(|peer| {
         wait(async {
@@ -173,15 +178,24 @@ fn what_is_received_says_where_from_and_how_far() {
             sockets.listen(&v4).unwrap();
             sockets.listen(&v6).unwrap();
             send(&peer, || transmission(Some("peer0"), "10.0.0.2", GROUP4));
-            let heard = hear(&mut sockets);
-            assert_eq!((heard.listen, &*heard.source, &*heard.destination), (v4, "10.0.0.2", GROUP4));
-            assert_eq!((heard.hop_limit, heard.claimed_len, heard.payload.len()), (Some(255), 20, 20));
+            let incoming = hear(&mut sockets);
+            assert_eq!(
+                (incoming.listen, &*incoming.source, &*incoming.destination),
+                (v4, "10.0.0.2", GROUP4)
+            );
+            assert_eq!(
+                (incoming.hop_limit, incoming.claimed_len, incoming.payload.len()),
+                (Some(255), 20, 20)
+            );
 
             send(&peer, || transmission(Some("peer0"), "fe80::2", GROUP6));
-            let heard = hear(&mut sockets);
-            assert_eq!((heard.listen, &*heard.source, &*heard.destination), (v6, "fe80::2", GROUP6));
-            assert_eq!((heard.hop_limit, heard.claimed_len, heard.payload.len()), (Some(255), 56, 56));
-            assert_eq!(heard.payload[..4], [0x31, 61, 200, 3]);
+            let incoming = hear(&mut sockets);
+            assert_eq!((incoming.listen, &*incoming.source, &*incoming.destination), (v6, "fe80::2", GROUP6));
+            assert_eq!(
+                (incoming.hop_limit, incoming.claimed_len, incoming.payload.len()),
+                (Some(255), 56, 56)
+            );
+            assert_eq!(incoming.payload[..4], [0x31, 61, 200, 3]);
         });
     });
 }
@@ -203,12 +217,13 @@ fn an_ipv4_packet_is_handed_out_with_its_header() {
 }
 
 #[test]
+//=> packets_of_two_interfaces_are_distinguished
 fn packets_of_two_interfaces_are_told_apart() {
     alone(|| {
         for (device, other) in [("left0", "left1"), ("right0", "right1")] {
             ip(&format!("link add {device} type veth peer name {other}"));
             ip(&format!("link set {device} up"));
-            // Its carrier is there at once, so that it sends at once.
+            // The interface gets its carrier at once, so it can send immediately.
             ip(&format!("link set {other} up"));
         }
         wait(async {
@@ -237,13 +252,13 @@ fn a_unicast_source_need_not_exist_yet() {
                     let nodad = if length == 64 { "nodad" } else { "" };
                     ip(&format!("addr add {address}/{length} dev hv0 {nodad}"));
                     let other = format!("addr add {source}/{length} dev peer0 {nodad}");
-                    peer.run(move || ip(&other));
+                    peer.inside(move || ip(&other));
                     send(&peer, move || transmission(None, source, address));
-                    let heard = hear(&mut sockets);
-                    assert_eq!(heard.listen, listen);
-                    assert_eq!((&*heard.source, &*heard.destination), (source, address));
-                    // IPv4 unicast goes out with 255, IPv6 unicast with the system's default.
-                    assert_eq!(heard.hop_limit, Some(if length == 24 { 255 } else { 64 }));
+                    let incoming = hear(&mut sockets);
+                    assert_eq!(incoming.listen, listen);
+                    assert_eq!((&*incoming.source, &*incoming.destination), (source, address));
+                    // IPv4 unicast is sent with TTL 255, IPv6 unicast with the system's default hop limit.
+                    assert_eq!(incoming.hop_limit, Some(if length == 24 { 255 } else { 64 }));
 
                     send(&peer, move || Transmission {
                         hop_limit: Some(17),
@@ -257,6 +272,7 @@ fn a_unicast_source_need_not_exist_yet() {
 }
 
 #[test]
+//=> a_unicast_socket_receives_for_every_local_address_and_no_group
 fn a_unicast_socket_hears_what_goes_to_any_own_address_and_to_no_group() {
     let cases = [
         (GROUP4, "192.0.2.9", ["192.0.2.1", "192.0.2.2", "198.51.100.1"], 24),
@@ -268,14 +284,15 @@ fn a_unicast_socket_hears_what_goes_to_any_own_address_and_to_no_group() {
                 let mut sockets = VrrpSockets::new().unwrap();
                 let listen = unicast(Some(index("hv0")), own[0]);
                 sockets.listen(&listen).unwrap();
-                // Else nobody on this host would be there to hear it.
+                // Join the group with another socket, or the host would not receive the multicast packet at
+                // all.
                 let mut others = VrrpSockets::new().unwrap();
                 others.listen(&group("hv0", group_address)).unwrap();
                 for address in own {
                     let nodad = if length == 64 { "nodad" } else { "" };
                     ip(&format!("addr add {address}/{length} dev hv0 {nodad}"));
                     let route = format!("route replace {address} dev peer0");
-                    peer.run(move || ip(&route));
+                    peer.inside(move || ip(&route));
                     send(&peer, move || transmission(Some("peer0"), from, group_address));
                     assert_eq!(hear(&mut others).destination, group_address);
                     send(&peer, move || transmission(Some("peer0"), from, address));
@@ -297,7 +314,7 @@ fn an_advert_leaves_from_an_address_that_the_host_does_not_have() {
                 let nodad = if length == 64 { "nodad" } else { "" };
                 ip(&format!("addr add {receiver}/{length} dev hv0 {nodad}"));
                 let route = format!("route add {receiver} dev peer0");
-                peer.run(move || ip(&route));
+                peer.inside(move || ip(&route));
                 send(&peer, move || transmission(Some("peer0"), foreign, receiver));
                 assert_eq!(hear(&mut sockets).source, foreign);
             });
@@ -306,6 +323,7 @@ fn an_advert_leaves_from_an_address_that_the_host_does_not_have() {
 }
 
 #[test]
+//=> our_own_multicast_is_not_received
 fn our_own_multicast_is_not_heard() {
     with_peer(|peer| {
         wait(async {
@@ -334,12 +352,15 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
                     send(&peer, || transmission(Some("peer0"), "10.0.0.2", GROUP4));
                     wire.next(is_vrrp);
                 }
-                // No await between the arrival of the packets and here.
+                // There is no await between the arrival of the packets and this point.
                 let handed_out = std::iter::from_fn(|| try_hear(&mut sockets)).count();
                 assert_eq!(handed_out, 5, "round {round}");
                 send(&peer, || transmission(Some("peer0"), "10.0.0.3", GROUP4));
                 wait_for_one(&mut sockets);
-                assert_eq!(try_hear(&mut sockets).map(|heard| heard.source).as_deref(), Some("10.0.0.3"));
+                assert_eq!(
+                    try_hear(&mut sockets).map(|incoming| incoming.source).as_deref(),
+                    Some("10.0.0.3")
+                );
                 assert_eq!(try_hear(&mut sockets), None);
                 let woken = wake_ups_in_vain(&mut sockets);
                 assert!(woken < 5, "round {round}: woken {woken} times for nothing");
@@ -349,6 +370,7 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
 }
 
 #[test]
+//=> unlisten_stops_reception_and_listen_resumes_it
 fn after_unlisten_nothing_is_heard_and_listening_again_works() {
     with_peer(|peer| {
         wait(async {
@@ -370,6 +392,7 @@ fn after_unlisten_nothing_is_heard_and_listening_again_works() {
 }
 
 #[test]
+//=> a_deleted_link_causes_no_busy_loop_and_cannot_be_listened_to
 fn a_link_that_vanishes_keeps_nobody_awake_and_cannot_be_listened_to() {
     with_link(|| {
         wait(async {
@@ -391,6 +414,7 @@ fn a_link_that_vanishes_keeps_nobody_awake_and_cannot_be_listened_to() {
 }
 
 #[test]
+//=> a_failed_send_returns_an_error_without_blocking
 fn what_cannot_be_sent_is_an_error_and_not_a_wait() {
     with_link(|| {
         wait(async {

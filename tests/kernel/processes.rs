@@ -1,4 +1,5 @@
-//! Tracked processes where the kernel tells of none: it ignores who asks from another PID namespace.
+//! Process tracking, including in a PID namespace, from which the kernel ignores subscriptions to process
+//! events.
 
 use std::process::Command;
 use std::time::Duration;
@@ -7,17 +8,18 @@ use vrrpd::config::model::{ReceiveBuffer, TrackProcess};
 use vrrpd::units::Weight;
 use vrrpd_sys::kernel::ProcessWatch;
 
-use crate::namespace::wait;
+use crate::fixtures::wait;
 
-/// Run by the other test, too.
+/// Also run inside a PID namespace by the next test.
 #[test]
 fn the_end_of_a_process_is_noticed() {
     let name = format!("trp{}", std::process::id());
-    let folder = tempfile::TempDir::new().unwrap();
-    // By another process: a child of another test may hold what we write open, and could then not be executed.
-    let copied = Command::new("cp").arg("/bin/sleep").arg(folder.path().join(&name)).status().unwrap();
+    let directory = tempfile::TempDir::new().unwrap();
+    // Copy with `cp`: a child of another test could inherit our descriptor, and executing the file would fail
+    // with `ETXTBSY`.
+    let copied = Command::new("cp").arg("/bin/sleep").arg(directory.path().join(&name)).status().unwrap();
     assert!(copied.success());
-    let mut sleeper = Command::new(folder.path().join(&name)).arg("100").spawn().unwrap();
+    let mut sleeper = Command::new(directory.path().join(&name)).arg("100").spawn().unwrap();
     let block = TrackProcess {
         name: "p".into(),
         weight: Weight::FAULT,
@@ -31,8 +33,8 @@ fn the_end_of_a_process_is_noticed() {
         terminate_delay: Duration::ZERO,
         fork_delay: Duration::ZERO,
     };
-    let (mut watch, told) = ProcessWatch::start(&[block], ReceiveBuffer::default());
-    assert_eq!(told.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
+    let (mut watch, initial) = ProcessWatch::start(&[block], ReceiveBuffer::default());
+    assert_eq!(initial.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
     sleeper.kill().unwrap();
     sleeper.wait().unwrap();
     assert_eq!(wait(watch.next()).count, 0);
@@ -44,6 +46,6 @@ fn the_end_of_a_process_is_noticed_in_another_pid_namespace() {
     command.args(["--pid", "--fork", "--mount-proc"]).arg(std::env::current_exe().unwrap());
     command.args(["--exact", "processes::the_end_of_a_process_is_noticed"]);
     let output = command.output().expect("util-linux is installed");
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && said.contains("1 passed"), "{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && stdout.contains("1 passed"), "{stdout}");
 }

@@ -1,4 +1,4 @@
-//! Routes and rules against others who change them, and against a kernel that refuses.
+//! Routes and rules, with changes by other programs and rejections by the kernel.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -10,7 +10,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 use vrrpd_sys::kernel::{RoutingError, RoutingTables};
 
-use crate::namespace::{index, ip, wait, with_link};
+use crate::fixtures::{index, ip, wait, with_link};
 
 fn route(to: &str, change: impl FnOnce(&mut Route)) -> Routing {
     let (address, length) = to.split_once('/').unwrap();
@@ -28,7 +28,7 @@ fn add(tables: &mut RoutingTables, routing: &[Routing]) {
     assert_eq!(tables.add(Instant::ZERO, None, routing), []);
 }
 
-/// Runs thousands of `ip` commands at once.
+/// Runs many `ip` commands in one batch.
 fn batch(lines: impl Iterator<Item = String>) {
     let mut child = Command::new("ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn().unwrap();
     let mut input = child.stdin.take().unwrap();
@@ -39,6 +39,7 @@ fn batch(lines: impl Iterator<Item = String>) {
 }
 
 #[test]
+//=> foreign_removals_are_reported_and_our_own_are_not
 fn what_others_remove_is_told_and_our_own_removals_are_not() {
     with_link(|| {
         wait(async {
@@ -54,7 +55,7 @@ fn what_others_remove_is_told_and_our_own_removals_are_not() {
             ];
             add(&mut tables, &ours);
             ip("route add 10.1.0.0/16 dev hv0 metric 5");
-            // None of these is one of ours.
+            // None of these commands affects one of our routes.
             for others in [
                 "route del 10.1.0.0/16 metric 5",
                 "route add 10.3.0.0/16 dev hv0 table 9",
@@ -67,16 +68,17 @@ fn what_others_remove_is_told_and_our_own_removals_are_not() {
             ip("route del 10.3.0.0/16");
             ip("rule del preference 5");
             ip("-6 route del 2001:db8:9::/48");
-            let mut told = Vec::new();
+            let mut reported = Vec::new();
             for _ in 0..3 {
-                told.push(tables.next().await.unwrap());
+                reported.push(tables.next().await.unwrap());
             }
-            assert_eq!(told, [ours[3].clone(), ours[1].clone(), kept]);
+            assert_eq!(reported, [ours[3].clone(), ours[1].clone(), kept]);
         });
     });
 }
 
 #[test]
+//=> removals_are_detected_despite_lost_notifications
 fn what_is_removed_while_notices_are_lost_is_found_by_reading_the_tables() {
     with_link(|| {
         wait(async {
@@ -94,9 +96,9 @@ fn what_is_removed_while_notices_are_lost_is_found_by_reading_the_tables() {
             batch(flood("del"));
             ip("route del 10.1.0.0/16");
             ip("rule del preference 6");
-            let mut told = vec![tables.next().await.unwrap(), tables.next().await.unwrap()];
-            told.sort_by_key(|routing| matches!(routing, Routing::Rule(_)));
-            assert_eq!(told, [ours[0].clone(), ours[3].clone()]);
+            let mut reported = vec![tables.next().await.unwrap(), tables.next().await.unwrap()];
+            reported.sort_by_key(|routing| matches!(routing, Routing::Rule(_)));
+            assert_eq!(reported, [ours[0].clone(), ours[3].clone()]);
             let quiet = tokio::time::timeout(Duration::from_millis(50), tables.next()).await;
             assert!(quiet.is_err(), "{quiet:?}");
         });
@@ -104,6 +106,7 @@ fn what_is_removed_while_notices_are_lost_is_found_by_reading_the_tables() {
 }
 
 #[test]
+//=> a_rejected_route_has_the_kernel_s_message_and_is_retried_until_removed
 fn a_refusal_carries_the_kernel_s_words_and_is_tried_again_until_nobody_wants_it() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
@@ -132,12 +135,13 @@ fn a_refusal_carries_the_kernel_s_words_and_is_tried_again_until_nobody_wants_it
 
         let never = [route("10.9.9.9/16", |_| {})];
         assert_eq!(tables.add(Instant::ZERO, None, &never).len(), 1);
-        assert_eq!(tables.remove(None, &never), [], "what was never there is no failure");
+        assert_eq!(tables.remove(None, &never), [], "removing an absent route succeeds");
         assert_eq!(tables.deadline(), None);
     });
 }
 
 #[test]
+//=> an_existing_route_is_adopted_but_add_fails_next_to_a_different_one
 fn what_is_there_is_adopted_but_add_is_refused_beside_another() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
@@ -153,6 +157,7 @@ fn what_is_there_is_adopted_but_add_is_refused_beside_another() {
 }
 
 #[test]
+//=> a_route_stays_until_its_replacement_is_added
 fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
@@ -172,20 +177,21 @@ fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
             add(&mut tables, &new);
             assert!(shown().contains(two) && !shown().contains(one), "{}", shown());
 
-            // One that the kernel refuses leaves none behind.
+            // If the kernel rejects the replacement, the old route is removed too.
             let unreachable = [through(to, if family == "-4" { "198.51.100.1" } else { "2001:db8:77::1" })];
             assert_eq!(tables.give_way(None, &new, unreachable.iter()), []);
             assert_eq!(tables.add(Instant::ZERO, None, &unreachable).len(), 1);
             assert_eq!(shown(), "");
             assert_eq!(tables.remove(None, &unreachable), []);
 
-            // Nor does one that is given up before it comes.
+            // The old route is also removed if the replacement is withdrawn before it is added.
             add(&mut tables, &old);
             assert_eq!(tables.give_way(None, &old, new.iter()), []);
             assert_eq!(tables.remove(None, &new), []);
             assert_eq!(shown(), "");
 
-            // Two to one destination: nobody could say which of them the kernel would replace.
+            // With two routes to one destination the old one is removed first, because the kernel could
+            // replace either.
             let both = [through(to, one), through(to, two)];
             add(&mut tables, &both);
             assert_eq!(tables.give_way(None, &both[..1], both[1..].iter()), []);
@@ -196,8 +202,9 @@ fn a_route_stands_until_the_next_one_to_its_destination_takes_its_place() {
     });
 }
 
-/// Whatever goes first, the other one is there until it goes as well, and nothing is left then.
+/// Whichever holder removes its entry first, the other's entry stays until it is removed too.
 #[test]
+//=> an_entry_of_two_holders_stays_until_both_remove_it
 fn what_two_want_in_whatever_words_stays_until_both_have_given_it_up() {
     let via = |to: &str, gateway: &str| {
         let gateway = gateway.parse().unwrap();
@@ -224,7 +231,7 @@ fn what_two_want_in_whatever_words_stays_until_both_have_given_it_up() {
             placed.interface = None;
         };
         let rule = from(|_| {});
-        // Each with how many the kernel makes of both.
+        // Each pair is followed by the number of kernel entries that it creates.
         let cases = [
             (v4.clone(), v4.clone(), 1),
             (v4.clone(), changed(&v4, |placed| placed.route.no_track = true), 1),
@@ -243,7 +250,7 @@ fn what_two_want_in_whatever_words_stays_until_both_have_given_it_up() {
         ];
         let shown = || {
             let all = ["-4 route show proto 18", "-6 route show proto 18", "rule show preference 5"].map(ip);
-            // Several IPv6 routes are one with several next hops.
+            // The kernel merges IPv6 routes into one with several next hops, so count the next hops.
             let is_one = |line: &&str| line.contains(" dev ") || line.starts_with("5:");
             all.iter().flat_map(|text| text.lines()).filter(is_one).count()
         };
@@ -259,7 +266,7 @@ fn what_two_want_in_whatever_words_stays_until_both_have_given_it_up() {
                     assert_eq!(shown(), *count, "{both:?}");
                     assert_eq!(tables.remove(holders[goes], &both[goes]), []);
                     assert_eq!(shown(), 1, "{both:?}, {goes} gone");
-                    // It is the right one: it can be removed by its own words.
+                    // The remaining entry is the right one if its own definition removes it.
                     assert_eq!(RoutingTables::new().unwrap().remove(None, &both[stays]), []);
                     assert_eq!(shown(), 0, "{both:?}, {goes} gone");
                 }

@@ -1,4 +1,4 @@
-//! Tracked files on a file server that is dead: here a file system whose server hears requests and answers none.
+//! Tracked files on an unresponsive file server, simulated by a FUSE mount that never answers.
 
 use std::fs::{self, File, OpenOptions};
 use std::path::Path;
@@ -10,29 +10,29 @@ use vrrpd::config::model::{InitialContent, TrackFile};
 use vrrpd::units::Weight;
 use vrrpd_sys::kernel::{FileWatch, write_initial_contents};
 
-use crate::namespace::wait;
+use crate::fixtures::wait;
 
-/// Who asks it for a file waits until this is dropped.
+/// A mount on which every access blocks until this value is dropped.
 struct DeadServer<'f> {
-    folder: &'f Path,
+    directory: &'f Path,
     _requests: File,
 }
 
 impl<'f> DeadServer<'f> {
-    fn mount(folder: &'f Path) -> Self {
+    fn mount(directory: &'f Path) -> Self {
         let requests = OpenOptions::new().read(true).write(true).open("/dev/fuse");
         let requests = requests.expect("root, and a kernel with FUSE");
         let options = "fd=0,rootmode=40000,user_id=0,group_id=0";
         let mut mount = Command::new("mount");
-        mount.args(["-i", "-t", "fuse", "-o", options, "dead"]).arg(folder);
+        mount.args(["-i", "-t", "fuse", "-o", options, "dead"]).arg(directory);
         assert!(mount.stdin(Stdio::from(requests.try_clone().unwrap())).status().unwrap().success());
-        Self { folder, _requests: requests }
+        Self { directory, _requests: requests }
     }
 }
 
 impl Drop for DeadServer<'_> {
     fn drop(&mut self) {
-        drop(Command::new("umount").arg("-l").arg(self.folder).status());
+        drop(Command::new("umount").arg("-l").arg(self.directory).status());
     }
 }
 
@@ -42,6 +42,7 @@ fn block(path: &Path, initial: Option<InitialContent>) -> TrackFile {
 }
 
 #[test]
+//=> a_dead_file_server_does_not_block_other_files
 fn a_dead_file_server_keeps_nobody_from_other_files() {
     let (remote, local) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let server = DeadServer::mount(remote.path());
@@ -51,13 +52,13 @@ fn a_dead_file_server_keeps_nobody_from_other_files() {
     let began = Instant::now();
     wait(async {
         write_initial_contents(&files);
-        let (mut watch, told) = FileWatch::start(&files);
-        let told: Vec<_> = told.into_iter().map(|fact| (fact.path, fact.value)).collect();
-        assert_eq!(told, [(path.display().to_string(), 5)], "nothing is known of the other one");
+        let (mut watch, reported) = FileWatch::start(&files);
+        let reported: Vec<_> = reported.into_iter().map(|fact| (fact.path, fact.value)).collect();
+        assert_eq!(reported, [(path.display().to_string(), 5)], "the remote file has no value yet");
         fs::write(&path, "6").unwrap();
         assert_eq!(watch.next().await.value, 6);
         assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
-        // Now its folder is an empty one of this host.
+        // After the unmount, the file's directory is an empty local one.
         drop(server);
         let found = watch.next().await;
         assert_eq!((found.path, found.value), (files[0].path.clone(), 0));

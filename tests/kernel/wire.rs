@@ -1,4 +1,4 @@
-//! What passes on the links of a namespace.
+//! Captures the frames on all interfaces of a namespace.
 
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::Instant;
@@ -8,9 +8,9 @@ use nix::sys::socket::{
 };
 use nix::sys::time::{TimeVal, TimeValLike};
 
-use crate::namespace::BOUND;
+use crate::fixtures::TIMEOUT;
 
-/// Every frame of a namespace from the moment this was made.
+/// A packet socket that receives every frame in its namespace from its creation on.
 pub(crate) struct Wire(OwnedFd);
 
 impl Wire {
@@ -21,17 +21,17 @@ impl Wire {
         Self(socket)
     }
 
-    /// The next frame for which `wanted` holds, whole.
+    /// Returns the next frame that `wanted` accepts.
     pub(crate) fn next(&self, wanted: impl Fn(&[u8]) -> bool) -> Vec<u8> {
         let started = Instant::now();
         let mut buffer = vec![0; 70_000];
-        while started.elapsed() < BOUND {
+        while started.elapsed() < TIMEOUT {
             let Ok((length, _)) = recvfrom::<LinkAddr>(self.0.as_raw_fd(), &mut buffer) else { continue };
             if wanted(&buffer[..length]) {
                 return buffer[..length].to_vec();
             }
         }
-        panic!("no such frame within {BOUND:?}");
+        panic!("no such frame within {TIMEOUT:?}");
     }
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn is_vrrp(frame: &[u8]) -> bool {
     }
 }
 
-/// The bytes that hexadecimal text means; blanks count for nothing.
+/// Decodes hexadecimal text, ignoring whitespace.
 pub(crate) fn bytes(hex: &str) -> Vec<u8> {
     let digits: Vec<u8> = hex.chars().filter_map(|c| c.to_digit(16)).map(|d| d as u8).collect();
     digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()

@@ -60,7 +60,7 @@ impl Drop for Prometheus {
 /// One that reads both nodes each second, in the place of the observer.
 fn prometheus(lab: &Lab) -> Prometheus {
     let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
-    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/prometheus-rules.yml");
+    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/prometheus-rules.yml");
     let text = format!(
         "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [{rules}]\nscrape_configs:\n\
          - job_name: vrrpd\n  static_configs: [{{targets: ['10.0.0.1:9165', '10.0.0.2:9165']}}]\n"
@@ -91,7 +91,7 @@ fn result(lab: &Lab, expression: &str) -> Option<String> {
 
 /// Every expression of the dashboard, for all nodes.
 fn expressions() -> Vec<String> {
-    let text = include_str!("../../examples/grafana-dashboard.json");
+    let text = include_str!("../../examples/monitoring/grafana-dashboard.json");
     let dashboard: serde_json::Value = serde_json::from_str(text).unwrap();
     let panels = dashboard["panels"].as_array().unwrap().iter();
     let targets = panels.flat_map(|panel| panel["targets"].as_array().unwrap());
@@ -206,6 +206,6 @@ fn a_browser_takes_no_name_for_markup() {
 
 #[test]
 fn the_alerts_say_what_they_should() {
-    let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/prometheus-rules-tests.yml");
+    let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/prometheus-rules-tests.yml");
     assert!(Command::new("promtool").args(["test", "rules", tests]).status().unwrap().success());
 }

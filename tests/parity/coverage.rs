@@ -1,4 +1,4 @@
-//! Whether the probes ask of every keyword: once as it is right, and once as it is wrong, where it can be.
+//! Checks that the probes cover a valid use of every keyword, and an invalid one where that exists.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,8 +8,8 @@ use vrrpd::config::{Consequence, Problem};
 use crate::lab::Lab;
 use crate::probes;
 
-/// Keywords that keepalived passes in no use, and why.
-const NEVER_RIGHT: &[(&str, &str, &str)] = &[
+/// Keywords that keepalived rejects in every use, with the reason.
+const NEVER_ACCEPTED: &[(&str, &str, &str)] = &[
     ("global_defs", "enable_snmp_rfc", NOT_BUILT),
     ("global_defs", "enable_snmp_rfcv2", NOT_BUILT),
     ("global_defs", "enable_snmp_rfcv3", NOT_BUILT),
@@ -24,10 +24,10 @@ const NEVER_RIGHT: &[(&str, &str, &str)] = &[
 ];
 
 const DEPRECATED: &str = "each use is reported as deprecated";
-const NOT_BUILT: &str = "the build of 2.4.3 that is the measure has no RFC SNMP";
+const NOT_BUILT: &str = "the reference build of 2.4.3 has no RFC SNMP";
 
-/// Keywords that keepalived passes in every use that the list calls wrong, and why.
-const NEVER_WRONG: &[(&str, &str, &str)] = &[
+/// Keywords that keepalived accepts even where `keywords.tsv` calls the use invalid, with the reason.
+const NEVER_REJECTED: &[(&str, &str, &str)] = &[
     ("virtual_server/real_server/HTTP_GET/url", "regex_options", ONLY_LOGGED),
     ("virtual_server/real_server/HTTP_GET/url", "regex_min_offset", ONLY_LOGGED),
     ("virtual_server/real_server/HTTP_GET/url", "regex_max_offset", ONLY_LOGGED),
@@ -40,42 +40,54 @@ const NEVER_WRONG: &[(&str, &str, &str)] = &[
 
 const ONLY_LOGGED: &str = "keepalived only logs it";
 
-/// Path of a block, keyword.
+/// The path of a block and a keyword in it.
 type Use = (String, String);
 
 #[test]
 fn every_keyword_has_a_probe_that_accepts_it_and_where_it_can_be_wrong_one_that_refuses_it() {
     let lab = Lab::new();
-    let (mut right, mut wrong) = (BTreeSet::new(), BTreeSet::new());
+    let (mut accepted, mut rejected) = (BTreeSet::new(), BTreeSet::new());
     for probe in probes::all().iter().filter(|probe| probe.differs.is_empty()) {
-        let folder = lab.folder(probe);
-        let main = folder.path().join(probe.main);
+        let directory = lab.write_files(probe);
+        let main = directory.path().join(probe.main);
         let reading = lab.ours(&main, probe.strict);
         let uses = uses(&std::fs::read_to_string(&main).unwrap_or_default());
         if reading.keepalived_status() == 0 {
-            right.extend(uses.into_iter().map(|(_, found)| found));
+            accepted.extend(uses.into_iter().map(|(_, found)| found));
         } else {
             let refused = refused_lines(&main, &reading.problems);
-            wrong.extend(uses.into_iter().filter(|(line, _)| refused.contains(line)).map(|(_, found)| found));
+            rejected
+                .extend(uses.into_iter().filter(|(line, _)| refused.contains(line)).map(|(_, found)| found));
         }
     }
     let mut missing = Vec::new();
     for row in probes::table::rows() {
-        let asked = (row.block.to_owned(), row.keyword.to_owned());
+        let keyword_use = (row.block.to_owned(), row.keyword.to_owned());
         let listed = |list: &[(&str, &str, &str)]| {
             list.iter().any(|(block, keyword, _)| (*block, *keyword) == (row.block, row.keyword))
         };
-        if right.contains(&asked) == listed(NEVER_RIGHT) {
-            missing.push(format!("{} in {}: accepted {}", row.keyword, row.block, right.contains(&asked)));
+        if accepted.contains(&keyword_use) == listed(NEVER_ACCEPTED) {
+            missing.push(format!(
+                "{} in {}: accepted {}",
+                row.keyword,
+                row.block,
+                accepted.contains(&keyword_use)
+            ));
         }
-        if row.can_be_wrong() && wrong.contains(&asked) == listed(NEVER_WRONG) {
-            missing.push(format!("{} in {}: refused {}", row.keyword, row.block, wrong.contains(&asked)));
+        if row.can_be_wrong() && rejected.contains(&keyword_use) == listed(NEVER_REJECTED) {
+            missing.push(format!(
+                "{} in {}: refused {}",
+                row.keyword,
+                row.block,
+                rejected.contains(&keyword_use)
+            ));
         }
     }
     assert!(missing.is_empty(), "{}\n{}", missing.len(), missing.join("\n"));
 }
 
-/// Lines of the main file at which something is reported.
+/// Returns the numbers of the lines in the main file that have a problem.
+//=> rejected_lines
 fn refused_lines(main: &Path, problems: &[Problem]) -> BTreeSet<u32> {
     let refuses = |problem: &&Problem| {
         problem.class().is_some() || matches!(problem.consequence, Consequence::MissingWord { .. })
@@ -88,8 +100,10 @@ fn refused_lines(main: &Path, problems: &[Problem]) -> BTreeSet<u32> {
         .collect()
 }
 
-/// The first word of each line with its block's path, and the number of the line. Enough for the way in which probes
-/// are written: a line is a keyword with its words, perhaps with a `{` at its end, or a `}`.
+/// Returns the line number, block and keyword of each line.
+///
+/// This is enough for the probes, in which a line is either a `}` or a keyword with its arguments and an
+/// optional `{`.
 fn uses(text: &str) -> Vec<(u32, Use)> {
     let (mut path, mut found): (Vec<&str>, Vec<(u32, Use)>) = (Vec::new(), Vec::new());
     for (number, line) in (1..).zip(text.lines()) {

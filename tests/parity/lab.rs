@@ -1,4 +1,4 @@
-//! A network namespace with two interfaces, and both programs in it.
+//! Tests a configuration with both programs, in a network namespace with a few interfaces.
 
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
@@ -6,47 +6,27 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use vrrpd::config::{Level, Reading, Request, read};
+use vrrpd_test_support::command::run;
+use vrrpd_test_support::keepalived::{self, Release};
+use vrrpd_test_support::namespace;
 
 use crate::probes::{Probe, known_differences};
 
-/// Configuration id of both.
+/// The configuration id of both programs, for `@` conditions.
 const ID: &str = "node1";
 
-/// The thread's own namespace; it goes when the thread ends.
+/// The test environment of the thread that created it. Its namespace disappears when the thread ends.
 pub(crate) struct Lab {
     keepalived: PathBuf,
     release: Release,
 }
 
-/// The releases of keepalived whose answers are known.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Release {
-    /// 2.2.7, which Debian 12 has.
-    Debian12,
-    /// 2.4.3, the measure.
-    Measure,
-}
-
-impl Release {
-    /// Of the program at `path`.
-    fn of(path: &Path) -> Self {
-        let output = Command::new(path).arg("-v").output();
-        let output = output.unwrap_or_else(|error| panic!("{} cannot be run: {error}", path.display()));
-        let text = String::from_utf8_lossy(&output.stderr).into_owned();
-        match text.split_whitespace().nth(1) {
-            Some("v2.4.3") => Self::Measure,
-            Some("v2.2.7") => Self::Debian12,
-            _ => panic!("{} is neither keepalived 2.4.3 nor 2.2.7: {text}", path.display()),
-        }
-    }
-}
-
 impl Lab {
-    /// Enters a fresh namespace and makes `eth0` and `eth1` in it, and two macvlans on `eth0`.
+    /// Moves the calling thread into a new namespace with `eth0`, `eth1` and two macvlans on `eth0`.
     pub(crate) fn new() -> Self {
-        let keepalived = std::env::var_os("KEEPALIVED").map_or("keepalived".into(), PathBuf::from);
+        let keepalived = keepalived::path().unwrap();
         let release = Release::of(&keepalived);
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).expect("a network namespace needs root");
+        namespace::enter_new_network();
         run("ip", &["link", "add", "eth0", "type", "veth", "peer", "name", "eth1"]);
         for (name, mode) in [("mv0", "private"), ("mvb0", "bridge")] {
             run("ip", &["link", "add", name, "link", "eth0", "type", "macvlan", "mode", mode]);
@@ -56,8 +36,10 @@ impl Lab {
         Self { keepalived, release }
     }
 
-    /// Whether both answers to `name` are as they should be: equal, unless they differ on purpose or, for 2.2.7, by the
-    /// table of its known differences.
+    /// Returns whether the outcome of the probe `name` is the expected one.
+    ///
+    /// The two verdicts must be equal, unless they differ on purpose or are a known difference of keepalived
+    /// 2.2.7.
     pub(crate) fn expects(&self, name: &str, theirs: i32, equal: bool, on_purpose: bool) -> bool {
         let usual = equal != on_purpose;
         match known_differences::in_2_2_7(name).filter(|_| self.release == Release::Debian12) {
@@ -66,26 +48,26 @@ impl Lab {
         }
     }
 
-    /// The files of a probe.
-    pub(crate) fn folder(&self, probe: &Probe) -> tempfile::TempDir {
-        let folder = tempfile::tempdir().unwrap();
+    /// Writes the files of a probe to a temporary directory.
+    pub(crate) fn write_files(&self, probe: &Probe) -> tempfile::TempDir {
+        let directory = tempfile::tempdir().unwrap();
         for (name, text) in &probe.files {
-            let path = folder.path().join(name);
+            let path = directory.path().join(name);
             match name.strip_suffix('/') {
                 Some(_) => std::fs::create_dir_all(path).unwrap(),
                 None => {
                     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-                    let text = text.replace("@D@", &folder.path().display().to_string());
+                    let text = text.replace("@D@", &directory.path().display().to_string());
                     std::fs::write(&path, text).unwrap();
                     let mode = if name.ends_with(".sh") { 0o755 } else { 0o644 };
                     std::fs::set_permissions(&path, PermissionsExt::from_mode(mode)).unwrap();
                 }
             }
         }
-        folder
+        directory
     }
 
-    /// Exit status of `keepalived -t`; negative for a signal.
+    /// Returns the exit status of `keepalived -t`, or the negated number of the signal that killed it.
     pub(crate) fn keepalived(&self, main: &Path, strict: bool) -> i32 {
         let state = tempfile::tempdir().unwrap();
         let mut command = Command::new(&self.keepalived);
@@ -100,7 +82,7 @@ impl Lab {
         status.code().unwrap_or_else(|| -status.signal().unwrap_or(1))
     }
 
-    /// Our reading at the same level.
+    /// Reads the configuration as `vrrpd -t` does.
     pub(crate) fn ours(&self, main: &Path, strict: bool) -> Reading {
         read(&Request {
             file: main,
@@ -111,10 +93,4 @@ impl Lab {
             namespace: None,
         })
     }
-}
-
-/// Runs a program that must succeed.
-pub(crate) fn run(program: &str, arguments: &[&str]) {
-    let status = Command::new(program).args(arguments).status();
-    assert!(status.is_ok_and(|status| status.success()), "{program} {arguments:?} failed");
 }

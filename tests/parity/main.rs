@@ -1,7 +1,8 @@
-//! The verdict of `-t` beside keepalived's own, over its probe table and its sample configurations.
+//! Compares the verdict of `-t` with keepalived's, on thousands of small configurations (probes) and on its
+//! samples.
 //!
-//! Needs root, `ip`, and keepalived as `$KEEPALIVED` or on `PATH`; fails when one of them is missing. The measure is
-//! 2.4.3; where 2.2.7 answers otherwise stands in `probes/known_differences.rs`.
+//! Needs root, `ip` and keepalived (`KEEPALIVED` or in `PATH`); fails if one is missing. The reference is
+//! 2.4.3. `probes/known_differences.rs` lists where 2.2.7 differs.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "the whole crate is a test")]
 
@@ -9,107 +10,94 @@ mod coverage;
 mod lab;
 mod probes;
 
+use vrrpd_test_support::namespace::Namespace;
+
 use lab::Lab;
 
-/// Exit statuses of both for every probe; what differs must be a difference on purpose.
+/// The exit statuses must be equal unless the probe declares an intended difference.
 #[test]
 fn probes_end_with_keepalived_s_exit_status() {
     let lab = Lab::new();
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let probes = probes::all();
     for probe in &probes {
-        let folder = lab.folder(probe);
-        let main = folder.path().join(probe.main);
+        let directory = lab.write_files(probe);
+        let main = directory.path().join(probe.main);
         let theirs = lab.keepalived(&main, probe.strict);
         let reading = lab.ours(&main, probe.strict);
         let ours = i32::from(reading.keepalived_status());
-        // A crash has no status of ours.
+        // If keepalived crashes, any failure of vrrpd agrees with it.
         let agree = if theirs < 0 { ours != 0 } else { theirs == ours };
         if !lab.expects(&probe.name, theirs, agree, !probe.differs.is_empty()) {
             let problems: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
-            wrong.push(format!(
+            errors.push(format!(
                 "{}: keepalived {theirs}, ours {ours}\n    {}",
                 probe.name,
                 problems.join("\n    ")
             ));
         }
     }
-    assert!(wrong.is_empty(), "{} of {} probes\n{}", wrong.len(), probes.len(), wrong.join("\n"));
+    assert!(errors.is_empty(), "{} of {} probes\n{}", errors.len(), probes.len(), errors.join("\n"));
 }
 
-/// The files that keepalived ships: both pass or both fail.
+/// Both programs must accept or both must reject each of keepalived's samples.
 #[test]
 fn samples_pass_where_keepalived_passes_them() {
     let lab = Lab::new();
-    let folder = std::path::Path::new("/usr/share/doc/keepalived/samples");
-    let mut files: Vec<_> = std::fs::read_dir(folder)
-        .unwrap_or_else(|error| panic!("keepalived's samples are missing in {}: {error}", folder.display()))
+    let directory = std::path::Path::new("/usr/share/doc/keepalived/samples");
+    let mut files: Vec<_> = std::fs::read_dir(directory)
+        .unwrap_or_else(|error| {
+            panic!("keepalived's samples are missing in {}: {error}", directory.display())
+        })
         .map(|entry| entry.unwrap().path())
         .filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("keepalived.conf"))
         .collect();
     files.sort();
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     for file in &files {
         let (theirs, reading) = (lab.keepalived(file, false), lab.ours(file, false));
         let name = file.file_name().unwrap().to_string_lossy();
         let agree = (theirs == 0) == (reading.keepalived_status() == 0);
         if !lab.expects(&name, theirs, agree, false) {
             let problems: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
-            wrong.push(format!("{name}: keepalived {theirs}\n    {}", problems.join("\n    ")));
+            errors.push(format!("{name}: keepalived {theirs}\n    {}", problems.join("\n    ")));
         }
     }
     assert!(
-        !files.is_empty() && wrong.is_empty(),
+        !files.is_empty() && errors.is_empty(),
         "{} of {}\n{}",
-        wrong.len(),
+        errors.len(),
         files.len(),
-        wrong.join("\n")
+        errors.join("\n")
     );
 }
 
-/// A row for a probe that is gone or renamed would never be missed.
+/// An entry for a probe that was removed or renamed would otherwise go unnoticed.
 #[test]
 fn every_known_difference_names_one_probe_or_sample() {
     let probes: Vec<String> = probes::all().into_iter().map(|probe| probe.name).collect();
-    let wrong: Vec<_> = probes::known_differences::listed()
+    let errors: Vec<_> = probes::known_differences::listed()
         .filter(|(name, _)| {
-            let asked = probes.iter().filter(|probe| probe == name).count();
-            asked != usize::from(!name.starts_with("keepalived.conf"))
+            let count = probes.iter().filter(|probe| probe == name).count();
+            count != usize::from(!name.starts_with("keepalived.conf"))
         })
         .collect();
-    assert!(wrong.is_empty(), "{wrong:?}");
-}
-
-/// A namespace with a name; it goes when this goes.
-struct Named(String);
-
-impl Named {
-    fn with_interface(name: &str) -> Self {
-        let named = Self(format!("vrrpd-parity-{}", std::process::id()));
-        lab::run("ip", &["netns", "add", &named.0]);
-        lab::run("ip", &["-n", &named.0, "link", "add", name, "type", "bridge"]);
-        named
-    }
-}
-
-impl Drop for Named {
-    fn drop(&mut self) {
-        lab::run("ip", &["netns", "del", &self.0]);
-    }
+    assert!(errors.is_empty(), "{errors:?}");
 }
 
 #[test]
 fn interfaces_are_those_of_the_namespace_that_the_file_names() {
-    let named = Named::with_interface("inside0");
+    let named = Namespace::named("parity");
+    named.ip("link add inside0 type bridge");
     let lab = Lab::new();
     for (interface, want) in [("inside0", 0), ("eth0", 5)] {
         let text = format!(
             "vrrp_instance V {{\ninterface {interface}\nvirtual_router_id 1\nvirtual_ipaddress {{\n192.0.2.1\n}}\n}}\n\
              net_namespace {}\n",
-            named.0
+            named.name()
         );
-        let folder = lab.folder(&probes::file("named", &text));
-        let main = folder.path().join("k.conf");
+        let directory = lab.write_files(&probes::file("named", &text));
+        let main = directory.path().join("k.conf");
         let (theirs, ours) = (lab.keepalived(&main, false), lab.ours(&main, false).keepalived_status());
         assert_eq!((theirs, i32::from(ours)), (want, want), "{interface}");
     }

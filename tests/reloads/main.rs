@@ -20,14 +20,15 @@ mod stage;
 
 use std::env;
 use std::net::TcpListener;
-use std::process::Command;
+
+use vrrpd_simulate::lan::Random;
+use vrrpd_sys::kernel::Ipvs;
+use vrrpd_test_support::guest;
 
 use daemon::{Daemon, SCRIPT, calls, eventually, kill_checker_process, log_text, wait_for};
 use edits::{Config, HOSTS, health_address};
 use kernel::Kernel;
 use outcome::{Effects, Health, Outcome, Simulated};
-use vrrpd_simulate::lan::Random;
-use vrrpd_sys::kernel::Ipvs;
 
 const SEEDS: u64 = 2;
 const ROUNDS: usize = 8;
@@ -37,7 +38,7 @@ fn in_guest(test: impl FnOnce()) {
     if env::var_os("IN_GUEST").is_some() {
         return test();
     }
-    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/uml.sh"))
+    let output = guest::uml()
         .args(["env", "IN_GUEST=1"])
         .args(env::var("SEEDS").map(|seeds| format!("SEEDS={seeds}")))
         .arg(env::current_exe().unwrap())

@@ -1,37 +1,41 @@
-//! How a case is written.
+//! Parses the files in `cases/`.
 //!
 //! ```text
-//! # What it is about.
-//! differs: PART OF A LINE -- why only one of the two says it
+//! # Description.
+//! differs: PART OF A LINE -- why only one daemon reports it
 //! == keepalived.conf
-//! virtual_server ...        lines that begin with - are gone after the reload, those that begin with + come with it
-//! == start                  an event, and the table that follows from it
+//! virtual_server ...
+//! == start
 //! TCP 10.0.0.100:80 rr
 //!   10.1.0.1:80 Route 1
 //! == down 10.1.0.1:80
 //! ```
 //!
-//! Events: `start`, `down ADDRESS:PORT`, `up ADDRESS:PORT`, `write FILE TEXT`, `ip ARGUMENTS`, `reload`, `stop`; several of
-//! them are joined by `and`. A line of a table that begins with `vrrpd:` or `keepalived:` is for that one alone, and so are
-//! those with `2.2:` for a keepalived before 2.4, whose faults these are, and `2.4:` for all others. `until TEXT`
-//! among them waits until both have told that. `HOOK WORDS` in a configuration is a program that notes the words, `DIR` the
-//! folder of the daemon. Every `real_server` answers; see `servers.rs`.
+//! In the configuration, a reload removes the lines that begin with `-` and adds those that begin with `+`.
+//! `HOOK ARGUMENTS` is a notify script that records its arguments, and `DIR` is the daemon's directory. Every
+//! `real_server` answers at first; see `servers.rs`.
 //!
-//! Checks begin at random. What one of them finds without a change of the table needs an `until`: else the next event may
-//! come before it in one daemon and after it in the other.
+//! Each further section is an event and the IPVS table that must follow. The events are `start`,
+//! `down ADDRESS:PORT`, `up ADDRESS:PORT`, `write FILE TEXT`, `ip ARGUMENTS`, `reload` and `stop`, and `and`
+//! joins several. A table line can be limited by a prefix: `vrrpd:`, `keepalived:`, `2.2:` for the bugs of
+//! keepalived before 2.4, or `2.4:` for every other program. A line `until TEXT` waits until both daemons
+//! have reported TEXT.
+//!
+//! Checks start at random times, so a result that does not change the table needs an `until`. Otherwise the
+//! next event could precede it in one daemon and follow it in the other.
 
 use crate::node::{Program, is_before_2_4};
 use crate::table;
 
-/// Parts of lines that a keepalived before 2.4 has otherwise: it activates every check again at a reload, and calls a page
-/// by TLS an HTTP_CHECK.
+/// Parts of log lines that differ in keepalived before 2.4, which reactivates every check on a reload and
+/// logs an `SSL_GET` as `HTTP_CHECK`.
 const BEFORE_2_4: &[&str] = &["Activating healthchecker ", "]:tcp:443 failed after "];
 /// The alert mail for a failed HTTP check: its wording in keepalived before 2.4, and since then.
 const HTTP_FAILURE_MAIL: (&str, &str) = (": HTTP request failed <=", ": HTTP/SSL request failed <=");
 
 pub(crate) struct Case {
     pub(crate) name: &'static str,
-    /// Before the reload, and after it.
+    /// The configuration before and after the reload.
     pub(crate) files: [String; 2],
     pub(crate) steps: Vec<Step>,
     differs: Vec<&'static str>,
@@ -62,9 +66,9 @@ impl Case {
         let differs = head.lines().filter_map(|line| line.strip_prefix("differs: ")?.split(" -- ").next());
         let file = parts.next().and_then(|part| part.strip_prefix("keepalived.conf\n"));
         let file = file.unwrap_or_else(|| panic!("{name} has no configuration"));
-        let one = |gone: char, there: char| {
-            let lines = file.lines().filter(|line| !line.starts_with(gone));
-            lines.map(|line| line.strip_prefix(there).unwrap_or(line)).collect::<Vec<_>>().join("\n") + "\n"
+        let one = |removed: char, added: char| {
+            let lines = file.lines().filter(|line| !line.starts_with(removed));
+            lines.map(|line| line.strip_prefix(added).unwrap_or(line)).collect::<Vec<_>>().join("\n") + "\n"
         };
         let mut steps: Vec<Step> = parts.map(|part| Step::parse(name, part)).collect();
         if steps.last().is_none_or(|last| last.name != "stop") {
@@ -73,14 +77,15 @@ impl Case {
         Self { name, files: [one('+', '-'), one('-', '+')], steps, differs: differs.collect() }
     }
 
-    /// Without what differs on purpose.
-    pub(crate) fn what_counts(&self, told: &[String]) -> Vec<String> {
+    /// Removes the lines that differ on purpose, and normalizes the wording of older keepalived releases.
+    //=> comparable
+    pub(crate) fn what_counts(&self, reports: &[String]) -> Vec<String> {
         let older = if is_before_2_4() { BEFORE_2_4 } else { &[] };
-        let counts = |line: &&String| !self.differs.iter().chain(older).any(|part| line.contains(part));
+        let is_compared = |line: &&String| !self.differs.iter().chain(older).any(|part| line.contains(part));
         let (old, current) = HTTP_FAILURE_MAIL;
         let reworded =
             |line: &String| if is_before_2_4() { line.replace(old, current) } else { line.clone() };
-        told.iter().filter(counts).map(reworded).collect()
+        reports.iter().filter(is_compared).map(reworded).collect()
     }
 }
 
@@ -104,7 +109,7 @@ impl Step {
             Program::Keepalived => &["keepalived", "2.4"],
         };
         let lines = self.table.iter().filter_map(|line| match line.split_once(": ") {
-            Some((whose, line)) => own.contains(&whose).then_some(line),
+            Some((prefix, line)) => own.contains(&prefix).then_some(line),
             None => Some(*line),
         });
         table::sorted(lines.map(str::to_owned).collect())
@@ -122,7 +127,7 @@ impl Action {
             "ip" => Self::Ip(rest),
             "reload" => Self::Reload,
             "stop" => Self::Stop,
-            _ => panic!("{case}: what is `{text}`?"),
+            _ => panic!("{case}: unknown event `{text}`"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The files of `cases/`, by name.
+//! The list of files in `cases/`, which are compiled in because the test runs in a guest.
 
 use crate::case::Case;
 
@@ -39,11 +39,13 @@ pub(crate) fn all() -> Vec<Case> {
     ]
 }
 
-/// Names of files that nobody runs.
+/// Returns the names of the files in `cases/` that are missing from the list.
+//=> unlisted
 pub(crate) fn forgotten() -> Vec<String> {
-    let folder =
+    let directory =
         std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/virtual_servers/cases")).unwrap();
-    let names = folder.map(|file| file.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned());
+    let names =
+        directory.map(|file| file.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned());
     let known = all();
     names.filter(|name| known.iter().all(|case| case.name != name)).collect()
 }

@@ -1,11 +1,11 @@
-//! A mail server that notes what daemons tell by mail: the subject and the text.
+//! An SMTP server that records the subject and body of each alert mail.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::Sender;
 use std::thread;
 
-/// Lines of `global_defs` that lead to it.
+/// The lines of `global_defs` that send mails to this server.
 pub(crate) const SETTINGS: &str = "    notification_email {
         ops@example.org
     }
@@ -15,7 +15,7 @@ pub(crate) const SETTINGS: &str = "    notification_email {
     router_id R1
 ";
 
-/// Each mail becomes a note. In the network of the calling thread.
+/// Starts the server in the calling thread's namespace. Each mail is sent to `notes` as one line.
 pub(crate) fn receive(notes: Sender<String>) {
     let listener = TcpListener::bind("127.0.0.1:2525").unwrap();
     thread::spawn(move || {
@@ -26,6 +26,7 @@ pub(crate) fn receive(notes: Sender<String>) {
     });
 }
 
+//=> serve_session
 fn hear(stream: &TcpStream, notes: &Sender<String>) {
     let (mut out, mut text) = (stream, None::<Vec<String>>);
     if out.write_all(b"220 here\r\n").is_err() {

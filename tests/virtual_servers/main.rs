@@ -1,9 +1,9 @@
-//! Virtual servers in keepalived and in vrrpd: the same files, the same real servers that fail and come back, the same
-//! reload. What stands in the kernel's table, what hooks and FIFOs are told and what the log says must be the same.
+//! Runs keepalived and vrrpd through the same virtual server scenarios, with real server failures and
+//! reloads. Their IPVS tables, notify scripts, FIFO lines, mails and logs must match.
 //!
-//! `cases/` has the files with what happens to them, `case.rs` says how they are written. This host's kernel may have no
-//! IPVS, so the program runs itself in a guest, where each daemon has a network of its own and all run at a time.
-//! `CASE=part-of-a-name` runs some of them.
+//! `cases/` has the scenarios and `case.rs` describes their format. The host's kernel may lack IPVS, so this
+//! program runs itself in a guest, where all daemons run concurrently in their own network namespaces.
+//! `CASE=part-of-a-name` selects scenarios.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 #![allow(clippy::print_stdout, reason = "it is its own test harness")]
@@ -12,54 +12,44 @@ mod case;
 mod cases;
 mod mails;
 mod node;
+mod semaphore;
 mod servers;
 mod table;
-mod turns;
 
 use std::env;
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::path::Path;
+use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use case::{Case, Step};
-use node::{Node, Program};
-use turns::Turns;
+use vrrpd_test_support::command::find;
+use vrrpd_test_support::guest::{self, IN_THE_GUEST};
+use vrrpd_test_support::keepalived;
 
-const IN_THE_GUEST: &str = "in-the-guest";
-/// Starts at a time.
+use case::{Case, Step};
+use node::{Node, Program, Timeout};
+use semaphore::Turns;
+
+/// Limits the number of cases that start concurrently.
 static STARTS: Turns = Turns::of(4);
-/// For one step; an emulated processor on a busy machine is slow.
-const LIMIT: Duration = Duration::from_secs(180);
-/// After the table is right, for the rest of what is to be told.
-const LAST_WORDS: Duration = Duration::from_secs(45);
+/// Timeout for one step, long enough for an emulated CPU on a busy machine.
+const STEP_TIMEOUT: Duration = Duration::from_secs(180);
+/// Timeout for the remaining reports of a step, once the table is correct.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
 
 fn main() -> ExitCode {
     if env::args().nth(1).is_some_and(|word| word == IN_THE_GUEST) {
         return in_the_guest(env::args().nth(2).as_deref());
     }
-    assert_eq!(cases::forgotten(), [""; 0], "write them into cases.rs");
-    let keepalived = env::var_os("KEEPALIVED").map_or_else(|| on_path("keepalived"), PathBuf::from);
-    let guest = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/run.sh");
-    let mut command = Command::new(guest);
-    command.arg("--with").arg(named("vrrpd", Path::new(env!("CARGO_BIN_EXE_vrrpd"))));
-    command.arg("--with").arg(named("keepalived", &keepalived));
-    command.arg("--with").arg(named("openssl", &on_path("openssl")));
-    command.arg(env::current_exe().unwrap()).arg("virtual_servers.sh");
+    assert_eq!(cases::forgotten(), [""; 0], "add these files to cases.rs");
+    let (keepalived, openssl) = (keepalived::path().unwrap(), find("openssl").expect("openssl is installed"));
+    let vrrpd = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
+    let programs = [("vrrpd", vrrpd), ("keepalived", &keepalived), ("openssl", &openssl)];
+    let mut command = guest::qemu("virtual_servers.sh", &programs);
     let status = command.env("GUEST_WORDS", env::var("CASE").unwrap_or_default()).status().unwrap();
     if status.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-fn named(name: &str, path: &Path) -> String {
-    format!("{name}={}", path.display())
-}
-
-fn on_path(program: &str) -> PathBuf {
-    let paths = env::var_os("PATH").unwrap_or_default();
-    let found = env::split_paths(&paths).map(|folder| folder.join(program)).find(|path| path.exists());
-    found.unwrap_or_else(|| panic!("{program} is missing"))
 }
 
 fn in_the_guest(part: Option<&str>) -> ExitCode {
@@ -71,15 +61,15 @@ fn in_the_guest(part: Option<&str>) -> ExitCode {
             scope.spawn(|| {
                 while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let began = Instant::now();
-                    let (wrong, times) = judge(case);
+                    let (errors, times) = judge(case);
                     let seconds = format!("{} s: {}", began.elapsed().as_secs(), times.join(" "));
-                    // One line at a time, whoever else has something to say.
+                    // The lock also keeps the output of concurrent cases apart.
                     let mut failed = failed.lock().unwrap();
-                    if wrong.is_empty() {
+                    if errors.is_empty() {
                         println!("virtual_servers: ok: {} ({seconds})", case.name);
                     } else {
                         *failed += 1;
-                        println!("virtual_servers: FAILED: {} ({seconds})\n{}", case.name, wrong.join("\n"));
+                        println!("virtual_servers: FAILED: {} ({seconds})\n{}", case.name, errors.join("\n"));
                     }
                 }
             });
@@ -88,58 +78,61 @@ fn in_the_guest(part: Option<&str>) -> ExitCode {
     if *failed.lock().unwrap() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// What is wrong with vrrpd, or with the case, and how many seconds each step took.
+/// Runs a case in both daemons. Returns the errors and the duration of each step in seconds.
+//=> run_case
 fn judge(case: &Case) -> (Vec<String>, Vec<String>) {
-    let (mut wrong, mut times) = (Vec::new(), Vec::new());
-    // A start takes the processors for a while; what follows is mostly waiting.
-    let mut turn = Some(STARTS.take());
+    let (mut errors, mut times) = (Vec::new(), Vec::new());
+    // Startup is CPU-bound, while later steps mostly wait.
+    let mut permit = Some(STARTS.take());
     let mut nodes = [Program::Keepalived, Program::Vrrpd].map(|program| Node::new(program, case));
     for step in &case.steps {
         let began = Instant::now();
         nodes.iter_mut().for_each(|node| node.take(&step.action));
-        let before = wrong.len();
+        let before = errors.len();
         for node in &mut nodes {
             let expected = step.table_of(node.program);
-            if let Err(is) = node.wait_for(&expected, &step.until, LIMIT) {
-                wrong.push(format!(
-                    "  after `{}` {:?} has\n{is}\n  and not\n{}",
+            if let Err(Timeout { state }) = node.wait_for(&expected, &step.until, STEP_TIMEOUT) {
+                errors.push(format!(
+                    "  after `{}` {:?} has\n{state}\n  and not\n{}",
                     step.name,
                     node.program,
                     table::indented(&expected)
                 ));
             }
         }
-        let is_lost = wrong.len() > before;
-        wrong.extend(differences(case, step, &mut nodes));
-        drop(turn.take());
+        let has_wrong_table = errors.len() > before;
+        errors.extend(differences(case, step, &mut nodes));
+        drop(permit.take());
         times.push(began.elapsed().as_secs().to_string());
-        // Words may differ; what follows from a wrong table says nothing.
-        if is_lost {
+        // Continue after different reports, but not after a wrong table, which makes later steps meaningless.
+        if has_wrong_table {
             break;
         }
     }
-    if !wrong.is_empty() {
-        wrong.extend(nodes.iter().map(Node::last_lines));
+    if !errors.is_empty() {
+        errors.extend(nodes.iter().map(Node::last_lines));
     }
-    (wrong, times)
+    (errors, times)
 }
 
-/// What only one of them told since the last step. The order of what happens to several real servers at once is free.
+/// Returns the lines that only one daemon has reported since the previous step.
+///
+/// Their order is ignored, because several real servers can change at once.
 fn differences(case: &Case, step: &Step, nodes: &mut [Node; 2]) -> Vec<String> {
-    let end = Instant::now() + LAST_WORDS;
+    let end = Instant::now() + REPORT_TIMEOUT;
     loop {
         let [mut keepalived, mut vrrpd] = nodes.each_ref().map(|node| case.what_counts(node.told()));
         keepalived.sort_unstable();
         vrrpd.sort_unstable();
         if keepalived == vrrpd || Instant::now() > end {
             nodes.iter_mut().for_each(Node::forget);
-            let only = |one: &[String], other: &[String], who: &str| {
+            let only = |one: &[String], other: &[String], daemon: &str| {
                 let mut left = other.to_vec();
                 let mut only = Vec::new();
                 for line in one {
                     match left.iter().position(|known| known == line) {
                         Some(place) => drop(left.remove(place)),
-                        None => only.push(format!("  after `{}` only {who} has  {line}", step.name)),
+                        None => only.push(format!("  after `{}` only {daemon} has  {line}", step.name)),
                     }
                 }
                 only

@@ -1,10 +1,10 @@
-//! A daemon in a network of its own, with its real servers, and everything that it tells.
+//! Runs a daemon and its real servers in a network namespace, and collects everything that the daemon
+//! reports.
 
 use std::collections::HashMap;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
-use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
@@ -12,18 +12,18 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 use vrrpd_sys::kernel::Ipvs;
+use vrrpd_test_support::namespace::{Namespace, write_sysctl};
 
 use crate::case::{Action, Case};
 use crate::mails;
 use crate::servers::Server;
 use crate::table;
 
-/// Beginnings of the lines that alerts match.
+/// Prefixes of the log lines that operators' alerts match, and that are therefore compared.
 const ALERTS: &[&str] = &[
     "Adding ",
     "Removing ",
@@ -49,9 +49,9 @@ const ALERTS: &[&str] = &[
     "Activating healthchecker ",
     "Suspending healthchecker ",
 ];
-/// Of cases in which somebody is to hear of changes by mail.
+/// A configuration that contains this keyword gets a mail server.
 const MAILS: &str = "smtp_alert";
-/// The real servers are addresses of the host itself.
+/// `ip` commands that set up the namespace. The real servers are local addresses.
 const NETWORK: &str = "link set lo up
 link add eth0 type dummy
 link set eth0 multicast on up
@@ -60,10 +60,10 @@ address add fd00::1/64 dev eth0 nodad
 route add local 10.1.0.0/16 dev lo
 route add local fd00:1::/64 dev lo
 ";
-/// `Fri Nov 20 23:49:02 2026: `
-const TIME: usize = 26;
-/// Without the day.
-const CLOCK: usize = 11;
+/// Length of a log line's timestamp, such as `Fri Nov 20 23:49:02 2026: `.
+const TIMESTAMP_LENGTH: usize = 26;
+/// Offset of the time of day in a log line.
+const TIME_OF_DAY_OFFSET: usize = 11;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Program {
@@ -80,7 +80,7 @@ impl Program {
     }
 }
 
-/// Whether the keepalived beside us is an older one, as Debian 12 has it.
+/// Returns whether the installed keepalived is older than 2.4, as in Debian 12.
 pub(crate) fn is_before_2_4() -> bool {
     static IS_OLD: OnceLock<bool> = OnceLock::new();
     *IS_OLD.get_or_init(|| {
@@ -90,34 +90,41 @@ pub(crate) fn is_before_2_4() -> bool {
     })
 }
 
+/// The daemon did not reach the expected state in time.
+pub(crate) struct Timeout {
+    /// The last IPVS table and the first missing report.
+    pub(crate) state: String,
+}
+
 pub(crate) struct Node {
     pub(crate) program: Program,
-    folder: PathBuf,
-    network: File,
+    directory: PathBuf,
+    network: Namespace,
     ipvs: Ipvs,
     files: [String; 2],
     servers: HashMap<&'static str, Server>,
     daemon: Option<Child>,
     notes: Receiver<String>,
+    //=> sender
     teller: Sender<String>,
+    //=> reports
     told: Vec<String>,
     log: Vec<String>,
 }
 
 impl Node {
-    /// Everything but the daemon itself.
+    /// Sets up the namespace, the FIFOs and the real servers, but does not start the daemon.
     pub(crate) fn new(program: Program, case: &Case) -> Self {
-        let folder = PathBuf::from(format!("/work/{}/{}", case.name, program.name()));
-        fs::create_dir_all(&folder).unwrap();
-        let make = || {
-            unshare(CloneFlags::CLONE_NEWNET).unwrap();
+        let directory = PathBuf::from(format!("/work/{}/{}", case.name, program.name()));
+        fs::create_dir_all(&directory).unwrap();
+        let network = Namespace::new().unwrap();
+        let ipvs = network.inside(|| {
             ip(NETWORK);
-            fs::write("/proc/sys/net/ipv6/ip_nonlocal_bind", "1").unwrap();
-            (File::open("/proc/thread-self/ns/net").unwrap(), Ipvs::open().unwrap())
-        };
-        let (network, ipvs) = thread::scope(|scope| scope.spawn(make).join().unwrap());
+            write_sysctl("net/ipv6/ip_nonlocal_bind", "1");
+            Ipvs::open().unwrap()
+        });
         let (teller, notes) = mpsc::channel();
-        let own = folder.to_str().unwrap();
+        let own = directory.to_str().unwrap();
         let files = case.files.each_ref().map(|text| {
             let text =
                 text.replace("HOOK", &format!("/bin/hook {own}/hooks")).replace("DIR/", &format!("{own}/"));
@@ -135,17 +142,17 @@ impl Node {
             teller,
             told: Vec::new(),
             log: Vec::new(),
-            folder,
+            directory,
         };
         for (name, kind) in [("fifo", "fifo"), ("hooks", "hook")] {
-            let path = node.folder.join(name);
+            let path = node.directory.join(name);
             mkfifo(&path, Mode::S_IRWXU).unwrap();
-            // With a writer of our own it never ends.
+            // Open the FIFO for writing too, so that the reader never sees end of file.
             node.listen(kind, OpenOptions::new().read(true).write(true).open(path).unwrap());
         }
         if case.files[0].contains(MAILS) {
             let teller = node.teller.clone();
-            node.within(|| mails::receive(teller));
+            node.network.inside(|| mails::receive(teller));
         }
         for text in &case.files {
             let words = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
@@ -158,7 +165,7 @@ impl Node {
         node
     }
 
-    /// Every line from there is a note of this kind.
+    /// Records every line from `from`, prefixed with `kind`.
     fn listen(&self, kind: &'static str, from: impl std::io::Read + Send + 'static) {
         let teller = self.teller.clone();
         thread::spawn(move || {
@@ -170,17 +177,7 @@ impl Node {
         });
     }
 
-    /// Does something as one who is in its network.
-    fn within<T: Send>(&self, what: impl FnOnce() -> T + Send) -> T {
-        let network = self.network.as_fd();
-        let there = move || {
-            setns(network, CloneFlags::CLONE_NEWNET).unwrap();
-            what()
-        };
-        thread::scope(|scope| scope.spawn(there).join().unwrap())
-    }
-
-    /// `ADDRESS PORT` or `ADDRESS:PORT`.
+    /// Starts the real server at `ADDRESS PORT` or `ADDRESS:PORT` unless it is running.
     fn up(&mut self, address: &'static str) {
         let at: SocketAddr = match address.split_once(' ') {
             Some((address, port)) => SocketAddr::new(address.parse().unwrap(), port.parse().unwrap()),
@@ -188,23 +185,28 @@ impl Node {
         };
         let name: &'static str = at.to_string().leak();
         if !self.servers.contains_key(name) {
-            let server = self.within(|| Server::start(at));
+            let server = self.network.inside(|| Server::start(at));
             self.servers.insert(name, server);
         }
     }
 
+    //=> perform
     pub(crate) fn take(&mut self, actions: &[Action]) {
         for action in actions {
             match *action {
                 Action::Start => self.start_daemon(),
-                Action::Down(address) => {
-                    drop(self.servers.remove(address).unwrap_or_else(|| panic!("who is {address}?")))
-                }
+                Action::Down(address) => drop(
+                    self.servers
+                        .remove(address)
+                        .unwrap_or_else(|| panic!("no real server runs at {address}")),
+                ),
                 Action::Up(address) => self.up(address),
-                Action::Write(file, text) => fs::write(self.folder.join(file), format!("{text}\n")).unwrap(),
-                Action::Ip(arguments) => self.within(|| ip(arguments)),
+                Action::Write(file, text) => {
+                    fs::write(self.directory.join(file), format!("{text}\n")).unwrap()
+                }
+                Action::Ip(arguments) => self.network.inside(|| ip(arguments)),
                 Action::Reload => {
-                    fs::write(self.folder.join("keepalived.conf"), &self.files[1]).unwrap();
+                    fs::write(self.directory.join("keepalived.conf"), &self.files[1]).unwrap();
                     self.signal(Signal::SIGHUP);
                 }
                 Action::Stop => {
@@ -217,7 +219,7 @@ impl Node {
     }
 
     fn start_daemon(&mut self) {
-        fs::write(self.folder.join("keepalived.conf"), &self.files[0]).unwrap();
+        fs::write(self.directory.join("keepalived.conf"), &self.files[0]).unwrap();
         let mut command = Command::new(self.program.name());
         command.args(["-n", "-l", "-G", "-D"]);
         let files = [
@@ -228,11 +230,11 @@ impl Node {
             ("-b", "bfd.pid"),
         ];
         for (option, file) in files {
-            command.arg(option).arg(self.folder.join(file));
+            command.arg(option).arg(self.directory.join(file));
         }
-        command.env("TMPDIR", &self.folder);
+        command.env("TMPDIR", &self.directory);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut daemon = self.within(|| command.spawn().unwrap());
+        let mut daemon = self.network.inside(|| command.spawn().unwrap());
         self.listen("log", daemon.stderr.take().unwrap());
         self.daemon = Some(daemon);
     }
@@ -242,17 +244,17 @@ impl Node {
         kill(Pid::from_raw(id.try_into().unwrap()), signal).unwrap();
     }
 
-    /// Waits until the table is this and all of that has been told; else answers how it is.
+    /// Waits until the IPVS table equals `table` and every text in `until` has been reported.
     pub(crate) fn wait_for(
         &mut self,
         table: &[String],
         until: &[&str],
         limit: Duration,
-    ) -> Result<(), String> {
+    ) -> Result<(), Timeout> {
         let end = Instant::now() + limit;
         loop {
             let is = table::lines(&self.ipvs.table().unwrap());
-            // What stands there twice has to be told twice.
+            // A text that is listed twice must be reported twice.
             let is_missing = |place: &usize| {
                 let part = until[*place];
                 let wanted = until[..=*place].iter().filter(|other| **other == part).count();
@@ -263,14 +265,14 @@ impl Node {
                 return Ok(());
             }
             if Instant::now() > end {
-                let missing = missing.map(|part| format!("\n    and has not told `{part}`"));
-                return Err(table::indented(&is) + &missing.unwrap_or_default());
+                let missing = missing.map(|part| format!("\n    and has not reported `{part}`"));
+                return Err(Timeout { state: table::indented(&is) + &missing.unwrap_or_default() });
             }
             self.wait_for_more();
         }
     }
 
-    /// Waits a moment for something to be told.
+    /// Waits up to 100 ms for more reports and records them.
     pub(crate) fn wait_for_more(&mut self) {
         let first = self.notes.recv_timeout(Duration::from_millis(100));
         let notes: Vec<String> = first.into_iter().chain(self.notes.try_iter()).collect();
@@ -279,18 +281,20 @@ impl Node {
 
     fn note(&mut self, note: String) {
         let Some(line) = note.strip_prefix("log: ") else { return self.told.push(note) };
-        let text = line.get(TIME..).unwrap_or(line);
+        let text = line.get(TIMESTAMP_LENGTH..).unwrap_or(line);
         if ALERTS.iter().any(|beginning| text.starts_with(beginning)) {
             self.told.push(format!("log: {text}"));
         }
-        self.log.push(line.get(CLOCK..).unwrap_or(line).to_owned());
+        self.log.push(line.get(TIME_OF_DAY_OFFSET..).unwrap_or(line).to_owned());
     }
 
-    /// What was told since [`Self::forget`].
+    /// Returns the reports since they were last cleared.
+    //=> reports
     pub(crate) fn told(&self) -> &[String] {
         &self.told
     }
 
+    //=> clear_reports
     pub(crate) fn forget(&mut self) {
         self.told.clear();
     }
@@ -310,7 +314,7 @@ impl Drop for Node {
     }
 }
 
-/// One line for each call, without the name of the program.
+/// Runs `ip -batch` with one command per line.
 fn ip(lines: &str) {
     let mut ip = Command::new("/usr/bin/ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn().unwrap();
     ip.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();

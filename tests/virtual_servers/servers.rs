@@ -1,5 +1,5 @@
-//! Real servers that answer every check: a page, a greeting by SMTP on port 25, TLS on port 443, and any datagram, which
-//! comes back as the answer to a question of DNS.
+//! Real servers that pass every health check: SMTP on port 25, TLS on port 443 and HTTP on other TCP ports.
+//! UDP datagrams are echoed with the DNS response bit set.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -10,17 +10,17 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 const SMTP: u16 = 25;
 const TLS: u16 = 443;
-/// A datagram that ends the server that gets it.
-const LAST: &[u8] = b"end";
+/// The datagram that stops a server's UDP thread.
+const STOP: &[u8] = b"end";
 
-/// One that answers until it is dropped.
+/// A real server that answers until it is dropped.
 pub(crate) struct Server {
     sockets: [Socket; 2],
     tls: Option<Child>,
 }
 
 impl Server {
-    /// In the network of the calling thread.
+    /// Starts a server in the calling thread's namespace.
     pub(crate) fn start(address: SocketAddr) -> Self {
         let socket = |kind, protocol| {
             let socket = Socket::new(Domain::for_address(address), kind, Some(protocol)).unwrap();
@@ -33,7 +33,7 @@ impl Server {
         thread::spawn(move || {
             let mut bytes = [0; 1500];
             while let Ok((length, peer)) = datagrams.recv_from(&mut bytes)
-                && bytes[..length] != *LAST
+                && bytes[..length] != *STOP
             {
                 bytes[2] |= 0x80;
                 let _ = datagrams.send_to(&bytes[..length], peer);
@@ -62,10 +62,10 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Wakes those who wait for a client, and who then let the sockets go.
+        // Wake the two server threads, so that they close their sockets.
         let [tcp, udp] = &self.sockets;
         let _ = tcp.shutdown(Shutdown::Both);
-        udp.send_to(LAST, &udp.local_addr().unwrap()).unwrap();
+        udp.send_to(STOP, &udp.local_addr().unwrap()).unwrap();
         if let Some(child) = &mut self.tls {
             child.kill().unwrap();
             child.wait().unwrap();
@@ -73,7 +73,7 @@ impl Drop for Server {
     }
 }
 
-/// What the other end makes of it is its own affair.
+/// Serves one TCP connection, ignoring errors.
 fn answer(mut stream: TcpStream, port: u16) {
     let Ok(other) = stream.try_clone() else { return };
     let lines = BufReader::new(other).lines().map_while(Result::ok);

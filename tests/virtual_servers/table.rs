@@ -1,4 +1,4 @@
-//! The kernel's table in the words of `ipvsadm -Ln`: a line for each service, and indented ones for its real servers.
+//! Formats an IPVS table like `ipvsadm -Ln`: a line per service, and an indented line per real server.
 
 use vrrpd::config::model::virtual_server::{Checksum, Forwarding, Protocol, Tunnel};
 use vrrpd::units::Family;
@@ -66,7 +66,7 @@ fn destination(id: &DestinationId, settings: &DestinationSettings) -> String {
     format!("  {address} {by} {}{limits}", settings.weight)
 }
 
-/// The kernel has them in an order of its own.
+/// Sorts the services and their real servers, which the kernel lists in its own order.
 pub(crate) fn sorted(lines: Vec<String>) -> Vec<String> {
     let mut services: Vec<Vec<String>> = Vec::new();
     for line in lines {

@@ -1,4 +1,4 @@
-//! `BFD Instance`.
+//! The expected fields of a `BFD Instance` in keepalived's dump.
 
 use std::time::Duration;
 
@@ -28,15 +28,15 @@ pub(super) static TABLE: Table<BfdInstance> = Table {
         Field { key: "send event to checker process", ours: |b, _| yes(b.for_checkers) },
     ],
     not_compared: &[
-        ("fd_out", "of the moment"),
-        ("thread_", "of the moment"),
-        ("sands_", "of the moment"),
-        ("send error", "of the moment"),
-        ("local ", "of the moment"),
-        ("remote ", "of the moment"),
-        ("!poll", "of the moment"),
-        ("poll", "of the moment"),
-        ("last_seen", "of the moment"),
+        ("fd_out", "runtime state"),
+        ("thread_", "runtime state"),
+        ("sands_", "runtime state"),
+        ("send error", "runtime state"),
+        ("local ", "runtime state"),
+        ("remote ", "runtime state"),
+        ("!poll", "runtime state"),
+        ("poll", "runtime state"),
+        ("last_seen", "runtime state"),
     ],
 };
 
@@ -45,7 +45,8 @@ fn microseconds(time: Duration) -> Expected {
 }
 
 fn hops(session: &BfdInstance, family: Family) -> Expected {
-    // keepalived sends another default over IPv6, which is what we accept then.
+    // keepalived has a different default hop limit for IPv6, which vrrpd keeps as the lowest value that it
+    // accepts.
     let hops = session.ttl.get().min(session.least_ttl.saturating_add(session.max_hops));
     (Family::of(session.neighbor) == family).then(|| vec![hops.to_string()])
 }

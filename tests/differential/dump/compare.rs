@@ -1,4 +1,5 @@
-//! A table of fields for one kind of object, and what differs from it.
+//! Compares the objects in keepalived's dump with the `Model`, using a table of fields for each kind of
+//! object.
 
 use std::fmt;
 
@@ -6,29 +7,29 @@ use vrrpd::config::model::Model;
 
 use super::text::{Dump, Object};
 
-/// What a field must be: nothing, when the dump must not have it.
+/// The expected values of a field, or `None` if the dump must not have the field.
 pub(super) type Expected = Option<Vec<String>>;
 
-/// How a field is written for a value of the Model.
+/// One field of the dump and its expected value.
 pub(super) struct Row<T> {
-    /// keepalived's key.
+    /// The field's key in keepalived's dump.
     pub(super) key: &'static str,
-    /// Its text by our Model.
+    /// Derives the expected value from the `Model`.
     pub(super) ours: fn(&T, &Model) -> Expected,
 }
 
 /// All fields of one kind of object.
 pub(super) struct Table<T: 'static> {
-    /// keepalived's word for the kind.
+    /// The name of this kind of object in keepalived's dump.
     pub(super) kind: &'static str,
-    /// The name by which the dump knows it.
+    /// Returns an object's name in the dump.
     pub(super) name: fn(&T) -> &str,
     pub(super) rows: &'static [Row<T>],
-    /// Keys that say what happens rather than what was understood, or what the Model does not have, with the reason.
+    /// Prefixes of keys that hold runtime state or that the `Model` lacks, with the reason.
     pub(super) not_compared: &'static [(&'static str, &'static str)],
 }
 
-/// A field of which the two say different things.
+/// A field whose value differs between keepalived's dump and the `Model`.
 #[derive(Debug)]
 pub(super) struct Difference {
     pub(super) object: String,
@@ -44,7 +45,8 @@ impl fmt::Display for Difference {
 }
 
 impl<T> Table<T> {
-    /// Compares all objects of this kind; they must be the same ones in the same order. Returns the number of fields.
+    /// Compares all objects of this kind, which must have the same names in the same order. Returns the
+    /// number of compared fields.
     pub(super) fn compare(
         &self,
         dump: &Dump,
@@ -86,7 +88,7 @@ impl<T> Table<T> {
                 });
             }
         }
-        // A key that nobody thought of must not pass unseen.
+        // Report keys that are in neither list, so that no field escapes the comparison.
         let known = |key: &str| {
             let mut waived = self.not_compared.iter();
             self.rows.iter().any(|row| row.key == key) || waived.any(|(start, _)| key.starts_with(start))
@@ -103,7 +105,7 @@ impl<T> Table<T> {
     }
 }
 
-/// Some kinds carry their state behind the name.
+/// Strips the state that follows the name of some kinds of object.
 fn plain_name(name: &str) -> &str {
     name.split(", ").next().unwrap_or(name)
 }

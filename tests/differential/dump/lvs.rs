@@ -1,7 +1,7 @@
-//! Virtual servers and real servers beside a dump that was recorded where the kernel has IPVS: without it keepalived
-//! ends before it writes one.
+//! Compares the virtual and real servers of the `Model` with a recorded dump of keepalived.
 //!
-//! The Model keeps what each level says; what a level leaves open is resolved here, as keepalived does.
+//! The dump is recorded because keepalived exits before it writes one if the kernel lacks IPVS. The `Model`
+//! keeps the settings of each level separately, so inherited values are resolved here as keepalived does.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -18,16 +18,17 @@ use super::text::{Dump, Object};
 use super::values::{command, enabled, flag, one};
 use crate::lab::ID;
 
-/// What keepalived wrote, from the virtual servers to the checkers.
+/// The part of keepalived's dump from the virtual servers to the checkers.
 const RECORDED: &str = include_str!("../recorded/lvs.data");
-/// Seconds that a connection may take, and between two checks, when nobody says otherwise.
+/// The defaults of `connect_timeout` and `delay_loop`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const DELAY_LOOP: Duration = Duration::from_secs(60);
 
-/// What an object must say, by key.
+/// The expected fields of an object, by key.
 type Fields = Vec<(&'static str, Expected)>;
 
-/// Compares the recorded dump with our reading of its file; the number of fields.
+/// Compares the recorded dump with the `Model` of its configuration. Returns the number of fields and the
+/// differences.
 pub(crate) fn compare_recorded() -> (usize, Vec<String>) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/differential/recorded/lvs.conf");
     let level = Level::Offline;
@@ -44,20 +45,20 @@ pub(crate) fn compare_recorded() -> (usize, Vec<String>) {
     let theirs: Vec<&Object> = dump.objects.iter().filter(|object| is_server(object)).collect();
     let ours: Vec<(String, Fields)> =
         model.virtual_servers.iter().flat_map(|server| all_of(server, &model)).collect();
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let names = (theirs.iter().map(|object| title(object)), ours.iter().map(|(title, _)| title.clone()));
     let names: (Vec<String>, Vec<String>) = (names.0.collect(), names.1.collect());
     if names.0 != names.1 {
-        wrong.push(format!("recorded/lvs: keepalived has {:?}, we have {:?}", names.0, names.1));
-        return (0, wrong);
+        errors.push(format!("recorded/lvs: keepalived has {:?}, we have {:?}", names.0, names.1));
+        return (0, errors);
     }
     for (theirs, (title, fields)) in theirs.iter().zip(&ours) {
-        wrong.extend(fields.iter().filter_map(|(key, ours)| difference(theirs, title, key, ours)));
+        errors.extend(fields.iter().filter_map(|(key, ours)| difference(theirs, title, key, ours)));
     }
-    (ours.iter().map(|(_, fields)| fields.len()).sum(), wrong)
+    (ours.iter().map(|(_, fields)| fields.len()).sum(), errors)
 }
 
-/// The dump writes a real server as fields of the virtual one.
+/// Returns the recorded dump with each real server as an object, instead of as fields of its virtual server.
 fn with_real_servers_as_objects() -> String {
     let lines = RECORDED.lines().filter(|line| !line.contains("------<"));
     lines.fold(String::new(), |mut text, line| {
@@ -71,7 +72,7 @@ fn is_server(object: &Object) -> bool {
     ["VS VIP", "VS GROUP", "RIP"].contains(&object.kind.as_str())
 }
 
-/// What stands in the line that opens an object, without what is of the moment.
+/// Returns the first line of an object without the current weight.
 fn title(object: &Object) -> String {
     let name = object.name.split(", WEIGHT").next().unwrap_or(&object.name);
     format!("{} = {name}", object.kind)
@@ -79,7 +80,7 @@ fn title(object: &Object) -> String {
 
 fn difference(theirs: &Object, title: &str, key: &str, ours: &Expected) -> Option<String> {
     let found = theirs.values(key).map(<[String]>::to_vec);
-    // Behind the address of a sorry server stands how it does.
+    // The sorry server's address is followed by its runtime state.
     let found = found.map(|values| if key == "sorry server" { values[..1].to_vec() } else { values });
     (found != *ours).then(|| {
         let shown =
@@ -97,7 +98,7 @@ fn all_of(server: &VirtualServer, model: &Model) -> Vec<(String, Fields)> {
         Service::Fwmark(_) | Service::Group(_) => 0,
     };
     let real = |real: &RealServer| {
-        // 0 is the port of the service.
+        // Port 0 means the port of the virtual server.
         let port = if real.port == 0 { service_port } else { real.port };
         (format!("RIP = {}, RPORT = {port}", real.address), real_fields(real, server, model))
     };
@@ -173,6 +174,7 @@ fn sorry_server(server: &VirtualServer) -> Expected {
     one(format!("[{}]:{protocol}:{}", sorry.address, sorry.port))
 }
 
+//=> protocol_name
 fn protocol_word(protocol: Protocol) -> &'static str {
     match protocol {
         Protocol::Tcp => "TCP",
@@ -196,6 +198,7 @@ fn forwarding(method: Option<Forwarding>) -> String {
     }
 }
 
+//=> checksum_suffix
 fn checksum_word(checksum: Checksum) -> &'static str {
     match checksum {
         Checksum::None => "",

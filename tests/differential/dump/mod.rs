@@ -1,12 +1,12 @@
-//! keepalived's own dump of what it understood (`keepalived.data`) beside ours, line by line; of BFD and virtual servers
-//! beside our Model, field by field.
+//! Compares keepalived's `keepalived.data` with vrrpd's line by line, and its BFD and virtual server dumps
+//! with the `Model`.
 //!
-//! Each file runs for a moment in both daemons, one after the other, and each is told to write its dump.
+//! Each configuration runs briefly in one daemon after the other.
 
-mod beside;
 mod bfd;
 mod compare;
 mod daemon;
+mod lines;
 pub(crate) mod lvs;
 mod text;
 mod values;
@@ -19,11 +19,12 @@ use text::Dump;
 use vrrpd::config::{Level, Request, read};
 
 use crate::corpus::File;
-use crate::lab::{FOLDER, ID, Lab, enter_network};
+use crate::lab::{DIRECTORY, ID, Lab, enter_network};
+use daemon::NoDump;
 
-/// Daemons that run at a time: they mostly wait for their own end, which takes a second.
+/// Number of daemons that run concurrently. They spend most of their time in shutdown, which takes a second.
 const DAEMONS: usize = 12;
-/// What is run; other themes need a kernel with IPVS, or change the daemon itself.
+/// The corpus directories whose files are run. The others need IPVS or change how the daemon itself runs.
 const THEMES: &[&str] = &[
     "plain",
     "unicast",
@@ -39,7 +40,7 @@ const THEMES: &[&str] = &[
     "static",
     "vmac",
 ];
-/// Files of other themes.
+/// Single files from other directories that are run too.
 const ALSO: &[&str] = &[
     "global/below",
     "global/booleans",
@@ -50,13 +51,13 @@ const ALSO: &[&str] = &[
     "global/twice",
     "global/umask",
 ];
-/// Files of these themes that cannot be compared.
+/// Files that cannot be compared, with the reason.
 const LEFT_OUT: &[(&str, &str)] = &[
     ("static/track-group", "groups of static entries are not in the Model"),
     ("language/well-known", "a number is drawn in each process"),
     ("language/environment", "the environment of this process is not the daemon's"),
 ];
-/// What differs without meaning: file, words of the line, reason.
+/// Harmless differences: file id, part of the line, and reason.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
     (
         "rules/from-everywhere",
@@ -71,21 +72,21 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     (
         "unicast/no-peer-yet",
         "nicast",
-        "keepalived shows what an instance that never speaks would do by multicast",
+        "keepalived shows what an instance that never advertises would do by multicast",
     ),
     ("unicast/no-peer-yet", "Multicast address", "the same"),
     ("unicast/no-peer-yet", "Number of config faults", "the same"),
-    ("vmac/mac-prefix", "MAC = ", "keepalived says where its last byte is from"),
+    ("vmac/mac-prefix", "MAC = ", "keepalived adds the origin of the last byte"),
 ];
 
-/// The files whose dump is compared.
+/// Selects the files whose dumps are compared.
 pub(crate) fn files(all: Vec<File>) -> Vec<File> {
-    let theme = |file: &File| THEMES.contains(&file.folder.as_str()) || ALSO.contains(&file.id.as_str());
+    let theme = |file: &File| THEMES.contains(&file.directory.as_str()) || ALSO.contains(&file.id.as_str());
     let chosen = |file: &File| theme(file) && LEFT_OUT.iter().all(|(id, _)| *id != file.id);
     all.into_iter().filter(chosen).collect()
 }
 
-/// Runs every file and compares; the lines that were compared, and what differs.
+/// Runs every file in both daemons. Returns the number of compared lines and the differences.
 pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
     let next = AtomicUsize::new(0);
     let outcome = Mutex::new((0, Vec::new()));
@@ -94,10 +95,10 @@ pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
             scope.spawn(|| {
                 enter_network();
                 while let Some(file) = files.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let (fields, wrong) = compare_file(lab, file);
+                    let (fields, errors) = compare_file(lab, file);
                     let mut outcome = outcome.lock().unwrap();
                     outcome.0 += fields;
-                    outcome.1.extend(wrong);
+                    outcome.1.extend(errors);
                 }
             });
         }
@@ -105,14 +106,15 @@ pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
     outcome.into_inner().unwrap()
 }
 
-/// Without what the process that speaks BFD has to say, which begins anew.
+/// Strips the dump of the BFD process, which starts with a second `Global definitions` heading.
+//=> vrrp_dump
 fn of_vrrp(dumps: &str) -> &str {
     const BEGINNING: &str = "------< Global definitions >------";
     dumps.match_indices(BEGINNING).nth(1).map_or(dumps, |(at, _)| &dumps[..at])
 }
 
 fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
-    let path = format!("{FOLDER}/{}.conf", file.id);
+    let path = format!("{DIRECTORY}/{}.conf", file.id);
     let request = Request {
         file: Path::new(&path),
         config_id: ID,
@@ -127,31 +129,31 @@ fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
     let conf = Path::new(&path);
     let theirs = match daemon::dump_of(&lab.keepalived, conf, !model.bfd_instances.is_empty()) {
         Ok(text) => text,
-        Err(log) => return (0, vec![format!("{}: keepalived does not run:\n{log}", file.id)]),
+        Err(NoDump { log }) => return (0, vec![format!("{}: keepalived does not run:\n{log}", file.id)]),
     };
-    let mut of_sessions = Vec::new();
-    let fields = bfd::TABLE.compare(&Dump::parse(&theirs), &model, &model.bfd_instances, &mut of_sessions);
-    let of_sessions: Vec<String> = of_sessions.iter().map(ToString::to_string).collect();
-    // keepalived has no VRRP process then.
+    let mut bfd_differences = Vec::new();
+    let fields =
+        bfd::TABLE.compare(&Dump::parse(&theirs), &model, &model.bfd_instances, &mut bfd_differences);
+    let bfd_differences: Vec<String> = bfd_differences.iter().map(ToString::to_string).collect();
+    // Without instances, keepalived has no VRRP process.
     if model.instances.is_empty() && !model.bfd_instances.is_empty() {
-        return (fields, unexplained(&file.id, &of_sessions));
+        return (fields, unexplained(&file.id, &bfd_differences));
     }
     let ours = match daemon::dump_of(Path::new(env!("CARGO_BIN_EXE_vrrpd")), conf, false) {
         Ok(text) => text,
-        Err(log) => return (0, vec![format!("{}: vrrpd does not run:\n{log}", file.id)]),
+        Err(NoDump { log }) => return (0, vec![format!("{}: vrrpd does not run:\n{log}", file.id)]),
     };
-    let (lines, mut differences) = beside::compare(of_vrrp(&theirs), of_vrrp(&ours));
-    differences.extend(of_sessions);
+    let (lines, mut differences) = lines::compare(of_vrrp(&theirs), of_vrrp(&ours));
+    differences.extend(bfd_differences);
     (fields + lines, unexplained(&file.id, &differences))
 }
 
-/// Differences without a reason, and reasons without a difference.
+/// Describes each difference that is not in [`DIFFERENCES`], and each entry there that no longer differs.
 fn unexplained(id: &str, differences: &[String]) -> Vec<String> {
     let known: Vec<&str> =
-        DIFFERENCES.iter().filter(|(file, ..)| *file == id).map(|(_, words, _)| *words).collect();
-    let new = differences.iter().filter(|difference| !known.iter().any(|words| difference.contains(words)));
-    let gone =
-        known.iter().filter(|words| differences.iter().all(|difference| !difference.contains(**words)));
-    let gone = gone.map(|words| format!("{id}: `{words}` stands in DIFFERENCES, but does not differ"));
+        DIFFERENCES.iter().filter(|(file, ..)| *file == id).map(|(_, part, _)| *part).collect();
+    let new = differences.iter().filter(|difference| !known.iter().any(|part| difference.contains(part)));
+    let gone = known.iter().filter(|part| differences.iter().all(|difference| !difference.contains(**part)));
+    let gone = gone.map(|part| format!("{id}: `{part}` is listed in DIFFERENCES, but does not differ"));
     new.map(|difference| format!("{id}: {difference}")).chain(gone).collect()
 }

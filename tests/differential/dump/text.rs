@@ -1,30 +1,31 @@
-//! The text of `keepalived.data`: objects with one blank before them, fields with three, items of a field with five.
+//! Parses `keepalived.data`, in which objects are indented by one space, fields by three and their items by
+//! five.
 
-/// A whole dump.
+/// A parsed dump.
 #[derive(Debug, Default)]
 pub(super) struct Dump {
     pub(super) objects: Vec<Object>,
 }
 
-/// What stands below one line such as ` VRRP Instance = WEB`.
+/// A line such as ` VRRP Instance = WEB` and the fields below it.
 #[derive(Debug, Default)]
 pub(super) struct Object {
-    /// What stands before the `=`.
+    /// The text before the `=`.
     pub(super) kind: String,
-    /// What stands after it.
+    /// The text after the `=`.
     pub(super) name: String,
     pub(super) fields: Vec<Field>,
 }
 
-/// A line of an object.
+/// A field of an object.
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) key: String,
-    /// What stands behind the key, then its items.
+    /// The value after the key, if any, followed by the field's items.
     pub(super) values: Vec<String>,
 }
 
-/// Fields without `=` or `:` whose value follows a blank.
+/// Keys whose value follows a space instead of `=` or `:`.
 const SPACED: &[&str] = &["Multicast address", "Default script uid:gid"];
 
 impl Dump {
@@ -44,7 +45,7 @@ impl Dump {
         dump
     }
 
-    /// The objects of a kind, in the order of the dump.
+    /// Returns the objects of one kind, in the order of the dump.
     pub(super) fn of<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Object> {
         self.objects.iter().filter(move |object| object.kind == kind)
     }
@@ -56,7 +57,7 @@ impl Object {
         Self { kind, name, fields: Vec::new() }
     }
 
-    /// A heading, with one field for the items below it.
+    /// Creates the object for a section heading, with one unnamed field for the items below it.
     fn section(line: &str) -> Self {
         let field = Field { key: String::new(), values: Vec::new() };
         Self { kind: line.to_owned(), name: String::new(), fields: vec![field] }
@@ -68,7 +69,7 @@ impl Object {
         }
     }
 
-    /// `None` when the dump does not have the key.
+    /// Returns the values of the field `key`, or `None` if the object has no such field.
     pub(super) fn values(&self, key: &str) -> Option<&[String]> {
         self.fields.iter().find(|field| field.key == key).map(|field| field.values.as_slice())
     }
@@ -80,20 +81,22 @@ impl Field {
         Self { key, values: if value.is_empty() { Vec::new() } else { vec![value] } }
     }
 
-    /// The address that a socket happened to take is of the moment.
+    /// Returns false for a source address that was chosen at run time instead of configured.
+    //=> is_stable
     fn lasts(&self) -> bool {
         let configured = || self.values.iter().any(|value| value.ends_with("(from configuration)"));
         self.key != "Using src_ip" || configured()
     }
 }
 
-/// An item without the words that say what is in the kernel at the moment.
+/// Strips the suffixes that show whether an item is currently in the kernel.
+//=> without_state
 fn lasting(item: &str) -> &str {
-    let words = [" set", " iptable_set", " nftable_set"];
-    words.iter().fold(item, |item, word| item.strip_suffix(word).unwrap_or(item))
+    let suffixes = [" set", " iptable_set", " nftable_set"];
+    suffixes.iter().fold(item, |item, suffix| item.strip_suffix(suffix).unwrap_or(item))
 }
 
-/// Key and value; counts such as `Virtual IP (2):` are no part of the key.
+/// Splits a line into key and value. A count, as in `Virtual IP (2):`, is not part of the key.
 fn split(line: &str) -> (String, String) {
     if let Some((key, rest)) = SPACED.iter().find_map(|key| Some((key, line.strip_prefix(key)?))) {
         return ((*key).to_owned(), rest.trim().split(',').next().unwrap_or_default().to_owned());

@@ -1,4 +1,4 @@
-//! Uses of keywords that no other probe shows to be right, or to be wrong.
+//! Valid and invalid uses of keywords that no other probe covers.
 
 use super::table::inside;
 use super::{Probe, file};
@@ -119,7 +119,7 @@ const LINES: &[(&str, &str)] = &[
     ("virtual_server/real_server/HTTP_GET/url", "regex_stack x"),
 ];
 
-/// Lines of an instance or a group with two members, under `enable_script_security`.
+/// Lines of an instance or of a sync group with two members, tested with `enable_script_security`.
 #[rustfmt::skip]
 const SECURED: &[(&str, &str)] = &[
     ("vrrp_instance", "notify_backup /usr/bin/true"),
@@ -137,7 +137,6 @@ const SECURITY: &str = "global_defs {\nenable_script_security\nscript_user root\
 const SECOND: &str =
     "vrrp_instance W {\ninterface eth1\nvirtual_router_id 52\nvirtual_ipaddress {\n192.0.2.11\n}\n}\n";
 
-/// All of them.
 pub(super) fn probes() -> impl Iterator<Item = Probe> {
     let lines = LINES.iter().map(|(block, line)| {
         let text = inside(block, line).unwrap();
@@ -150,8 +149,7 @@ pub(super) fn probes() -> impl Iterator<Item = Probe> {
     let native = "vrrp_instance V {\ninterface eth0\nvirtual_router_id 51\nnative_ipv6\nvirtual_ipaddress {\nfe80::1\n}\n}";
     let rfc = ["enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3"].map(|line| {
         let text = inside("global_defs", line).unwrap();
-        file(line, &text)
-            .differs("the build of 2.4.3 that is the measure has no RFC SNMP and calls it unknown")
+        file(line, &text).differs("the reference build of 2.4.3 has no RFC SNMP and calls it unknown")
     });
     lines.chain(secured).chain([file("native_ipv6 with IPv6", native)]).chain(rfc)
 }

@@ -1,4 +1,4 @@
-//! What is put inside an otherwise valid `bfd_instance`, or stands as a whole file.
+//! Lines for an otherwise valid `bfd_instance`, and whole files with BFD instances.
 
 /// Lines of `bfd_instance`.
 #[rustfmt::skip]

@@ -1,4 +1,4 @@
-//! What is put inside otherwise valid checkers.
+//! Lines for otherwise valid health checks.
 
 /// Lines of every checker that uses the network.
 #[rustfmt::skip]
@@ -212,7 +212,7 @@ pub(crate) const HTTP_GET: &[&str] = &[
     "",
 ];
 
-/// Lines of `url` behind its path.
+/// Lines of a `url` block, after its `path`.
 #[rustfmt::skip]
 pub(crate) const URL: &[&str] = &[
     "path /b",
@@ -359,7 +359,7 @@ pub(crate) const MISC_CHECK: &[&str] = &[
     "user nobodyhere",
 ];
 
-/// Lines of `FILE_CHECK` behind a `track_file f`.
+/// Lines of `FILE_CHECK`, in a file that defines `track_file f`.
 #[rustfmt::skip]
 pub(crate) const FILE_CHECK: &[&str] = &[
     "track_file f",
@@ -388,7 +388,7 @@ pub(crate) const FILE_CHECK: &[&str] = &[
     "weight 1\ntrack_file f",
 ];
 
-/// Lines of `BFD_CHECK` behind a `bfd_instance b`.
+/// Lines of `BFD_CHECK`, in a file that defines `bfd_instance b`.
 #[rustfmt::skip]
 pub(crate) const BFD_CHECK: &[&str] = &[
     "name b",

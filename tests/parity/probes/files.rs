@@ -1,10 +1,10 @@
-//! Whole files: includes, lines, braces, scripts, conflicts, and what differs on purpose.
+//! Whole files: includes, line syntax, braces, scripts, conflicts and intended differences.
 
 use super::{Probe, file};
 
 const AFTER_2_4_3: &str = "keepalived sets supplementary groups only after 2.4.3";
 
-/// Every probe that needs more than one line in a valid file; `@V@` stands for a valid instance.
+/// Returns the probes that need more than one extra line in a valid file. `@V@` stands for a valid instance.
 #[rustfmt::skip]
 pub(crate) fn probes() -> Vec<Probe> {
     vec![
@@ -77,7 +77,7 @@ pub(crate) fn probes() -> Vec<Probe> {
         file("CR LF", "vrrp_instance V {\r\n  interface eth0\r\n  virtual_router_id 51\r\n  priority 100\r\n  virtual_ipaddress {\r\n    192.0.2.10\r\n  }\r\n}\r\n"),
         file("no final newline", "@V@"),
         file("UTF-8 in names", "vrrp_instance Gr\u{fc}\u{df}e {\n  interface eth0\n  virtual_router_id 51\n  \n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
-        file("BOM", "\u{feff}@V@").differs("editors of Windows write this mark, and nobody sees it"),
+        file("BOM", "\u{feff}@V@").differs("Windows editors write this invisible mark"),
         file("a hash in quotes", "global_defs {\n  router_id \"a#b\"\n}\n@V@"),
         file("an escaped hash in global_defs", "global_defs {\n  router_id a\\#b\n}\n@V@"),
         file("an escaped hash in a block name", "vrrp_instance V\\#1 {\n  interface eth0\n  virtual_router_id 51\n  \n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
@@ -127,10 +127,10 @@ pub(crate) fn probes() -> Vec<Probe> {
         file("a missing script", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_script s {\nscript /nowhere/at/all\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
         file("a script that is not executable, without security", "vrrp_script s {\nscript /etc/passwd\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
         file("a hook that is not executable, without security", "vrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  notify /etc/passwd\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
-        file("a script that is a folder, without security", "vrrp_script s {\nscript /etc\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
-        file("a hook that is a folder, without security", "vrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  notify /etc\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
+        file("a script that is a directory, without security", "vrrp_script s {\nscript /etc\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
+        file("a hook that is a directory, without security", "vrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  notify /etc\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
         file("a script that is not executable", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_script s {\nscript /etc/passwd\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
-        file("a script through a symlinked folder", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_script s {\nscript /bin/true\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n").differs("a root-owned symlink such as /bin is no danger"),
+        file("a script through a symlinked directory", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_script s {\nscript /bin/true\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  track_script {\ns\n}\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n").differs("a root-owned symlink such as /bin is no danger"),
         file("a missing hook", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  notify /nowhere/at/all\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
         file("a hook with security", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  notify /usr/bin/true\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),
         file("a hook with an unknown user", "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_instance V {\n  interface eth0\n  virtual_router_id 51\n  notify /usr/bin/true nobody_at_all\n  virtual_ipaddress {\n    192.0.2.10\n  }\n}\n"),

@@ -1,4 +1,4 @@
-//! What is put before an otherwise valid instance.
+//! Global settings, placed before a valid instance.
 
 /// Lines of `global_defs`.
 #[rustfmt::skip]

@@ -1,4 +1,4 @@
-//! Sync groups, and the groups that static entries follow.
+//! Sync groups, and the track groups of static addresses, routes and rules.
 
 use super::{Probe, file, valid};
 

@@ -1,8 +1,9 @@
-//! What a file names on the host: accounts, programs, hosts, lists of iproute2, kinds of interfaces, namespaces.
+//! References to the host: accounts, programs, host names, iproute2's name tables, interface types and
+//! namespaces.
 
 use super::{Probe, file, valid};
 
-/// Lines of `global_defs`; `@S@` stands for security with a user.
+/// Lines of `global_defs`. `@S@` stands for `enable_script_security` with a `script_user`.
 #[rustfmt::skip]
 const GLOBAL: &[&str] = &[
     "smtp_server 192.0.2.1",
@@ -64,7 +65,7 @@ const GLOBAL: &[&str] = &[
     "notify_fifo @D@/f\nvrrp_notify_fifo @D@/f",
 ];
 
-/// Files without an instance, with one that has no interface, or with a virtual server.
+/// Files with scripts and no instance, an instance on a missing interface, or a virtual server.
 #[rustfmt::skip]
 const SCRIPTS: &[&str] = &[
     "global_defs {\nstartup_script /usr/bin/true\n}",
@@ -75,7 +76,7 @@ const SCRIPTS: &[&str] = &[
     "global_defs {\nlvs_notify_fifo_script /usr/bin/true\n}\n@LVS@",
     "global_defs {\nstartup_script /usr/bin/true\n}\nvrrp_instance V {\ninterface nope\nvirtual_router_id 1\nvirtual_ipaddress {\n192.0.2.1\n}\n}",
     "global_defs {\nvrrp_notify_fifo_script /usr/bin/true\n}\nvrrp_instance V {\ninterface nope\nvirtual_router_id 1\nvirtual_ipaddress {\n192.0.2.1\n}\n}",
-    // Their user cannot search the folder.
+    // The script's user has no search permission on its directory.
     "vrrp_script s {\nscript @D@/own.sh\nuser daemon\n}\nvrrp_instance V {\ninterface eth0\nvirtual_router_id 1\ntrack_script {\ns\n}\nvirtual_ipaddress {\n192.0.2.1\n}\n}",
     "vrrp_instance V {\ninterface eth0\nvirtual_router_id 1\nnotify @D@/own.sh daemon\nvirtual_ipaddress {\n192.0.2.1\n}\n}",
     "global_defs {\nstartup_script @D@/own.sh daemon\n}\n@V@",
@@ -84,7 +85,7 @@ const SCRIPTS: &[&str] = &[
 
 const LVS: &str = "virtual_server 192.0.2.100 80 {\nprotocol TCP\nlb_algo rr\nlb_kind NAT\nreal_server 192.0.2.200 80 {\n}\n}";
 
-/// What stands in `global_defs`, and a list of iproute2 with its text.
+/// Lines of `global_defs`, each with the path and content of an iproute2 name table.
 #[rustfmt::skip]
 const LISTS: &[(&str, &str, &str)] = &[
     ("", "e/rt_tables", "77 blue"),
@@ -99,7 +100,7 @@ const LISTS: &[(&str, &str, &str)] = &[
     ("iproute_etc_dir /nowhere\niproute_etc_dir @D@/e", "e/rt_tables", "77 blue"),
 ];
 
-/// Lines of an instance, beside `mv0`, a private macvlan on `eth0`, and `mvb0`, one of mode bridge.
+/// Lines of an instance. `mv0` and `mvb0` are macvlans on `eth0`, in private and bridge mode.
 #[rustfmt::skip]
 const KINDS: &[&str] = &[
     "use_vmac eth1",
@@ -149,13 +150,12 @@ const WHOLE: &[&str] = &[
     "global_defs {\nenable_script_security\nscript_user root\n}\nvrrp_instance V {\ninterface eth0\nvirtual_router_id 51\nnotify \"/usr/bin/true \\\"x\"\nvirtual_ipaddress {\n192.0.2.10\n}\n}",
 ];
 
-/// Faults behind a namespace that cannot be entered.
+/// Errors that follow a `net_namespace` that cannot be entered.
 const HIDDEN: &[&str] =
     &["bogus 1\n@V@", "net_namespace other\n@V@", "vrrp_instance V {\npriority\n}", "vrrp_instance V {\n}"];
 
 const OWN: &str = "#!/bin/sh\n";
 
-/// Everything that concerns the host.
 pub(super) fn probes() -> Vec<Probe> {
     let global = GLOBAL.iter().map(|line| {
         let text = line.replace("@S@", "enable_script_security\nscript_user root");

@@ -1,4 +1,4 @@
-//! What is put inside an otherwise valid instance, its address block, or its script.
+//! Lines for an otherwise valid instance, its `virtual_ipaddress` block and its script.
 
 /// Lines of `vrrp_instance`.
 #[rustfmt::skip]

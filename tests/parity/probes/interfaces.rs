@@ -1,8 +1,8 @@
-//! Interfaces of our own, static addresses, and what concerns all instances of an interface.
+//! VMAC and ipvlan interfaces, HMAC authentication, static addresses and per-interface settings.
 
 use super::{Probe, file, valid};
 
-/// Lines of an instance.
+/// Lines of an instance that create an interface.
 #[rustfmt::skip]
 const INNER: &[&str] = &[
     "use_vmac",
@@ -59,7 +59,7 @@ const INNER: &[&str] = &[
     "use_vmac\ntrack_interface {\neth1\n}",
 ];
 
-/// Lines of an instance.
+/// `auth_hmac` blocks of an instance.
 #[rustfmt::skip]
 const HMAC: &[&str] = &[
     "auth_hmac {\nkey 1 0123456789012345678901234567890123456789\nactive_key 1\n}",
@@ -243,7 +243,7 @@ const WHOLE: &[&str] = &[
 pub(crate) fn probes() -> impl Iterator<Item = Probe> {
     let own = |line: &&str| file(line, &valid(line, "192.0.2.10"));
     let inner = INNER.iter().chain(HMAC).map(own);
-    let long = own(&"use_vmac 02:00:00:00:00:01:02").differs("a seventh byte is a slip");
+    let long = own(&"use_vmac 02:00:00:00:00:01:02").differs("a seventh byte is a mistake");
     let of_static = STATIC.iter().map(|line| {
         file(&format!("static_ipaddress: {line}"), &format!("static_ipaddress {{\n{line}\n}}\n@V@"))
     });

@@ -1,8 +1,8 @@
-//! Where keepalived 2.2.7 (Debian 12) answers otherwise than vrrpd, which is measured by 2.4.3.
+//! The probes for which keepalived 2.2.7 (Debian 12) differs from vrrpd, whose reference is 2.4.3.
 //!
-//! An entry that no longer differs, or names no probe, fails the test: it has to go.
+//! An entry that no longer differs or that names no probe fails the test and must be removed.
 
-/// A reason, and the probes or samples that differ by it with the exit status of keepalived 2.2.7.
+/// A reason, and the probes or samples that it explains, each with the exit status of keepalived 2.2.7.
 type Group = (&'static str, &'static [(&'static str, i32)]);
 
 #[rustfmt::skip]
@@ -29,7 +29,7 @@ const IN_2_2_7: &[Group] = &[
         ("notification_email_from a b", 0),
         ("umask IRWXG|IRWXO", 5),
     ]),
-    ("what is listed twice passes in silence", &[
+    ("what is listed twice is accepted silently", &[
         ("192.0.2.10; 192.0.2.10", 0),
         ("192.0.2.10; 192.0.2.10 dev eth0", 0),
         ("192.0.2.10; 192.0.2.10 dev eth1", 0),
@@ -55,7 +55,7 @@ const IN_2_2_7: &[Group] = &[
         ("unicast without interface", 5),
         ("strict_mode; unicast_peer {; 192.0.2.2; }", 0),
     ]),
-    ("links in the path of a script are no fault", &[("a script through a symlinked folder", 0)]),
+    ("links in the path of a script are accepted", &[("a script through a symlinked directory", 0)]),
     ("a tracked route without an interface is reported", &[
         ("virtual_routes: 10.0.0.0/8 via 192.0.2.1", 5),
         ("virtual_routes: blackhole 10.0.0.0/8", 5),
@@ -102,7 +102,7 @@ const IN_2_2_7: &[Group] = &[
     ("an empty group is noticed later, and only logged", &[
         ("track_group tg {; }", 0),
     ]),
-    ("the folder of a tracked file is not looked at", &[
+    ("the directory of a tracked file is not checked", &[
         ("track_file: file /nonexistent/x", 0),
         ("track_file: file \"relative/x\"", 0),
         ("track_file: file /tmp", 0),
@@ -139,7 +139,7 @@ const IN_2_2_7: &[Group] = &[
     ("the largest delay is smaller", &[
         ("garp_group: garp_interval 4294.967295", 5),
     ]),
-    ("repeated and surplus words of virtual servers and checkers pass in silence", &[
+    ("repeated and surplus words of virtual servers and checkers are accepted silently", &[
         ("virtual_server: virtualhost a; virtualhost b", 0),
         ("virtual_server: snmp_name a; snmp_name b", 0),
         ("real_server: virtualhost a; virtualhost b", 0),
@@ -182,7 +182,7 @@ const IN_2_2_7: &[Group] = &[
         ("host: bindto 2001:db8::1", 5),
         ("host: bindto 2001:db8::1; connect_ip 2001:db8::3", 5),
     ]),
-    // Of what is asked by the list of keywords, and of what a file names on the host.
+    // Probes that are generated from the keyword list, and probes of references to the host.
     ("the keyword came later: 2.2.8 to 2.4.0", &[
         ("77 blue in e/rt_tables: iproute_etc_dir @D@/e", 5),
         ("77 blue in e/rt_tables.d/a.conf: iproute_etc_dir @D@/e", 5),
@@ -211,7 +211,7 @@ const IN_2_2_7: &[Group] = &[
         ("by the list, global_defs: vrrp_skip_check_adv_addr maybe", 0),
         ("by the list, global_defs: vrrp_strict maybe", 0),
     ]),
-    ("a pattern without words, and an empty name, pass in silence", &[
+    ("a pattern without words, and an empty name, are accepted silently", &[
         ("by the list, virtual_server/real_server/HTTP_GET/url: regex", 0),
         ("by the list, virtual_server/real_server/SSL_GET/url: regex", 0),
         (r#"one use, global_defs: nftables_ipvs """#, 0),
@@ -226,12 +226,12 @@ const IN_2_2_7: &[Group] = &[
     ]),
 ];
 
-/// What keepalived 2.2.7 answers to the probe or sample of this name, if it differs.
+/// Returns the exit status of keepalived 2.2.7 for the probe or sample `name`, if it is a known difference.
 pub(crate) fn in_2_2_7(name: &str) -> Option<i32> {
     listed().find(|(known, _)| *known == name).map(|(_, status)| status)
 }
 
-/// Every entry.
+/// Returns the name and exit status of every known difference.
 pub(crate) fn listed() -> impl Iterator<Item = (&'static str, i32)> {
     IN_2_2_7.iter().flat_map(|(_, entries)| entries.iter().copied())
 }

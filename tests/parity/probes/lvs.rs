@@ -1,6 +1,6 @@
-//! What is put inside otherwise valid virtual servers, or stands as a whole file.
+//! Lines for otherwise valid virtual servers, and whole files with virtual servers.
 
-/// What follows `virtual_server`.
+/// Arguments of `virtual_server`.
 #[rustfmt::skip]
 pub(crate) const HEADS: &[&str] = &[
     "192.0.2.100 80",
@@ -42,7 +42,7 @@ pub(crate) const HEADS: &[&str] = &[
     "fe80::1%eth0 80",
 ];
 
-/// Lines of a group that a server uses.
+/// Lines of a `virtual_server_group` that a virtual server uses.
 #[rustfmt::skip]
 pub(crate) const GROUP: &[&str] = &[
     "192.0.2.100 80",

@@ -1,4 +1,4 @@
-//! What is asked of both.
+//! The small configurations (probes) that both programs test.
 
 mod accepted;
 mod bfd;
@@ -19,20 +19,22 @@ mod tracking;
 
 use std::fmt::Write;
 
-/// One question.
+/// A configuration to test with both programs.
 pub(crate) struct Probe {
     pub(crate) name: String,
-    /// Paths below a fresh folder, which `@D@` stands for, with their text; a name that ends in `/` is a folder, in `.sh` a program.
+    /// Path and content of each file, relative to a temporary directory for which `@D@` stands.
+    ///
+    /// A path that ends in `/` is a directory, and one that ends in `.sh` is executable.
     pub(crate) files: Vec<(&'static str, String)>,
-    /// `-e`.
+    /// Whether to pass `-e`, which makes missing include files an error.
     pub(crate) strict: bool,
-    /// The main file.
+    /// Path of the main configuration file.
     pub(crate) main: &'static str,
-    /// Why the answers differ on purpose; empty when they must not.
+    /// The reason for an intended difference; empty if both must agree.
     pub(crate) differs: &'static str,
 }
 
-/// Every question.
+/// Returns all probes.
 pub(crate) fn all() -> Vec<Probe> {
     let inner = instance::INNER.iter().map(|line| file(line, &valid(line, "192.0.2.10")));
     let addresses = instance::ADDRESSES.iter().map(|line| file(line, &valid("", line)));
@@ -54,7 +56,7 @@ pub(crate) fn all() -> Vec<Probe> {
         .into_iter()
         .map(|(start, count)| file(&format!("{count} of {start}"), &valid("", &list(start, count))));
     let empty = file("an address with an empty prefix length", &valid("", "192.0.2.10/"))
-        .differs("an empty prefix length is a slip, which keepalived passes over");
+        .differs("an empty prefix length is a mistake, which keepalived ignores");
     let condition = "$C=@other\n$C priority 100";
     let condition = file(condition, &valid(condition, "192.0.2.10"))
         .differs("keepalived.conf(5) describes conditions in definitions, and 2.2.7 has them");
@@ -69,20 +71,20 @@ pub(crate) fn all() -> Vec<Probe> {
     lines.chain([empty, condition]).chain(files::probes()).chain(blocks).chain(servers::probes()).collect()
 }
 
-/// A file of one name; `@V@` in it stands for a valid instance.
+/// Creates a probe with a single file. `@V@` in `text` stands for a valid instance.
 pub(crate) fn file(name: &str, text: &str) -> Probe {
     let files = vec![("k.conf", text.replace("@V@", &valid("", "192.0.2.10")))];
     Probe { name: name.replace('\n', "; "), files, strict: false, main: "k.conf", differs: "" }
 }
 
 impl Probe {
-    /// A further file.
+    /// Adds another file.
     pub(crate) fn with(mut self, name: &'static str, text: &str) -> Self {
         self.files.push((name, text.replace("@V@", &valid("", "192.0.2.10"))));
         self
     }
 
-    /// Another main file in place of the first one.
+    /// Removes the first file and uses `main` as the main configuration file.
     pub(crate) fn main(mut self, main: &'static str) -> Self {
         self.files.remove(0);
         self.main = main;
@@ -100,14 +102,14 @@ impl Probe {
     }
 }
 
-/// An instance that nothing is wrong with, but for what is put into it.
+/// Returns an otherwise valid instance with the lines `inner` and the VIPs `addresses`.
 fn valid(inner: &str, addresses: &str) -> String {
     format!(
         "vrrp_instance V {{\n  interface eth0\n  virtual_router_id 51\n  {inner}\n  virtual_ipaddress {{\n    {addresses}\n  }}\n}}\n"
     )
 }
 
-/// `count` addresses.
+/// Returns `count` lines with consecutive addresses that begin with `start`.
 fn list(start: &str, count: u32) -> String {
     let mut text = String::new();
     for number in 1..=count {

@@ -1,10 +1,10 @@
-//! keepalived's list of keywords, and what can be asked of each without knowing what it means.
+//! Probes that are generated from `keywords.tsv`, the list of keepalived's keywords.
 
 use super::{Probe, file, valid};
 
 const KEYWORDS: &str = include_str!("../../keywords/keywords.tsv");
 
-/// A row of the list.
+/// A row of `keywords.tsv`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Row {
     /// Path of the block, `/` for the root level.
@@ -12,12 +12,12 @@ pub(crate) struct Row {
     pub(crate) keyword: &'static str,
     kind: &'static str,
     range: &'static str,
-    /// What becomes of the keyword alone on its line.
+    /// What keepalived does when the keyword has no argument.
     bare: &'static str,
 }
 
 impl Row {
-    /// Whether some use of the keyword is wrong by the list.
+    /// Returns whether the list implies that some use of the keyword is invalid.
     pub(crate) fn can_be_wrong(self) -> bool {
         self.bare_is_wrong()
             || self.kind == "bool"
@@ -29,7 +29,7 @@ impl Row {
     }
 }
 
-/// The keywords of all blocks, without the words of lines inside of them.
+/// Returns the keywords of all blocks, without the tokens of line grammars such as routes.
 pub(crate) fn rows() -> impl Iterator<Item = Row> {
     let lines = KEYWORDS.lines().filter(|line| !line.starts_with(['#', '@'])).skip(1);
     lines.map(|line| {
@@ -38,7 +38,7 @@ pub(crate) fn rows() -> impl Iterator<Item = Row> {
     })
 }
 
-/// Each keyword that needs a word, without it; each boolean with a word that is none.
+/// Omits each required argument, and gives each boolean an invalid value.
 pub(super) fn probes() -> impl Iterator<Item = Probe> {
     rows().flat_map(|row| {
         let bare = row.bare_is_wrong().then(|| row.keyword.to_owned());
@@ -49,7 +49,7 @@ pub(super) fn probes() -> impl Iterator<Item = Probe> {
     })
 }
 
-/// A file with the line in a block that is right but for it; `None` for blocks that take no line.
+/// Returns a file with `line` in an otherwise valid `block`, or `None` if the block takes no lines.
 pub(crate) fn inside(block: &str, line: &str) -> Option<String> {
     let server = |inner: &str, real: &str| {
         format!(

@@ -1,4 +1,4 @@
-//! Files, processes and sessions that instances track.
+//! Tracked files, processes and BFD sessions.
 
 use super::{Probe, file, valid};
 
@@ -16,7 +16,7 @@ const FILE: &[&str] = &[
     "file /tmp/x\nfile /tmp/y",
 ];
 
-/// Lines of a `track_file` that has its file.
+/// Lines of a `track_file` that already has a `file` line.
 #[rustfmt::skip]
 const MORE: &[&str] = &[
     "weight 5",
@@ -178,7 +178,7 @@ const INNER: &[&str] = &[
     "priority 255\nstate MASTER\ntrack_interface {\neth1 weight 5\n}",
 ];
 
-/// What an instance may track.
+/// Defines one tracked object of each kind.
 pub(crate) const DEFINED: &str = "vrrp_script s {\nscript \"</etc/passwd\"\n}\ntrack_file f {\nfile /tmp/x\n}\nvrrp_track_process p {\nprocess sleep\n}\nbfd_instance b {\nneighbor_ip 192.0.2.9\n}\n";
 
 pub(crate) fn probes() -> impl Iterator<Item = Probe> {

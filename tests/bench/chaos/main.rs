@@ -1,0 +1,184 @@
+//! Injects faults into a vrrpd whose peer is keepalived, and tracks which node holds each virtual IP (VIP).
+//!
+//! `KEEPALIVED=PATH cargo bench --bench chaos -- [SECONDS
+//! [SEED]]`. Needs root or unprivileged user namespaces. `SUBJECT=keepalived` injects the faults into
+//! keepalived instead.
+//!
+//! Two hosts on a switch share three VIPs. The faults occur one at a time, in random order and with random
+//! timing. `faults.rs` defines how long each may leave a VIP on both hosts or on neither. A violation of
+//! these limits, an orphaned process, a leftover VIP or a descriptor leak is printed with its history, and
+//! the exit status is 1.
+
+mod faults;
+mod instance;
+mod node;
+mod ownership;
+
+use std::io;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use vrrpd_test_support::command::{bench_main, say};
+use vrrpd_test_support::keepalived;
+use vrrpd_test_support::lan::now;
+use vrrpd_test_support::lan::switch::hosts_on_a_switch;
+
+use faults::{FAULTS, Fault, Scene};
+use node::Node;
+use ownership::{Episode, Tenancy, Times};
+
+const SECONDS: u64 = 600;
+/// Maximum duration of a fault.
+const MAX_FAULT_DURATION: Duration = Duration::from_millis(7_500);
+/// Timeout for the VIPs to return to their preferred hosts after a fault: startup, master-down interval and
+/// slack.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Longer than every advert interval, so that the effects of a fault have ended.
+const STABLE_TIME: Duration = Duration::from_millis(1_250);
+/// Allowance for the descriptors of a health check that is running.
+const SPARE_DESCRIPTORS: usize = 4;
+
+fn main() -> ExitCode {
+    bench_main("chaos", |arguments| {
+        let number = |index: usize| arguments.get(index).and_then(|argument| argument.parse().ok());
+        let seed = number(1).unwrap_or_else(|| u64::from(now().subsec_nanos()));
+        run(Duration::from_secs(number(0).unwrap_or(SECONDS)), seed)
+    })
+}
+
+fn run(time: Duration, seed: u64) -> io::Result<()> {
+    let (hosts, switch) = hosts_on_a_switch()?;
+    let directory = tempfile::tempdir()?;
+    let peer = keepalived::path()?;
+    let subject = match std::env::var_os("SUBJECT") {
+        Some(name) if name == "keepalived" => &peer,
+        _ => Path::new(env!("CARGO_BIN_EXE_vrrpd")),
+    };
+    say(&format!("{} s with seed {seed}; the peer is {}", time.as_secs(), peer.display()))?;
+    let mut cluster = Scene {
+        tenancy: Tenancy::new(&hosts)?,
+        nodes: [
+            Node::start(0, &hosts[0], subject, directory.path())?,
+            Node::start(1, &hosts[1], &peer, directory.path())?,
+        ],
+        hosts: &hosts,
+        switch: &switch,
+    };
+    if !cluster.tenancy.settles(SETTLE_TIMEOUT, STABLE_TIME) {
+        return Err(io::Error::other(format!(
+            "the VIPs did not reach their preferred hosts after startup:\n{}",
+            cluster.logs()
+        )));
+    }
+    cluster.tenancy.judge();
+    let descriptors = cluster.nodes[0].descriptors()?;
+
+    let (end, mut random, mut order) = (Instant::now() + time, Dice(seed), Vec::new());
+    let mut records = FAULTS.map(|_| Record::default());
+    while Instant::now() < end {
+        if order.is_empty() {
+            order = (0..FAULTS.len()).collect();
+        }
+        let nth = order.swap_remove(random.below(order.len()));
+        cluster.tenancy.follow(random.up_to(STABLE_TIME));
+        suffer(&mut cluster, &FAULTS[nth], random.up_to(MAX_FAULT_DURATION), descriptors, &mut records[nth])?;
+    }
+    report(&records)?;
+    let mut beyond: usize = records.iter().map(|record| record.beyond).sum();
+    for (number, host) in hosts.iter().enumerate() {
+        cluster.nodes[number].stop()?;
+        let left = host.processes().len() + cluster.tenancy.left_on(number);
+        say(&format!("host {}: {left} processes and addresses are left after the stop", number + 1))?;
+        beyond += left;
+    }
+    match beyond {
+        0 => say("nothing beyond what the protocol allows"),
+        _ => Err(io::Error::other(format!("{beyond} times beyond what the protocol allows (seed {seed})"))),
+    }
+}
+
+/// Injects a fault, waits for recovery and checks the outcome against the fault's limits.
+//=> run_fault
+fn suffer(
+    cluster: &mut Scene<'_>,
+    fault: &Fault,
+    duration: Duration,
+    descriptors: usize,
+    record: &mut Record,
+) -> io::Result<()> {
+    let (mut beyond, began) = (Vec::new(), Instant::now());
+    drop(cluster.logs());
+    if let Err(error) = (fault.strike)(cluster, duration) {
+        beyond.push(format!("cannot inject the fault: {error}"));
+    }
+    let lasted = began.elapsed();
+    if !cluster.tenancy.settles(SETTLE_TIMEOUT, STABLE_TIME) {
+        beyond.push(format!("the VIPs are not on their preferred hosts after {SETTLE_TIMEOUT:?}"));
+    }
+    let episode = cluster.tenancy.judge();
+    beyond.extend(episode.beyond(|instance| (fault.allows)(instance, lasted)));
+    match (cluster.nodes[0].orphans(), cluster.nodes[0].descriptors()) {
+        (0, Ok(now)) if now <= descriptors + SPARE_DESCRIPTORS => (),
+        (orphans, now) => {
+            beyond.push(format!("{orphans} orphans, descriptors: {now:?}, {descriptors} at the start"));
+        }
+    }
+    record.add(&episode, beyond.len());
+    if !beyond.is_empty() {
+        say(&format!("BEYOND: {}, which lasted {lasted:.1?}: {}", fault.name, beyond.join("; ")))?;
+        say(&format!("{}{}", episode.tell(), cluster.logs()))?;
+    }
+    Ok(())
+}
+
+/// Accumulated results for one kind of fault.
+#[derive(Default)]
+struct Record {
+    //=> injections
+    strikes: usize,
+    longest: Times,
+    //=> violations
+    beyond: usize,
+}
+
+impl Record {
+    fn add(&mut self, episode: &Episode, beyond: usize) {
+        self.strikes += 1;
+        self.longest = episode.times.into_iter().fold(self.longest, Times::max);
+        self.beyond += beyond;
+    }
+}
+
+fn report(records: &[Record]) -> io::Result<()> {
+    say(&format!(
+        "{:<32}{:>8}{:>16}{:>16}{:>8}",
+        "ms, at most", "strikes", "on two hosts", "on none", "beyond"
+    ))?;
+    for (fault, Record { strikes, longest, beyond }) in FAULTS.iter().zip(records) {
+        let [two, none] = [longest.two, longest.none].map(|time| time.as_secs_f64() * 1000.0);
+        say(&format!("{:<32}{strikes:>8}{two:>16.1}{none:>16.1}{beyond:>8}", fault.name))?;
+    }
+    Ok(())
+}
+
+/// A seeded random number generator (SplitMix64).
+//=> Random
+struct Dice(u64);
+
+impl Dice {
+    fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    fn below(&mut self, limit: usize) -> usize {
+        (self.next() % limit as u64) as usize
+    }
+
+    fn up_to(&mut self, longest: Duration) -> Duration {
+        longest.mul_f64(self.below(1000) as f64 / 1000.0)
+    }
+}

@@ -1,0 +1,98 @@
+//! The benchmarks that compare vrrpd with keepalived in `docs/performance.md`.
+//!
+//! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
+//! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits the
+//! largest configurations, load balancing and BFD.
+//!
+//! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
+//! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
+
+mod balancing;
+mod check_speed;
+mod contestant;
+mod footprint;
+mod guest;
+mod latency;
+mod reaction;
+mod sessions;
+mod steady;
+mod table;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+use std::str::FromStr;
+use std::time::Duration;
+
+use vrrpd_test_support::command::{bench_main, say};
+use vrrpd_test_support::keepalived;
+
+const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] | latency [RUNS] | \
+    reaction [RUNS] | footprint [quick] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS]]";
+
+/// The command lines of a full run.
+const ALL: &[&str] =
+    &["steady", "steady here", "latency", "reaction", "footprint", "check_speed", "balancing", "sessions 10"];
+/// The command lines of a `quick` run.
+const QUICK: &[&str] = &["steady quick", "latency 5", "reaction 5", "footprint quick", "check_speed"];
+
+fn main() -> ExitCode {
+    bench_main("performance", |arguments| match arguments {
+        [] => run_all(ALL),
+        ["quick"] => run_all(QUICK),
+        ["steady", options @ ..] if options.iter().all(|option| ["quick", "here"].contains(option)) => {
+            steady::run(options.contains(&"quick"), options.contains(&"here"))
+        }
+        ["latency", runs @ ..] => latency::run(number_or(runs, 20)?),
+        ["reaction", runs @ ..] => reaction::run(number_or(runs, 20)?),
+        ["footprint"] => footprint::run(false),
+        ["footprint", "quick"] => footprint::run(true),
+        ["check_speed"] => check_speed::run(false),
+        ["check_speed", check_speed::ALL] => check_speed::run(true),
+        [check_speed::MEASURE, command @ ..] => check_speed::measure(command),
+        ["balancing", rounds @ ..] => balancing::run(number_or(rounds, 1)?),
+        ["sessions", seconds @ ..] => sessions::run(Duration::from_secs(number_or(seconds, 20)?)),
+        _ => Err(io::Error::other(USAGE)),
+    })
+}
+
+/// Parses an optional numeric argument.
+fn number_or<T: FromStr>(arguments: &[&str], default: T) -> io::Result<T> {
+    match arguments {
+        [] => Ok(default),
+        [number] => number.parse().map_err(|_| io::Error::other(USAGE)),
+        _ => Err(io::Error::other(USAGE)),
+    }
+}
+
+/// Runs each benchmark in a process of its own, so that none inherits threads or namespaces from another.
+fn run_all(benchmarks: &[&str]) -> io::Result<()> {
+    // Check the prerequisites before the build, which takes minutes.
+    if !nix::unistd::geteuid().is_root() {
+        return Err(io::Error::other("creating network namespaces needs root"));
+    }
+    keepalived::path()?;
+    let vrrpd = std::env::var_os("VRRPD").map_or_else(build_dist, |path| Ok(path.into()))?;
+    for benchmark in benchmarks {
+        say(&format!("\n== {benchmark}"))?;
+        let mut command = Command::new(std::env::current_exe()?);
+        run(command.arg("--bench").args(benchmark.split(' ')).env("VRRPD", &vrrpd))?;
+    }
+    Ok(())
+}
+
+/// Builds vrrpd with the profile that the packages use, and returns its path.
+fn build_dist() -> io::Result<PathBuf> {
+    run(Command::new(env!("CARGO")).current_dir(env!("CARGO_MANIFEST_DIR")).args([
+        "build",
+        "--profile",
+        "dist",
+    ]))?;
+    Ok(Path::new(env!("CARGO_BIN_EXE_vrrpd")).with_file_name("../dist/vrrpd"))
+}
+
+fn run(command: &mut Command) -> io::Result<()> {
+    let status = command.status()?;
+    let failed = || io::Error::other(format!("{}: {status}", command.get_program().display()));
+    status.success().then_some(()).ok_or_else(failed)
+}

@@ -1,0 +1,145 @@
+//! `reaction [RUNS]`: how quickly a MASTER sends the advert that an event triggers.
+//!
+//! The daemon is MASTER on two interfaces in one sync group, and its advert on the first is timed. A received
+//! advert counts from its kernel timestamp; other events count from just before they are triggered.
+
+use std::fs;
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use vrrpd_test_support::command::say;
+use vrrpd_test_support::lan::observer::{Observer, What};
+use vrrpd_test_support::lan::{Daemon, now};
+
+use crate::contestant::{Contestant, advert_frame, contestants, median};
+
+const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
+const VRID: u8 = 51;
+const PRIORITY: u8 = 150;
+const CENTISECONDS: u16 = 10;
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// An event that makes a MASTER send an advert immediately.
+#[derive(Clone, Copy)]
+//=> Trigger
+enum Happening {
+    /// An advert with this priority arrives, and the MASTER replies.
+    //=> Advert
+    Heard(u8),
+    /// The second interface goes down, and the group sends priority 0.
+    LinkDown,
+    /// A file tracked by the second instance reports a failure, and the group sends priority 0.
+    File,
+}
+
+const TRIGGERS: [(&str, Happening); 4] = [
+    ("a losing advert", Happening::Heard(PRIORITY - 1)),
+    ("a release", Happening::Heard(0)),
+    ("a sibling's link is down", Happening::LinkDown),
+    ("a sibling's file", Happening::File),
+];
+
+pub(crate) fn run(runs: usize) -> io::Result<()> {
+    let contestants = contestants()?;
+    let mut masters = Vec::new();
+    for contestant in &contestants {
+        contestant.hosts[1].add_empty_link(1)?;
+        masters.push(Master::start(contestant)?);
+    }
+    say(&format!("ms from the event to the advert, {runs} events each: median / max"))?;
+    say(&format!("{:<28}{:>20}{:>20}{:>8}", "event", contestants[0].name, contestants[1].name, "ratio"))?;
+    for (name, trigger) in TRIGGERS {
+        let mut took = [Vec::new(), Vec::new()];
+        for _ in 0..runs {
+            for (master, took) in masters.iter().zip(&mut took) {
+                took.push(master.react(trigger).map_err(|error| master.daemon.with_log(&error))?);
+            }
+        }
+        let [ours, theirs] = took.map(|took: Vec<f64>| {
+            (median(took.iter().copied()), took.iter().copied().fold(f64::MIN, f64::max))
+        });
+        let cell = |(median, largest): (f64, f64)| format!("{median:.3} / {largest:.3}");
+        say(&format!("{name:<28}{:>20}{:>20}{:>8.2}", cell(ours), cell(theirs), ours.0 / theirs.0))?;
+    }
+    masters.iter_mut().try_for_each(|master| master.daemon.stop())
+}
+
+struct Master<'a> {
+    contestant: &'a Contestant,
+    file: PathBuf,
+    sender: Observer,
+    observer: Observer,
+    daemon: Daemon<'a>,
+}
+
+impl<'a> Master<'a> {
+    fn start(contestant: &'a Contestant) -> io::Result<Self> {
+        let [peer, host] = &contestant.hosts;
+        let (sender, observer) = (Observer::new(peer)?, Observer::new(host)?);
+        let file = contestant.directory.path().join("number");
+        fs::write(&file, "0")?;
+        let daemon = contestant.start(&configuration(&file.display().to_string()))?;
+        let master = Self { contestant, file, sender, observer, daemon };
+        master.serves().map_err(|error| master.daemon.with_log(&error))?;
+        Ok(master)
+    }
+
+    /// Waits for the next advert with the configured priority.
+    //=> wait_for_advert
+    fn serves(&self) -> io::Result<()> {
+        self.observer.wait(TIMEOUT, |what| self.says(what, PRIORITY)).map(|_| ())
+    }
+
+    //=> is_own_advert
+    fn says(&self, what: &What, wanted: u8) -> bool {
+        what.is_advert_of(&self.contestant.hosts[1])
+            && matches!(what, What::Advert { priority, .. } if *priority == wanted)
+    }
+
+    /// Returns the milliseconds from the event to the advert, after restoring the MASTER state.
+    fn react(&self, trigger: Happening) -> io::Result<f64> {
+        let [peer, host] = &self.contestant.hosts;
+        // Start right after a periodic advert, so that the next one cannot be mistaken for the reaction.
+        self.observer.collect(Duration::ZERO, |_| false).err();
+        self.serves()?;
+        let (began, answer) = match trigger {
+            Happening::Heard(priority) => {
+                self.sender.send(&advert_frame(peer, VRID, priority, CENTISECONDS, VIP))?;
+                (self.observer.wait(TIMEOUT, |what| what.is_advert_of(peer))?.at, PRIORITY)
+            }
+            Happening::LinkDown => (host.set_link("eth1", false)?, 0),
+            Happening::File => {
+                let began = now();
+                fs::write(&self.file, "1")?;
+                (began, 0)
+            }
+        };
+        let answered = self.observer.wait(TIMEOUT, |what| self.says(what, answer))?.at;
+        match trigger {
+            Happening::Heard(_) => {}
+            Happening::LinkDown => drop(host.set_link("eth1", true)?),
+            Happening::File => fs::write(&self.file, "0")?,
+        }
+        self.serves()?;
+        Ok((answered.as_secs_f64() - began.as_secs_f64()) * 1000.0)
+    }
+}
+
+fn configuration(file: &str) -> String {
+    let instance = |name: &str, link: u8, more: &str| {
+        format!(
+            "vrrp_instance {name} {{\n interface eth{link}\n version 3\n virtual_router_id {}\n priority {PRIORITY}\n \
+             advert_int 0.1\n virtual_ipaddress {{\n 10.{link}.0.100/24\n }}\n {more}\n}}\n",
+            VRID + link
+        )
+    };
+    [
+        format!("track_file number {{\n file {file}\n weight 0\n}}\n"),
+        "vrrp_sync_group both {\n group {\n first\n second\n }\n}\n".to_owned(),
+        instance("first", 0, ""),
+        instance("second", 1, "track_file {\n number\n }"),
+    ]
+    .concat()
+}

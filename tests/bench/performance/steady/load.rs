@@ -1,0 +1,113 @@
+//! The workloads of the benchmark, and helpers for timing them.
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use vrrpd_test_support::lan::Host;
+
+use crate::contestant::advert_frame;
+
+/// Timeout for a single step.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+/// Duration of a steady-state measurement.
+pub(crate) const WINDOW: Duration = Duration::from_secs(10);
+/// An interface has at most 255 VRIDs per address family.
+pub(crate) const VRIDS_PER_LINK: u32 = 255;
+pub(crate) const GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
+/// Address of vrrpd's metrics endpoint inside its namespace.
+pub(crate) const METRICS: &str = "127.0.0.1:9165";
+
+/// A number of virtual routers and their advert interval in centiseconds.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    pub(crate) routers: u32,
+    pub(crate) interval: u16,
+}
+
+impl Load {
+    pub(crate) fn interval(self) -> Duration {
+        Duration::from_millis(10) * self.interval.into()
+    }
+
+    pub(crate) fn links(self) -> u8 {
+        self.routers.div_ceil(VRIDS_PER_LINK) as u8
+    }
+
+    /// Returns the number of adverts that all virtual routers send in one [`WINDOW`].
+    pub(crate) fn adverts(self) -> u32 {
+        self.routers * WINDOW.div_duration_f64(self.interval()) as u32
+    }
+
+    /// Converts the CPU time of one [`WINDOW`] to microseconds per advert.
+    //=> per_advert
+    pub(crate) fn each(self, all: Duration) -> f64 {
+        micros(all) / f64::from(self.adverts())
+    }
+
+    /// Returns one advert for each virtual router, grouped by interface.
+    pub(crate) fn frames(self, from: &Host) -> Vec<Vec<Vec<u8>>> {
+        let frame = |(_, vrid, address)| advert_frame(from, vrid, 250, self.interval, address);
+        let all: Vec<_> = (0..self.routers).map(place).map(frame).collect();
+        all.chunks(VRIDS_PER_LINK as usize).map(<[_]>::to_vec).collect()
+    }
+
+    pub(crate) fn configuration(self, priority: u8) -> String {
+        let instance = |router: u32| {
+            let ((link, vrid, address), interval) = (place(router), self.interval().as_secs_f64());
+            format!(
+                "vrrp_instance VI_{router} {{\n    version 3\n    interface eth{link}\n    virtual_router_id {vrid}\n    \
+                 priority {priority}\n    advert_int {interval}\n    virtual_ipaddress {{\n        {address}/16\n    }}\n}}\n"
+            )
+        };
+        let global = format!("global_defs {{\n@vrrpd metrics {METRICS}\n}}\n");
+        [global].into_iter().chain((0..self.routers).map(instance)).collect()
+    }
+}
+
+/// Returns the interface number, VRID and VIP of a virtual router.
+fn place(router: u32) -> (u8, u8, Ipv4Addr) {
+    let [link, vrid] = [router / VRIDS_PER_LINK, router % VRIDS_PER_LINK + 1].map(|number| number as u8);
+    (link, vrid, Ipv4Addr::new(10, link, 1, vrid))
+}
+
+/// Returns `count` VIPs for a single instance.
+pub(crate) fn addresses(count: u16) -> impl Iterator<Item = Ipv4Addr> {
+    (0..count).map(u16::to_be_bytes).map(|[high, low]| Ipv4Addr::new(10, 100, high, low))
+}
+
+/// Calls `work` at the start of each `interval`, for the duration `time`.
+pub(crate) fn every(
+    interval: Duration,
+    time: Duration,
+    mut work: impl FnMut() -> io::Result<()>,
+) -> io::Result<()> {
+    let began = Instant::now();
+    for next in (1..).map(|round| interval * round).take_while(|next| *next <= time) {
+        work()?;
+        sleep(next.saturating_sub(began.elapsed()));
+    }
+    Ok(())
+}
+
+/// Returns the CPU time that the processes on `host` use while `work` runs.
+//=> cpu_time_during
+pub(crate) fn during(host: &Host, work: impl FnOnce() -> io::Result<()>) -> io::Result<Duration> {
+    let (processes, before) = (host.processes(), host.processor_time());
+    work()?;
+    let (after, left) = (host.processor_time(), host.processes());
+    if processes.is_empty() || !processes.iter().all(|process| left.contains(process)) {
+        // The CPU time of a process that exited is lost, which would make the result look too good.
+        return Err(io::Error::other("a process of the daemon ended while it was measured"));
+    }
+    Ok(after.saturating_sub(before))
+}
+
+pub(crate) fn micros(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e6
+}
+
+pub(crate) fn millis(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
+}

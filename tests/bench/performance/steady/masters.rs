@@ -1,0 +1,149 @@
+//! Measures the cost and jitter of sending adverts, and the cost of a metrics scrape.
+
+use std::collections::{HashMap, HashSet};
+use std::io::{self, Read as _, Write as _};
+use std::net::TcpStream;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+use vrrpd_test_support::lan::Daemon;
+use vrrpd_test_support::lan::observer::{Seen, Tap, What};
+
+use super::ONE;
+use super::load::{Load, METRICS, TIMEOUT, VRIDS_PER_LINK, WINDOW, addresses, during, every, micros, millis};
+use crate::contestant::Contestant;
+
+pub(crate) const PRIORITY: u8 = 200;
+/// Covers both bursts of gratuitous ARP and ends between two adverts.
+const SETTLE_TIME: Duration = Duration::from_millis(7_450);
+/// Interval at which a condition is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy)]
+pub(crate) struct Cost {
+    /// CPU microseconds per advert; NaN if too few adverts were sent.
+    pub(crate) advert: f64,
+    /// Wake-ups per second.
+    pub(crate) wake_ups: f64,
+    /// PSS in megabytes.
+    pub(crate) memory: f64,
+}
+
+/// Starts the daemon, waits until all instances have settled as MASTER, and calls `measure`.
+//=> with_masters
+pub(crate) fn serving<T>(
+    contestant: &Contestant,
+    load: Load,
+    measure: impl FnOnce(&Daemon<'_>) -> io::Result<T>,
+) -> io::Result<T> {
+    let host = &contestant.hosts[1];
+    let all = host.addresses()? + load.routers as usize;
+    let mut daemon = contestant.start(&load.configuration(PRIORITY))?;
+    until(&daemon, || Ok(host.addresses()? >= all))?;
+    sleep(SETTLE_TIME);
+    let found = measure(&daemon)?;
+    daemon.stop()?;
+    Ok(found)
+}
+
+fn until(daemon: &Daemon<'_>, mut condition: impl FnMut() -> io::Result<bool>) -> io::Result<()> {
+    let began = Instant::now();
+    while !condition()? {
+        if began.elapsed() > TIMEOUT {
+            return Err(io::Error::other(format!("not all VIPs were added\n{}", daemon.log())));
+        }
+        sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+pub(crate) fn cost(contestant: &Contestant, load: Load) -> io::Result<Cost> {
+    let host = &contestant.hosts[1];
+    let ([_, packets], sleeps) = (host.packets()?, host.sleeps());
+    let used = during(host, || every(WINDOW, WINDOW, || Ok(())))?;
+    let (packets, sleeps) = (host.packets()?[1] - packets, host.sleeps() - sleeps);
+    let enough = packets >= u64::from(load.adverts()) * 9 / 10;
+    Ok(Cost {
+        advert: if enough { load.each(used) } else { f64::NAN },
+        wake_ups: sleeps / WINDOW.as_secs_f64(),
+        memory: host.memory("Pss:"),
+    })
+}
+
+/// Returns the 99th percentile of the advert jitter in microseconds.
+///
+/// It is measured on the last full interface, whose adverts are sent after most others.
+//=> jitter
+pub(crate) fn off_time(contestant: &Contestant, load: Load) -> io::Result<f64> {
+    let tap = Tap::on(&contestant.hosts[1], &format!("eth{}", load.routers / VRIDS_PER_LINK - 1))?;
+    // The kernel enables timestamps with a delay.
+    sleep(load.interval());
+    tap.seen();
+    sleep(WINDOW);
+    let mut off: Vec<Duration> = gaps(&tap.seen()).map(|gap| gap.abs_diff(load.interval())).collect();
+    off.sort();
+    let enough = off.len() >= Load { routers: VRIDS_PER_LINK, ..load }.adverts() as usize * 8 / 10;
+    Ok(if enough { micros(off[off.len() * 99 / 100]) } else { f64::NAN })
+}
+
+/// Returns the gaps between consecutive adverts of each virtual router.
+pub(crate) fn gaps(seen: &[Seen]) -> impl Iterator<Item = Duration> {
+    let mut last = HashMap::new();
+    seen.iter().filter_map(move |seen| match seen.what {
+        What::Advert { vrid, .. } => Some(seen.at.saturating_sub(last.insert(vrid, seen.at)?)),
+        _ => None,
+    })
+}
+
+/// Returns the CPU milliseconds needed to export the states and counters of all instances.
+///
+/// vrrpd serves a Prometheus scrape. keepalived writes two dumps; the cost of an exporter that parses them is
+/// not counted.
+pub(crate) fn scrape(contestant: &Contestant, daemon: &Daemon<'_>) -> io::Result<f64> {
+    const PERIOD: Duration = Duration::from_secs(2);
+    let host = &contestant.hosts[1];
+    let request = || {
+        if contestant.name == "keepalived" {
+            return Ok([Signal::SIGUSR1, Signal::SIGUSR2]
+                .into_iter()
+                .try_for_each(|dump| kill(daemon.pid(), dump))?);
+        }
+        let (mut stream, mut answer) = (host.inside(|| TcpStream::connect(METRICS))?, String::new());
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.write_all(format!("GET /metrics HTTP/1.0\r\nHost: {METRICS}\r\n\r\n").as_bytes())?;
+        stream.read_to_string(&mut answer)?;
+        if answer.contains("VI_0") { Ok(()) } else { Err(io::Error::other(format!("no metrics: {answer}"))) }
+    };
+    every(PERIOD, PERIOD, request)?;
+    let scraping = during(host, || every(PERIOD, PERIOD, request))?;
+    let idle = during(host, || every(PERIOD, PERIOD, || Ok(())))?;
+    if contestant.name == "keepalived" {
+        // This fails if keepalived has not written the dump.
+        std::fs::remove_file(contestant.directory.path().join("keepalived.stats"))?;
+    }
+    Ok(millis(scraping.saturating_sub(idle)))
+}
+
+/// Returns the milliseconds from the first advert of an instance with `count` VIPs until all of them are
+/// announced.
+pub(crate) fn takeover(contestant: &Contestant, count: u16) -> io::Result<f64> {
+    let list: String = addresses(count).map(|address| format!("{address}\n")).collect();
+    let many = format!("virtual_ipaddress_excluded {{\n{list}}}\nvirtual_ipaddress {{");
+    let tap = Tap::on(&contestant.hosts[1], "eth0")?;
+    let mut daemon = contestant.start(&ONE.configuration(PRIORITY).replace("virtual_ipaddress {", &many))?;
+    let mut left: HashSet<_> = addresses(count).collect();
+    let (mut first, mut last) = (Duration::MAX, Duration::ZERO);
+    until(&daemon, || {
+        for seen in tap.seen() {
+            match seen.what {
+                What::Advert { .. } => first = first.min(seen.at),
+                What::Announced(address) if left.remove(&address) => last = seen.at,
+                _ => {}
+            }
+        }
+        Ok(left.is_empty())
+    })?;
+    daemon.stop()?;
+    Ok(last.checked_sub(first).map_or(f64::NAN, millis))
+}

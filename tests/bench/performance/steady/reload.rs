@@ -1,0 +1,86 @@
+//! Measures a reload that adds one VIP, and its effect on adverts.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::Ipv4Addr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use vrrpd_test_support::lan::observer::{Tap, What};
+use vrrpd_test_support::lan::{Daemon, now};
+
+use super::load::{Load, TIMEOUT, millis};
+use super::masters::{PRIORITY, gaps};
+use crate::contestant::{Contestant, median};
+
+const RELOADS: u8 = 3;
+/// Time for the work that a reload does after the VIP has been added.
+const AFTERMATH: Duration = Duration::from_secs(2);
+/// vrrpd delays a reload while the file may still be being written. The odd value also shifts each reload
+/// relative to the adverts.
+const WRITE_DELAY: Duration = Duration::from_millis(330);
+
+#[derive(Clone, Copy)]
+pub(crate) struct Cost {
+    /// Milliseconds until the new VIP is announced.
+    //=> duration
+    pub(crate) takes: f64,
+    /// Longest gap between two adverts on the first interface, in milliseconds.
+    //=> longest_gap
+    pub(crate) silence: f64,
+    /// Adverts on the first interface that were late by half an interval or more.
+    pub(crate) missed: f64,
+    /// Peak PSS in megabytes.
+    pub(crate) peak: f64,
+}
+
+pub(crate) fn cost(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> io::Result<Cost> {
+    let host = &contestant.hosts[1];
+    let mut text = load.configuration(PRIORITY);
+    let mut reload = |round| -> io::Result<_> {
+        let new = Ipv4Addr::new(10, 0, 2, round);
+        text = text.replacen("/16\n", &format!("/16\n        {new}/16\n"), 1);
+        daemon.configure(&text)?;
+        sleep(WRITE_DELAY);
+        let began = now();
+        daemon.reload()?;
+        Ok((What::Announced(new), began))
+    };
+    let (tap, tapped) = (Tap::on(host, "eth0")?, now());
+    let (mut seen, mut times, mut ended) = (Vec::new(), Vec::new(), tapped);
+    for round in 1..=RELOADS {
+        let (announced, began) = reload(round)?;
+        while times.len() < round.into() {
+            if now() > began + TIMEOUT {
+                return Err(io::Error::other(format!("the reload did not add the VIP\n{}", daemon.log())));
+            }
+            sleep(AFTERMATH);
+            ended = now();
+            seen.extend(tap.seen());
+            let there = seen.iter().find(|seen| seen.what == announced);
+            times.extend(there.map(|there| millis(there.at.saturating_sub(began))));
+        }
+    }
+    // An instance that stopped advertising altogether also counts as a gap.
+    let mut gaps: Vec<Duration> = gaps(&seen).collect();
+    let adverts = seen.iter().filter_map(|seen| match seen.what {
+        What::Advert { vrid, .. } => Some((vrid, seen.at)),
+        _ => None,
+    });
+    let last: HashMap<u8, Duration> = adverts.collect();
+    gaps.extend((1..=u8::MAX).map(|vrid| ended.saturating_sub(*last.get(&vrid).unwrap_or(&tapped))));
+    // Measure memory in a separate reload, because sampling it slows the reload down.
+    reload(RELOADS + 1)?;
+    let (mut peak, until) = (0.0, Instant::now() + AFTERMATH);
+    while Instant::now() < until {
+        peak = host.memory("Pss:").max(peak);
+        sleep(Duration::from_millis(2));
+    }
+    let missed = |gap: Duration| (gap.div_duration_f64(load.interval()).round() - 1.0).max(0.0);
+    Ok(Cost {
+        takes: median(times.into_iter()),
+        silence: gaps.iter().copied().max().map_or(f64::NAN, millis),
+        missed: gaps.into_iter().map(missed).sum(),
+        peak,
+    })
+}

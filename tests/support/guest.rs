@@ -1,0 +1,24 @@
+//! Runs programs in a guest, for kernel features that the host may lack.
+
+use std::path::Path;
+use std::process::Command;
+
+/// The argument with which the scenarios in `tests/guest` start a test program inside the QEMU guest.
+pub const IN_THE_GUEST: &str = "in-the-guest";
+
+/// Returns a command that boots a QEMU guest and runs `scenario` on the current executable.
+///
+/// Each of `programs` is installed in the guest under the given name. See `tests/guest/run.sh`.
+pub fn qemu(scenario: &str, programs: &[(&str, &Path)]) -> Command {
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../guest/run.sh"));
+    for (name, path) in programs {
+        command.arg("--with").arg(format!("{name}={}", path.display()));
+    }
+    command.arg(std::env::current_exe().unwrap()).arg(scenario);
+    command
+}
+
+/// Returns a command that runs its arguments under user-mode Linux. See `tests/guest/uml.sh`.
+pub fn uml() -> Command {
+    Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../guest/uml.sh"))
+}

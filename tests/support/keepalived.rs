@@ -1,0 +1,38 @@
+//! Locates the keepalived that vrrpd is compared with.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::command::find;
+
+/// Returns the keepalived that the variable `KEEPALIVED` names, or else the one in `PATH`.
+pub fn path() -> io::Result<PathBuf> {
+    let name = std::env::var_os("KEEPALIVED").unwrap_or_else(|| "keepalived".into());
+    let missing =
+        || io::Error::other(format!("{} not found; install keepalived or set KEEPALIVED", name.display()));
+    find(&name).ok_or_else(missing)
+}
+
+/// The keepalived releases for which the tests have expected results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Release {
+    /// 2.2.7, the version in Debian 12.
+    Debian12,
+    /// 2.4.3, the version that vrrpd is compatible with.
+    Reference,
+}
+
+impl Release {
+    /// Returns the release of the executable at `path`. Panics for any other version.
+    pub fn of(path: &Path) -> Self {
+        let output = Command::new(path).arg("-v").output();
+        let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", path.display()));
+        let text = String::from_utf8_lossy(&output.stderr);
+        match text.split_whitespace().nth(1) {
+            Some("v2.4.3") => Self::Reference,
+            Some("v2.2.7") => Self::Debian12,
+            _ => panic!("{} is neither keepalived 2.4.3 nor 2.2.7: {text}", path.display()),
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Reads the resource usage of hosts and processes from /proc.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use nix::unistd::Pid;
+
+use super::host::Host;
+
+impl Host {
+    /// Returns the CPU time used by all processes on this host.
+    //=> cpu_time
+    pub fn processor_time(&self) -> Duration {
+        self.processes().into_iter().map(processor_time).sum()
+    }
+
+    /// Counts the voluntary context switches of all threads on this host.
+    pub fn sleeps(&self) -> f64 {
+        let threads = self.processes().into_iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task")));
+        let statuses =
+            threads.flatten().flatten().filter_map(|it| fs::read_to_string(it.path().join("status")).ok());
+        statuses.map(|text| number(&text, "voluntary_ctxt_switches:")).sum()
+    }
+
+    /// Returns the numbers of packets received and sent on all interfaces.
+    pub fn packets(&self) -> io::Result<[u64; 2]> {
+        /// Columns of /proc/net/dev, counted after the interface name.
+        const COLUMNS: [usize; 2] = [1, 9];
+        let links = self.inside(|| fs::read_to_string("/proc/thread-self/net/dev"))?;
+        Ok(COLUMNS.map(|column| {
+            let counts =
+                links.lines().filter_map(|line| line.split_once(':')?.1.split_whitespace().nth(column));
+            counts.filter_map(|count| count.parse::<u64>().ok()).sum()
+        }))
+    }
+
+    /// Sums the `smaps_rollup` field `kind` over all processes on this host, in megabytes.
+    pub fn memory(&self, kind: &str) -> f64 {
+        let all = self.processes().into_iter();
+        let rollups = all.filter_map(|pid| fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok());
+        rollups.map(|text| number(&text, kind)).sum::<f64>() / 1000.0
+    }
+}
+
+/// Returns the CPU time used by all threads of a process.
+//=> cpu_time
+pub fn processor_time(process: Pid) -> Duration {
+    let tasks = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    tasks.filter_map(|task| thread_cpu_time(&task.path())).sum()
+}
+
+/// Returns the CPU time used by the calling thread.
+//=> own_cpu_time
+pub fn own_time() -> io::Result<Duration> {
+    thread_cpu_time(Path::new("/proc/thread-self"))
+        .ok_or_else(|| io::Error::other("this kernel has no schedstat"))
+}
+
+/// Reads the CPU time from a thread's directory in /proc.
+fn thread_cpu_time(thread: &Path) -> Option<Duration> {
+    let text = fs::read_to_string(thread.join("schedstat")).ok()?;
+    text.split_whitespace().next()?.parse().ok().map(Duration::from_nanos)
+}
+
+/// Parses the number that follows `name` in a /proc file.
+fn number(text: &str, name: &str) -> f64 {
+    let rest = text.lines().find_map(|line| line.strip_prefix(name));
+    rest.and_then(|rest| rest.split_whitespace().next()?.parse().ok()).unwrap_or_default()
+}

@@ -1,0 +1,11 @@
+//! Shared infrastructure of vrrpd's tests, benchmarks and examples.
+//!
+//! This crate does not depend on vrrpd, so it is not rebuilt when the daemon changes.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+
+pub mod command;
+pub mod guest;
+pub mod keepalived;
+pub mod lan;
+pub mod namespace;
