@@ -1,7 +1,7 @@
 #!/bin/bash
-# Prints the licences of everything that is compiled into the program, with the notices that they want in each copy:
-# the crates of Cargo.lock for this machine, and Rust's standard library. The same text stands once, below all names.
-# Given files, it adds the packages of this system that they belong to, for what is copied and not linked.
+# Prints the licences and copyright notices of everything that is compiled into vrrpd: the crates of Cargo.lock for this
+# target, and Rust's standard library. Each distinct text is printed once, below the names of all its users. Files given
+# as arguments, such as copied libraries, add the licences of the system packages that own them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -9,7 +9,7 @@ fail() { printf 'packaging/notices.sh: %s\n' "$*" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# take NAME FILE...: notes whose the texts are, by their content.
+# take NAME FILE...: records that NAME uses these licence texts, which are identified by their content.
 take() {
     local name=$1 file sum
     shift
@@ -20,14 +20,14 @@ take() {
     done
 }
 
-# The folder of each package by name and version; cargo prints one line.
+# Find the source directory of each package. cargo prints its metadata as one line.
 machine=$(rustc -vV | sed -n 's/^host: //p')
 cargo metadata --locked --format-version 1 --filter-platform "$machine" | grep -o '"manifest_path":"[^"]*"' |
     cut -d'"' -f4 > "$work/manifests"
 cargo tree --locked --prefix none --no-dedupe --edges normal,no-proc-macro --format '{p}|{l}' | sort -u > "$work/crates"
 while IFS='|' read -r package licence; do
     read -r name version _ <<< "$package"
-    [ "$name" != vrrpd ] || continue
+    [[ $name != vrrpd && $name != vrrpd-* ]] || continue
     manifest=$(grep -F -m 1 "/$name-${version#v}/Cargo.toml" "$work/manifests") || fail "no sources of $name $version"
     mapfile -t texts < <(find "${manifest%/*}" -maxdepth 1 -type f -regextype posix-extended \
         -iregex '.*/(licen[cs]e|copying|copyright|notice|unlicense)[^/]*' | sort)
@@ -35,7 +35,7 @@ while IFS='|' read -r package licence; do
     take "$name ${version#v} ($licence)" "${texts[@]}"
 done < "$work/crates"
 
-# A compiler from a distribution may come without this page; Apache-2.0, which is below anyway, covers the library then.
+# A distribution's compiler may lack this page. Apache-2.0, which is included anyway, then covers the standard library.
 page=$(rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html
 if [ -e "$page" ]; then
     sed -e 's/<[^>]*>//g' -e 's/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&#39;/'"'"'/g; s/&amp;/\&/g' "$page" |
@@ -49,7 +49,7 @@ for file; do
         owner=${owner%%:*}
         texts=("/usr/share/doc/$owner/copyright")
         owner=$(dpkg-query -W -f '${Package} ${Version}\n' "$owner" | head -1)
-        # Debian's page of a package names the licences that all packages share.
+        # Debian's copyright file refers to the common licences instead of quoting them.
         mapfile -t -O 1 texts < <(grep -o '/usr/share/common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "${texts[0]}" | sort -u)
     elif owner=$(rpm -qf --qf '%{NAME}' "$file" 2> /dev/null); then
         mapfile -t texts < <(rpm -q --licensefiles "$owner")

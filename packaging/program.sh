@@ -1,9 +1,9 @@
-# What every package holds; sourced by the build.sh of each, in the root of the repository.
+# The part that all packages share. Each build.sh sources this file from the root of the repository.
 #
-# Wants `needs`, the commands that the build calls, each with where Debian has it. Sets `program`, the daemon (VRRPD names
-# one that is built already), `version`, `out`, the folder for packages, and `work`, one that goes with the script.
+# Input: the array `needs`, with each required command and its Debian package. Output: `program`, the daemon with its
+# debug symbols (VRRPD names a prebuilt one); `version`; `out`, the output directory; and `work`, a temporary directory.
 
-# The build takes minutes: what is missing is said before.
+# Report missing tools before the build, which takes minutes.
 missing=0
 for need in "cargo (https://rustup.rs)" "${needs[@]}"; do
     command -v "${need%% *}" > /dev/null || { echo "$0: missing: $need" >&2; missing=1; }
@@ -18,14 +18,14 @@ if [ -z "${VRRPD:-}" ]; then
     VRRPD=target/dist/vrrpd
 fi
 program=$(realpath "$VRRPD")
-# The same sources make the same packages.
+# Make the packages reproducible.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || echo 0)}
 export SOURCE_DATE_EPOCH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# The unit for those who say `systemctl ... keepalived`: the same service under that name. Like Debian's, it stays
-# quiet on a node without a configuration, since it starts by itself.
+# Prints keepalived.service: the same service under that name, for `systemctl ... keepalived`. Like Debian's unit, it is
+# skipped on a node without a configuration, because it is enabled by default.
 unit_for_keepalived() {
     sed -e 's|^Conflicts=keepalived\.service|Conflicts=vrrpd.service|' -e '/^After=keepalived\.service$/d' \
         -e 's|^ExecStart=/usr/sbin/vrrpd |ExecStart=/usr/sbin/keepalived |' \

@@ -1,11 +1,11 @@
 #!/bin/bash
-# Makes an OCI image from scratch, without a container engine: target/packages/vrrpd-VERSION.oci.tar, for `podman load`,
-# `docker load` or `skopeo copy oci-archive:`. It holds the daemon and the libraries that it needs, no shell.
-# VRRPD names a program that is built already; OUT another folder.
+# Builds an OCI image from scratch, without a container engine: target/packages/vrrpd-VERSION.oci.tar, for `podman load`,
+# `docker load` or `skopeo copy oci-archive:`. It contains the daemon and its libraries, but no shell. VRRPD names a
+# prebuilt binary, and OUT another output directory.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 PATH=$PATH:/usr/sbin:/sbin
-needs=("ldd (package libc-bin)" "ldconfig (package libc-bin)" "gzip (package gzip)")
+needs=("ldd (package libc-bin)" "ldconfig (package libc-bin)" "gzip (package gzip)" "strip (package binutils)")
 . packaging/program.sh
 
 root=$work/root
@@ -14,11 +14,13 @@ mkdir -p "$root"/{dev,etc/keepalived,proc,run,sys,usr/sbin,usr/share/doc/vrrpd} 
 mkdir -m 1777 "$root/tmp"
 
 install -m 755 "$program" "$root/usr/sbin/vrrpd"
+# An image has no separate package for symbols, so keep the function names for backtraces.
+strip --strip-debug "$root/usr/sbin/vrrpd"
 ln -s vrrpd "$root/usr/sbin/keepalived"
 cp LICENSE "$root/usr/share/doc/vrrpd/"
 printf 'root:x:0:0:root:/:/none\nnobody:x:65534:65534:nobody:/:/none\n' > "$root/etc/passwd"
 printf 'root:x:0:\nnogroup:x:65534:\n' > "$root/etc/group"
-# SSL_GET and regex load theirs when they are needed, and without them judge no real server.
+# SSL_GET and regex checks load these libraries at run time, and have no effect without them.
 mapfile -t loaded < <(ldconfig -p | awk '/^\t(libssl\.so\.3|libpcre2-8\.so\.0) / && !known[$1]++ { print $NF }')
 [ ${#loaded[@]} = 2 ] || { echo "$0: missing: libssl.so.3 or libpcre2-8.so.0 (packages libssl3t64, libpcre2-8-0)" >&2; exit 1; }
 mapfile -t libraries < <({ printf '%s\n' "${loaded[@]}" && ldd "$program" "${loaded[@]}" | grep -o '^\s.*' | grep -o '/[^ ]*'; } | sort -u)
@@ -27,7 +29,7 @@ for library in "${libraries[@]}"; do
 done
 packaging/notices.sh "${libraries[@]}" | gzip -9n > "$root/usr/share/doc/vrrpd/notices.txt.gz"
 
-# blob FILE TYPE: takes the file into the image and prints the descriptor that names it.
+# blob FILE TYPE: moves FILE into the image and prints its descriptor.
 blob() {
     local digest size
     digest=$(sha256sum "$1" | cut -d' ' -f1)
@@ -48,7 +50,7 @@ case $(uname -m) in
     aarch64) machine=arm64 ;;
     *) machine=$(uname -m) ;;
 esac
-# Healthcheck is docker's; podman wants --health-cmd, and Kubernetes a livenessProbe.
+# Only Docker uses Healthcheck; podman needs --health-cmd, and Kubernetes a livenessProbe.
 cat > "$work/config" << END
 {"created":"$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)","architecture":"$machine","os":"linux",
 "config":{"Entrypoint":["/usr/sbin/vrrpd","--dont-fork","--log-console","--no-syslog"],"StopSignal":"SIGTERM",

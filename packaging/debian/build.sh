@@ -1,6 +1,6 @@
 #!/bin/bash
-# Makes vrrpd_*.deb, and vrrpd-keepalived_*.deb for those who want it under keepalived's name, in target/packages.
-# Needs debhelper. VRRPD names a program that is built already; OUT another folder.
+# Builds the Debian packages in target/packages: vrrpd, its debug symbols (vrrpd-dbgsym), and vrrpd-keepalived, which
+# provides it under keepalived's name. Needs debhelper. VRRPD names a prebuilt binary, and OUT another output directory.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 needs=("dh (package debhelper)" "dpkg-deb (package dpkg)" "make (package make)")
@@ -23,5 +23,5 @@ vrrpd ($version-1) unstable; urgency=medium
  -- The vrrpd maintainers <vrrpd@localhost>  $(LC_ALL=C date -R -u -d "@$SOURCE_DATE_EPOCH")
 END
 (cd "$tree" && debian/rules binary)
-mv "$work"/*.deb "$out/"
-ls "$out"/*.deb
+mv "$work"/*deb "$out/"
+ls "$out"/*deb

@@ -1,9 +1,9 @@
 #!/bin/bash
-# Makes vrrpd-*.rpm, and vrrpd-keepalived-*.rpm for those who want it under keepalived's name, in target/packages.
-# Needs rpmbuild. VRRPD names a program that is built already; OUT another folder.
+# Builds the RPM packages in target/packages: vrrpd, its debug symbols (vrrpd-debuginfo), and vrrpd-keepalived, which
+# provides it under keepalived's name. Needs rpmbuild. VRRPD names a prebuilt binary, and OUT another output directory.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-needs=("rpmbuild (package rpm; elsewhere rpm-build)" "gzip (package gzip)")
+needs=("rpmbuild (package rpm; elsewhere rpm-build)" "gzip (package gzip)" "objcopy (package binutils)")
 . packaging/program.sh
 
 packaging/notices.sh > "$work/notices.txt"

@@ -1,8 +1,9 @@
-# The program is built before; see build.sh, which also says where everything is.
+# build.sh has already built the binary, and defines the macros with the paths.
+# The debuginfo package is defined below, because only some distributions' rpm generates one.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
-# Not known to the rpm of other distributions.
+# rpm on other distributions does not define this macro.
 %{!?_unitdir: %global _unitdir /usr/lib/systemd/system}
 
 Name: vrrpd
@@ -10,7 +11,7 @@ Version: %{version_of_vrrpd}
 Release: 1
 Summary: VRRP failover daemon that reads keepalived.conf
 License: Apache-2.0
-# SSL_GET and regex load them when they are needed.
+# SSL_GET and regex checks load these libraries at run time.
 Recommends: libssl.so.3()(64bit)
 Recommends: libpcre2-8.so.0()(64bit)
 
@@ -29,10 +30,22 @@ Conflicts: keepalived
 Links and a service unit, so that whatever calls, starts or depends on keepalived finds vrrpd. The configuration in
 /etc/keepalived stays.
 
+%package debuginfo
+Summary: Debug symbols for vrrpd
+AutoReqProv: no
+
+%description debuginfo
+Function names and line numbers for backtraces and profiles of vrrpd.
+
 %install
 cd %{sources}
 put() { install -D -m "$1" "$2" "%{buildroot}$3"; }
 put 755 %{program} /usr/sbin/vrrpd
+# Debuggers and Rust's backtraces find the symbols by the build ID.
+symbols=/usr/lib/debug/.build-id/$(LC_ALL=C readelf -n %{program} | sed -n 's|.*Build ID: \(..\)|\1/|p').debug
+put 644 %{program} $symbols
+objcopy --only-keep-debug --compress-debug-sections %{buildroot}$symbols
+strip %{buildroot}/usr/sbin/vrrpd
 put 755 packaging/upgrade-service /usr/lib/vrrpd/upgrade-service
 put 644 packaging/systemd/vrrpd.service %{_unitdir}/vrrpd.service
 put 644 %{unit_for_keepalived} %{_unitdir}/keepalived.service
@@ -45,7 +58,7 @@ put 644 packaging/completions/vrrpd.fish /usr/share/fish/vendor_completions.d/vr
 put 644 packaging/debian/vrrpd-bus.conf /usr/share/dbus-1/system.d/vrrpd-bus.conf
 for page in README.md LICENSE docs/operating.md docs/differences.md docs/keywords.md %{notices} \
     docs/takeover.md docs/recipes.md keepalived.conf.example examples/*.conf examples/notify.sh examples/conntrackd-commit \
-    examples/prometheus-rules.yml examples/grafana-dashboard.json; do
+    examples/monitoring/prometheus-rules.yml examples/monitoring/grafana-dashboard.json; do
     put 644 $page /usr/share/doc/vrrpd/${page##*/}
 done
 mkdir -p %{buildroot}/etc/keepalived
@@ -70,6 +83,9 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 /usr/share/dbus-1/system.d/vrrpd-bus.conf
 %doc /usr/share/doc/vrrpd
 
+%files debuginfo
+/usr/lib/debug
+
 %files keepalived
 /usr/sbin/keepalived
 /usr/bin/genhash
@@ -77,7 +93,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 %{_mandir}/man8/keepalived.8.gz
 %{_mandir}/man5/keepalived.conf.5.gz
 
-# As is the custom there, nothing is started at an installation.
+# Following the convention of RPM distributions, installing the package starts nothing.
 %post
 systemctl daemon-reload > /dev/null 2>&1 || :
 
@@ -96,8 +112,7 @@ systemctl daemon-reload > /dev/null 2>&1 || :
 %postun keepalived
 systemctl daemon-reload > /dev/null 2>&1 || :
 
-# What runs goes on as the new version when everything is in place; the service of the other package runs the program of
-# this one.
+# Upgrade the running daemon once all files are in place. keepalived.service runs this package's binary too.
 %posttrans
 /usr/lib/vrrpd/upgrade-service vrrpd.service || :
 [ "$(readlink /usr/sbin/keepalived)" != vrrpd ] || /usr/lib/vrrpd/upgrade-service keepalived.service || :
