@@ -49,10 +49,12 @@ count_tests() {
 }
 
 tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps \
-    openssl qemu-system-x86 user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus \
+    openssl user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus \
     dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents \
     bird2 conntrackd conntrack
 
+# Download QEMU now: some tests start it inside a network namespace, where nothing can be downloaded.
+tests/guest/qemu.sh > /dev/null || fail "cannot download QEMU"
 # The download runs while the tests are built.
 tests/newest-etcd.sh > /dev/null 2>&1 &
 
@@ -94,8 +96,8 @@ for subject in vrrpd keepalived; do
 done
 say "the same failovers between two vrrpd"
 PEER=vrrpd network_tests failover:: preemption::
-say "a node that everything happens to; ten minutes of it: cargo run --release --example chaos"
-cargo run --release --example chaos 100
+say "a node that everything happens to; ten minutes of it: cargo bench --bench chaos"
+cargo bench --bench chaos -- 100
 say "what the kernel of this machine may lack, in a guest"
 tests/guest/run.sh "${CARGO_TARGET_DIR:-target}/release/vrrpd"
 # By themselves: the others measure times, which more of them at once would spoil.

@@ -1,4 +1,4 @@
-# What SIGUSR1 writes of virtual servers: who is in the table, and what checks found.
+# The checker dump (SIGUSR1): which real servers are in the table, and the results of their health checks.
 
 . /real_servers.sh
 real_servers
@@ -24,7 +24,7 @@ export TMPDIR=/tmp/$name.dumps
 mkdir $TMPDIR
 daemon -n -l -D -f /work/check_dump.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
 
-# The real servers with what is said of each, in a line.
+# Prints the address and state of each real server in the dump, on one line.
 dumped() {
     [ ! -s /tmp/$name.p ] || kill -USR1 $(cat /tmp/$name.p)
     sleep 0.5
@@ -32,7 +32,7 @@ dumped() {
         $TMPDIR/keepalived_check.data | tr '\n' ' '
 }
 
-eventually "the dump says who gets traffic" dumped "^10.1.1.2 alive = 1 RS set = 1 10.1.2.2 alive = 0 RS set = 0 $"
-check "and what checks found" "$(grep -A 2 '10.1.2.2.:tcp:80$' $TMPDIR/keepalived_check.data | tail -n 1)" "^   Up = no$"
+eventually "the dump shows which real server gets traffic" dumped "^10.1.1.2 alive = 1 RS set = 1 10.1.2.2 alive = 0 RS set = 0 $"
+check "the dump shows the result of the check" "$(grep -A 2 '10.1.2.2.:tcp:80$' $TMPDIR/keepalived_check.data | tail -n 1)" "^   Up = no$"
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone

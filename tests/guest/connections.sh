@@ -1,4 +1,4 @@
-# Two directors that tell each other of connections: a client's goes on when the director dies that it went through.
+# IPVS connection synchronization: a client's connection survives the failure of the director that it goes through.
 
 for bridge in outer inner; do
     ip link add $bridge type bridge
@@ -42,51 +42,51 @@ for number in 1 2; do
     ip netns exec d$number sysctl -qw net.ipv4.ip_forward=1
 done
 
-ends() { ip netns exec $1 ipvsadm -L --daemon; }
-known() { ip netns exec $1 cat /proc/net/ip_vs_conn; }
+sync_daemons() { ip netns exec $1 ipvsadm -L --daemon; }
+connections() { ip netns exec $1 cat /proc/net/ip_vs_conn; }
 other_pid() { [ -s $1 ] && [ "$(cat $1)" != "$before" ] && echo yes; }
 
 balancer d1 150 "$servers"
-eventually "the master tells" "ends d1" "^master sync daemon .mcast=eth1, syncid=51,"
-# Nothing is balanced there yet, but it is the next master of the instance.
+eventually "the MASTER runs the master sync daemon" "sync_daemons d1" "^master sync daemon .mcast=eth1, syncid=51,"
+# The second director has no virtual server yet, but must already receive the connections.
 balancer d2 100
-eventually "the backup hears" "ends d2" "^backup sync daemon .mcast=eth1, syncid=51,"
-check "each has one end" "$(ends d1; ends d2)" "."
-check "and no more" "$( (ends d1; ends d2) | wc -l)" "^2$"
+eventually "the BACKUP runs the backup sync daemon" "sync_daemons d2" "^backup sync daemon .mcast=eth1, syncid=51,"
+check "a sync daemon runs" "$(sync_daemons d1; sync_daemons d2)" "."
+check "each director runs exactly one" "$( (sync_daemons d1; sync_daemons d2) | wc -l)" "^2$"
 director_2=/tmp/$name.d2
 printf '%s\n' "$servers" >> /work/$name.d2.conf
 kill -HUP $(cat $director_2.p)
 eventually "a reload adds its virtual server" "ip netns exec d2 ipvsadm -Sn" "10.1.0.11:7"
 
-# What the client says comes back.
-mkfifo /tmp/$name.echo /tmp/$name.says
+# The real server echoes what the client sends.
+mkfifo /tmp/$name.echo /tmp/$name.sent
 ip netns exec rs nc -l -p 7 <> /tmp/$name.echo >&0 &
 eventually "the real server listens" "ip netns exec rs netstat -ltn" ":7 "
-ip netns exec cl nc 10.0.0.100 7 < /tmp/$name.says > /tmp/$name.hears &
-exec 3> /tmp/$name.says
-for word in 1 2 3 4 5 6 7 8 9; do
-    echo $word >&3
-    eventually "an echo of $word" "cat /tmp/$name.hears" "^$word$"
+ip netns exec cl nc 10.0.0.100 7 < /tmp/$name.sent > /tmp/$name.received &
+exec 3> /tmp/$name.sent
+for line in 1 2 3 4 5 6 7 8 9; do
+    echo $line >&3
+    eventually "an echo of $line" "cat /tmp/$name.received" "^$line$"
 done
-eventually "the other director knows the connection" "known d2" "^TCP 0A000009 .* ESTABLISHED"
+eventually "the other director knows the connection" "connections d2" "^TCP 0A000009 .* ESTABLISHED"
 
 for process in r c; do
     before=$(cat /tmp/$name.d1.$process)
     kill -9 $before
-    eventually "a killed process has a successor" "other_pid /tmp/$name.d1.$process" yes
+    eventually "a killed process is respawned" "other_pid /tmp/$name.d1.$process" yes
 done
 echo more >&3
-eventually "the connection goes on" "cat /tmp/$name.hears" "^more$"
-check "and the master still tells" "$(ends d1)" "^master"
+eventually "the connection survives" "cat /tmp/$name.received" "^more$"
+check "the master sync daemon still runs" "$(sync_daemons d1)" "^master"
 check "nothing was started twice" "$(grep -c 'IPVS cmd' /tmp/$name.d1.log)" "^0$"
 
 ip link set d1-eth0 down
 ip link set d1-eth1 down
 kill -9 $(ip netns pids d1)
-eventually "when the director dies the other one tells" "ends d2" "^master"
+eventually "after the first director fails, the second runs the master sync daemon" "sync_daemons d2" "^master"
 echo last >&3
-eventually "and the connection goes on through it" "cat /tmp/$name.hears" "^last$"
+eventually "the connection continues through the second director" "cat /tmp/$name.received" "^last$"
 exec 3>&-
 kill $(cat $director_2.p)
 eventually "it stops" "is_gone $name.d2" gone
-check "and nobody tells or hears any more" "$(ends d2 | wc -l)" "^0$"
+check "no sync daemon is left" "$(sync_daemons d2 | wc -l)" "^0$"

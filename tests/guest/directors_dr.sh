@@ -1,5 +1,5 @@
-# The pair of examples/directors-dr.conf, whose real servers have the address too and are set up as the example says. When
-# all of them are dead there is another page, and the other director takes over.
+# Runs examples/directors-dr.conf, with real servers that are set up as the example describes. The sorry server answers
+# when all of them are down, and the second director takes over from the first.
 
 ip link add lan type bridge
 ip link set lan up
@@ -23,12 +23,12 @@ director d1 directors-dr.conf node1
 director d2 directors-dr.conf node2
 eventually "both real servers get traffic" answers "rs1 rs2"
 kill $(ip netns pids rs1) $(ip netns pids rs2)
-eventually "without them clients get another page" answers "^sorry $"
+eventually "without them, clients reach the sorry server" answers "^sorry $"
 serve rs2
-eventually "until one is back" answers "^rs2 $"
+eventually "a recovered real server replaces the sorry server" answers "^rs2 $"
 kill $(cat /tmp/$name-d1.p)
 eventually "the other director takes over" "ip -n d2 -o address" "10.0.0.100/24"
-eventually "and balances" answers "^rs2 $"
+eventually "the second director balances" answers "^rs2 $"
 kill $(cat /tmp/$name-d2.p)
 eventually "the first has stopped" "is_gone $name-d1" gone
 eventually "the second stops" "is_gone $name-d2" gone

@@ -1,5 +1,4 @@
-# The pair of examples/directors-nat.conf: a real server dies and comes back, a director is stopped, and clients are served
-# all the time.
+# Runs examples/directors-nat.conf: clients are served while a real server fails and recovers, and after a director stops.
 
 ip link add outer type bridge
 ip link add inner type bridge
@@ -19,15 +18,15 @@ serve rs1
 serve rs2
 director d1 directors-nat.conf node1
 director d2 directors-nat.conf node2
-eventually "the better director serves" "ip -n d1 -o address" "10.0.0.100/24"
+eventually "the higher-priority director holds the VIP" "ip -n d1 -o address" "10.0.0.100/24"
 eventually "both real servers get traffic" answers "rs1 rs2"
 kill $(ip netns pids rs1)
-eventually "one that is dead gets none" answers "^rs2 $"
+eventually "a failed real server gets no traffic" answers "^rs2 $"
 serve rs1
-eventually "until it is back" answers "rs1 rs2"
+eventually "it gets traffic again after it recovers" answers "rs1 rs2"
 kill $(cat /tmp/$name-d1.p)
 eventually "the other director takes over" "ip -n d2 -o address" "10.0.0.100/24"
-eventually "and balances" answers "rs1 rs2"
+eventually "the second director balances" answers "rs1 rs2"
 eventually "the first has stopped" "is_gone $name-d1" gone
 check "its table is empty" "$(ip netns exec d1 cat /proc/net/ip_vs | wc -l)" "^3$"
 kill $(cat /tmp/$name-d2.p)

@@ -1,5 +1,5 @@
-# Checks that need a library which the host lacks: one line says what to install, and real servers stay as they are.
-# The guest has neither. Needs `--with libpcre2-8.so.0=FILE`, which is installed meanwhile.
+# Health checks that need a missing library: one log line names the package, and the real servers keep their state. The
+# guest has neither OpenSSL nor PCRE2. Needs `--with libpcre2-8.so.0=FILE`, which is installed during the test.
 
 . /real_servers.sh
 real_servers
@@ -45,15 +45,15 @@ daemon -n -l -D -f /work/$name.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$nam
 rest="until it is installed real servers are not judged by this"
 eventually "what regex needs is named" log "regex: cannot load libpcre2-8.so.0 .Debian: libpcre2-8-0.; $rest"
 eventually "what SSL_GET needs is named" log "SSL_GET: cannot load libssl.so.3 .Debian: libssl3 or libssl3t64.; $rest"
-check "who had traffic keeps it, and who has to pass first gets none" "$(servers)" "^10.1.1.2:80 10.1.2.2:443 $"
-# As a package does: half a library would end who loads it.
+check "servers keep their traffic, and those with alpha get none" "$(servers)" "^10.1.1.2:80 10.1.2.2:443 $"
+# Install atomically like a package manager, because loading a partial library would crash the daemon.
 cp /usr/bin/libpcre2-8.so.0 /lib/pcre.new && mv /lib/pcre.new /lib/libpcre2-8.so.0
-eventually "with the library they are judged" servers "^10.1.2.2:443 10.1.2.2:80 $"
+eventually "with the library, the checks take effect" servers "^10.1.2.2:443 10.1.2.2:80 $"
 check "each was named once" "$(grep -c "$rest" /tmp/$name.log)" "^2$"
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone
 
-# A scheduler that the kernel lacks: who holds the address of that virtual server must not draw its traffic.
+# If the kernel lacks a virtual server's scheduler, the instance with its VIP must not attract the traffic.
 rm -f $(find /lib/modules -name 'ip_vs_fo.ko*')
 instance() { printf 'vrrp_instance %s {\nvirtual_router_id %s\npriority 255\ninterface rs1\nvirtual_ipaddress {\n%s\n}\n}\n' $1 $2 $3; }
 virtual() {
@@ -65,13 +65,13 @@ write() {
 addresses() { ip -br address show rs1; }
 write fo
 daemon -n -l -D -f /work/$name.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
-eventually "an instance whose virtual server is refused says why" log \
+eventually "an instance whose virtual server is rejected logs the reason" log \
     "[(]A[)] Entering FAULT .* Scheduler or persistence engine not found.2. .10.0.0.101:tcp:80."
-eventually "the other one serves" addresses "10.0.0.102/32"
-check "and this one does not" "$(addresses | grep -c 10.0.0.101)" "^0$"
-check "nor did it for a moment" "$(log | grep -c '(A) Entering MASTER')" "^0$"
+eventually "the other instance holds its VIP" addresses "10.0.0.102/32"
+check "the first instance does not hold its VIP" "$(addresses | grep -c 10.0.0.101)" "^0$"
+check "the first instance was never MASTER" "$(log | grep -c '(A) Entering MASTER')" "^0$"
 write rr
 kill -HUP $(cat /tmp/$name.p)
-eventually "until the kernel takes it" addresses "10.0.0.101/32"
+eventually "it takes its VIP once the kernel accepts the virtual server" addresses "10.0.0.101/32"
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone

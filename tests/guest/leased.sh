@@ -1,7 +1,7 @@
-# A node whose cable ends in a laboratory outside, for tests/netns/frozen.rs: it runs until QEMU is told to quit.
+# A node that is connected to the network namespaces of tests/netns/frozen.rs. It runs until that test stops QEMU.
 
 for module in virtio_pci virtio_net; do modprobe $module; done
-eventually "there is a cable" "nsenter -t 1 -n ip link" eth0
+eventually "the network interface exists" "nsenter -t 1 -n ip link" eth0
 nsenter -t 1 -n ip link set eth0 netns $$
 ip link set lo up
 ip address add 10.0.0.1/24 dev eth0

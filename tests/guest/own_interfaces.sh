@@ -1,4 +1,4 @@
-# ipvlan and VRF: what is made, where addresses and routes land, what adverts look like, what is left in the end.
+# ipvlan and VRF: the interfaces that are created, the placement of VIPs and routes, the adverts, and the cleanup.
 
 host a ""
 start a "priority 255
@@ -28,7 +28,7 @@ check "its route is in the table" "$(ip -n b route show table 100)" "10.0.0.0/24
 eventually "adverts leave with the virtual MAC" "cat /tmp/b.seen" "^00:00:5e:00:01:33 > 01:00:5e:00:00:12"
 ip -n b link set eth0 master vrf101
 eventually "the VMAC follows its parent" "ip -n b link show vrrp.51" "master vrf101"
-eventually "and serves there" "ip -n b route show table 101" "10.0.0.0/24 dev vrrp.51"
+eventually "the route follows into the new table" "ip -n b route show table 101" "10.0.0.0/24 dev vrrp.51"
 stop b
 check "it is gone" "$(ip -n b -o link | grep -c vrrp)" "^0$"
 
@@ -43,5 +43,5 @@ virtual_ipaddress {
 10.0.0.100/24 dev eth0
 }"
 eventually "the virtual address is there" "ip -n c -o address show dev eth0" "10.0.0.100/24"
-eventually "adverts find their way in the VRF" "cat /tmp/c.seen" "10.0.0.1 > 10.0.0.2: +(ip-proto-112|VRRP|vrrp)"
+eventually "adverts are routed in the VRF" "cat /tmp/c.seen" "10.0.0.1 > 10.0.0.2: +(ip-proto-112|VRRP|vrrp)"
 stop c

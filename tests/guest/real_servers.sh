@@ -1,17 +1,17 @@
-# What scenarios with virtual servers begin with: a balancer, two real servers and a client. Use it so:
+# Sets up a balancer, two real servers and a client for the scenarios with virtual servers. Usage:
 #
 #   . /real_servers.sh
 #   real_servers
 #
-# The balancer is the scenario itself, which has a network of its own. Each of the others is a namespace with a link to it
-# and its default route through it, so that all kinds of forwarding find their way:
+# The balancer is the scenario's own network namespace. Every other host is a namespace with a link and a default route to
+# the balancer, so that all forwarding methods work:
 #
 #   rs1  10.1.1.2  fd00:1::2
 #   rs2  10.1.2.2  fd00:2::2
 #   cl   10.1.3.2  fd00:3::2    the client
 #
-# The balancer ends in .1 on each link and has the virtual addresses 10.0.0.100 and fd00::100 on the interface `virtual`.
-# More of them: `ip address add 10.0.0.101/32 dev virtual`. IPVS is not loaded: that is for the program to do.
+# The balancer is host .1 on each link and has the VIPs 10.0.0.100 and fd00::100 on the interface `virtual`. Add more with
+# `ip address add 10.0.0.101/32 dev virtual`. The IPVS module is left for the program under test to load.
 
 real_servers() {
     ip link set lo up
@@ -37,19 +37,19 @@ real_servers() {
     done
 }
 
-# serve HOST PORT: a web server there, whose only page is the name of the host.
+# serve HOST PORT: starts a web server on HOST whose only page is the name of the host.
 serve() {
     mkdir -p /tmp/$name.$1
     echo $1 > /tmp/$name.$1/index.html
     ip netns exec $1 httpd -f -p $2 -h /tmp/$name.$1 &
 }
 
-# silence HOST: every program there ends.
+# silence HOST: stops every process on HOST.
 silence() {
     kill $(ip netns pids $1)
 }
 
-# ask ADDRESS PORT [SECONDS]: what the client gets from there; nothing when nobody answers within so many seconds, or two.
+# ask ADDRESS PORT [SECONDS]: prints the page that the client gets, or nothing after SECONDS (default 2).
 ask() {
     printf 'GET / HTTP/1.0\r\n\r\n' | ip netns exec cl timeout ${3:-2} nc $1 $2 | tail -n 1
 }

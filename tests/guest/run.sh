@@ -1,14 +1,17 @@
 #!/bin/bash
-# Boots a guest with a kernel that has what this host's may lack (ipvlan, VRF, VLAN, netem, IPVS) and runs scenarios in it.
+# Boots a QEMU guest whose kernel has what the host's may lack (ipvlan, VRF, VLAN, netem, IPVS) and runs scenarios in it.
 #
 #   tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM [SCENARIO...]
 #
-# PROGRAM is the daemon to be judged: a vrrpd, or keepalived as a control. SCENARIO is a file beside this one; without
-# any, those that judge a daemon run, side by side, since they mostly wait. Each has a network to itself, and the names of
-# namespaces too. What they are written with stands in steps.sh, and for virtual servers in real_servers.sh.
-# Needs qemu-system-x86, busybox-static, iproute2, tcpdump, nftables and apt (for the kernel and ipvsadm, which are not
-# installed but kept in GUEST_CACHE). --with puts another program there, under this name; /words has what GUEST_WORDS says,
-# and GUEST_OPTIONS are more of qemu's. The status is 0 when every check passed; the console is shown when one did not.
+# PROGRAM is the program under test, installed as `daemon`: vrrpd, keepalived as a control, or a test program. SCENARIO is
+# a file in this directory; the default is a set of daemon scenarios. Scenarios run concurrently, since they mostly wait,
+# each in its own network and mount namespaces. Their functions are in steps.sh and real_servers.sh.
+#
+# --with installs another program under the given name. GUEST_WORDS is written to /words, and GUEST_OPTIONS is passed to
+# QEMU. The exit status is 0 if every check passed; otherwise the console is printed.
+#
+# Needs busybox-static, iproute2, tcpdump, nftables and apt. The kernel and ipvsadm are downloaded to GUEST_CACHE, not
+# installed; qemu.sh provides QEMU.
 set -euo pipefail
 
 fail() { printf 'tests/guest/run.sh: %s\n' "$*" >&2; exit 2; }
@@ -19,7 +22,7 @@ while [ "${1:-}" = --with ]; do
     others+=("$2")
     shift 2
 done
-[ $# -gt 0 ] || fail "which program?"
+[ $# -gt 0 ] || fail "usage: tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM [SCENARIO...]"
 program=$(readlink -f "$1")
 shift
 [ $# -gt 0 ] || set -- own_interfaces.sh vlan.sh loss.sh directors_nat.sh directors_dr.sh check_dump.sh
@@ -27,27 +30,28 @@ cache=${GUEST_CACHE:-${TMPDIR:-/tmp}/vrrpd-guest}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for tool in qemu-system-x86_64 busybox ip tc tcpdump nft apt-get dpkg; do
+for tool in busybox ip tc tcpdump nft apt-get dpkg; do
     command -v "$tool" > /dev/null || fail "$tool is needed"
 done
+qemu=$("$here/qemu.sh") || fail "QEMU is neither installed nor downloadable"
 
-# The kernel and its modules, once; the kernel comes last, so that it is there only when all is. tests/packages looks
-# for it in the same place.
+# Download the kernel and its modules once. The kernel is moved last, so that its presence means the cache is complete.
+# tests/packages uses the same cache.
 if ! ls "$cache"/boot/vmlinuz-* > /dev/null 2>&1; then
     kernel() { apt-cache depends linux-image-cloud-amd64 2> /dev/null | awk '/Depends:/ { print $2; exit }'; }
     [ -n "$(kernel)" ] || apt-get update -q > /dev/null
     (cd "$work" && apt-get download "$(kernel)" > download.log 2>&1) ||
-        { cat "$work/download.log" >&2; fail "the kernel's package cannot be had"; }
+        { cat "$work/download.log" >&2; fail "the kernel's package cannot be downloaded"; }
     dpkg -x "$work"/linux-image-*.deb "$work/kernel"
     rm -rf "$cache"
     mkdir -p "$cache"
     mv "$work/kernel/lib" "$work/kernel/boot" "$cache"
 fi
-# ipvsadm with the libraries that a host may lack.
+# Download ipvsadm with the libraries that the host may lack.
 if [ ! -e "$cache/ipvsadm" ]; then
     mkdir -p "$work/ipvsadm"
     (cd "$work" && apt-get download ipvsadm libnl-3-200 libnl-genl-3-200 libpopt0 > download.log 2>&1) ||
-        { cat "$work/download.log" >&2; fail "ipvsadm's package cannot be had"; }
+        { cat "$work/download.log" >&2; fail "ipvsadm's package cannot be downloaded"; }
     for package in "$work"/{ipvsadm,libnl,libpopt}*.deb; do dpkg -x "$package" "$work/ipvsadm"; done
     rm -rf "$work/ipvsadm/usr/share"
     mv "$work/ipvsadm" "$cache"
@@ -78,7 +82,7 @@ add "$program" daemon
 for other in "${others[@]}"; do add "${other#*=}" "${other%%=*}"; done
 strip "$root"/usr/bin/* 2> /dev/null || true
 cp /etc/passwd /etc/group "$root/etc/"
-# keepalived looks into scripts to see what they are.
+# keepalived uses libmagic to identify scripts.
 if [ -e "$root"/usr/lib/x86_64-linux-gnu/libmagic.so.1 ] || [ -e "$root"/lib/x86_64-linux-gnu/libmagic.so.1 ]; then
     mkdir -p "$root/usr/share/misc"
     cp -L /usr/share/misc/magic.mgc "$root/usr/share/misc/"
@@ -103,7 +107,7 @@ cp -r "$here/../../examples" "$root/"
 cat > "$root/init" << 'INIT'
 #!/bin/busybox sh
 /bin/busybox --install -s /bin
-# The kernel looks for it there, and so does a daemon.
+# The kernel and the daemons expect modprobe in /sbin.
 mkdir -p /sbin
 ln -s /bin/busybox /sbin/modprobe
 export PATH=/usr/bin:/bin:/sbin
@@ -112,9 +116,9 @@ mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev
 mount -t tmpfs run /run
 mkdir -p /run/netns
-# All at once, scenarios would ask for the same module, and one that is half loaded counts as unknown.
+# Load these first: concurrent scenarios would request the same module, and a half-loaded one counts as unknown.
 for module in veth dummy macvlan ipvlan vrf 8021q bridge sch_netem af_packet nf_tables; do modprobe $module; done
-# One that runs alone shows that a daemon has these loaded.
+# A scenario that runs alone tests that the daemon loads the IPVS modules itself.
 [ $(ls /scenarios | wc -l) = 1 ] || for module in ip_vs ip_vs_rr ip_vs_wrr ip_vs_wlc; do modprobe $module; done
 for scenario in /scenarios/*; do
     unshare -m -n sh /scenario $scenario &
@@ -126,7 +130,7 @@ for scenario in /scenarios/*; do
     [ -e /tmp/$name.ended ] || echo $name >> /failed
 done
 if [ -e /failed ]; then
-    # The end is what is read first, and all that some logs keep: there is what the daemons of failed scenarios said.
+    # Print the logs of failed scenarios last, because some CI logs keep only the end.
     tail -n 40 /tmp/*.seen /tmp/*.log
     dmesg | tail -n 20
     for name in $(sort -u /failed); do tail -n 50 /tmp/$name[-.]*log; done
@@ -138,7 +142,7 @@ sync
 poweroff -f
 INIT
 cat > "$root/scenario" << 'SCENARIO'
-# The shell would prefer busybox's own.
+# Without this function, busybox's shell would use its built-in ip.
 ip() { /usr/bin/ip "$@"; }
 mount -t sysfs sys /sys
 mount -t tmpfs netns /run/netns
@@ -150,7 +154,7 @@ SCENARIO
 chmod +x "$root/init"
 (cd "$root" && find . | busybox cpio -o -H newc 2> /dev/null | gzip -1) > "$work/initrd.gz"
 
-timeout "${GUEST_LIMIT:-600}" qemu-system-x86_64 -accel tcg -cpu max -smp 2 -m 1024 -display none \
+timeout "${GUEST_LIMIT:-600}" "$qemu" -accel tcg -cpu max -smp 2 -m 1024 -display none \
     -monitor none -serial stdio -no-reboot -nic none -kernel "$cache/boot/vmlinuz-$version" \
     ${GUEST_OPTIONS:-} -initrd "$work/initrd.gz" -append "console=ttyS0 quiet panic=-1 no_timer_check" \
     < /dev/null > "$work/console" 2>&1 || true
@@ -159,7 +163,7 @@ if grep -aq '^RC=0' "$work/console"; then
     verdicts 'ok|node'
     exit 0
 fi
-# What failed comes last, where it is looked for.
+# Repeat the failures at the end, where they are easy to find.
 cat "$work/console"
 verdicts FAILED
 exit 1

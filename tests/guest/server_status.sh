@@ -1,4 +1,4 @@
-# What `vrrpd status`, `why`, `watch` and `wait` say of virtual servers while a real server dies and comes back.
+# The output of `vrrpd status`, `why`, `watch` and `wait` for virtual servers while a real server fails and recovers.
 
 . /real_servers.sh
 real_servers
@@ -31,29 +31,29 @@ virtual_server 10.0.0.100 80 {
 END
 daemon -n -l -D -f /work/server_status.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
 
-asked() {
+control() {
     daemon -r /tmp/$name.r "$@" 2>&1
     echo "status $?"
 }
 
-eventually "both are up" "asked status" "^10.0.0.100:80/tcp +UP .* 2 of 2 .*rr nat"
-eventually "a check says that it has passed" "asked status 10.0.0.100:80" "^  10.1.1.2:80 +UP .*TCP_CHECK 10.1.1.2:80: passed, "
-eventually "nobody complains" "asked status --check" "^OK - 1 virtual server .*real_up=2 real_down=0"
+eventually "both are up" "control status" "^10.0.0.100:80/tcp +UP .* 2 of 2 .*rr nat"
+eventually "status shows a passed check" "control status 10.0.0.100:80" "^  10.1.1.2:80 +UP .*TCP_CHECK 10.1.1.2:80: passed, "
+eventually "status --check is OK" "control status --check" "^OK - 1 virtual server .*real_up=2 real_down=0"
 daemon -r /tmp/$name.r watch > /tmp/$name.watched &
 watcher=$!
-eventually "who watches hears the states first" "cat /tmp/$name.watched" "^10.0.0.100:80/tcp +UP"
+eventually "watch prints the current states first" "cat /tmp/$name.watched" "^10.0.0.100:80/tcp +UP"
 silence rs2
-eventually "one is down" "asked status" "^  10.1.2.2:80 +DOWN .*- .1. +HTTP_GET /index.html: connection refused, "
-eventually "the quorum is lost" "asked status --check" "^CRITICAL - 10.0.0.100:80/tcp has no quorum .1 of 2.; 10.1.2.2:80 of 10.0.0.100:80/tcp is down"
-eventually "a monitoring system sees it" "asked status --check" "^status 2"
-eventually "and why" "asked why 10.0.0.100:80/tcp" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET /index.html: connection refused"
-eventually "who watches hears it" "cat /tmp/$name.watched" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET"
-eventually "as JSON too" "asked status --json" '"virtual_servers":\[\{"name":"10.0.0.100:80/tcp","state":"down"'
-eventually "a wrong name gets the right one" "asked why 10.0.0.10:80/tcp" 'did you mean "10.0.0.100:80/tcp"'
-check "nobody hears a query" "$(asked status --json | grep -c hidden)" "^0"
+eventually "one is down" "control status" "^  10.1.2.2:80 +DOWN .*- .1. +HTTP_GET /index.html: connection refused, "
+eventually "the quorum is lost" "control status --check" "^CRITICAL - 10.0.0.100:80/tcp has no quorum .1 of 2.; 10.1.2.2:80 of 10.0.0.100:80/tcp is down"
+eventually "a monitoring system sees it" "control status --check" "^status 2"
+eventually "why shows the cause" "control why 10.0.0.100:80/tcp" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET /index.html: connection refused"
+eventually "watch prints the change" "cat /tmp/$name.watched" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET"
+eventually "as JSON too" "control status --json" '"virtual_servers":\[\{"name":"10.0.0.100:80/tcp","state":"down"'
+eventually "a misspelt name gets a suggestion" "control why 10.0.0.10:80/tcp" 'did you mean "10.0.0.100:80/tcp"'
+check "the query of the URL is hidden" "$(control status --json | grep -c hidden)" "^0"
 serve rs2 80
-eventually "it is back" "asked status --check" "^OK"
-eventually "who watches hears that too" "cat /tmp/$name.watched" "10.0.0.100:80/tcp  DOWN -> UP  quorum"
+eventually "it is back" "control status --check" "^OK"
+eventually "watch prints the recovery" "cat /tmp/$name.watched" "10.0.0.100:80/tcp  DOWN -> UP  quorum"
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone
 kill $watcher

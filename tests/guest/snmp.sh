@@ -1,4 +1,4 @@
-# What a manager finds of virtual servers by SNMP, and what he is told. Wants snmpd, snmptrapd and snmpbulkwalk:
+# The SNMP objects and traps of virtual servers. Needs snmpd, snmptrapd and snmpbulkwalk:
 #
 #   tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
 #       --with snmpbulkwalk=/usr/bin/snmpbulkwalk PROGRAM snmp.sh
@@ -76,16 +76,16 @@ eventually "one is down" walk "^.3.4.1.6.1.3 = INTEGER: 2"
 check "and the quorum is lost" "$(walk)" "^.3.3.1.23.1 = INTEGER: 2"
 ask 10.0.0.100 80 > /dev/null
 eventually "a connection to the sorry server is counted" walk "^.3.4.1.27.1.1 = Counter64: [1-9]"
-told() {
+traps() {
     sed 's/.1.3.6.1.4.1.9586.100.5//g; s/ = [A-Za-z0-9-]*: / /g' /tmp/$name.traps
 }
 service="	.3.3.1.2 2	.3.3.1.5 1	.3.3.1.6 0A 00 00 64 	.3.3.1.7 80	.3.3.1.8 1"
-eventually "managers are told of the real server" told \
+eventually "a trap reports the real server" traps \
     ".3.5.0.1	.3.4.1.3 1	.3.4.1.4 0A 01 02 02 	.3.4.1.5 80	.3.4.1.6 2$service	.3.3.1.21 1	.3.3.1.20 2	.1.2.0 \"node1\""
-eventually "and of the quorum" told ".3.5.0.2$service	.3.3.1.23 2	.3.3.1.22 4	.3.3.1.21 1	.3.3.1.20 2	.1.2.0 \"node1\""
+eventually "a trap reports the quorum" traps ".3.5.0.2$service	.3.3.1.23 2	.3.3.1.22 4	.3.3.1.21 1	.3.3.1.20 2	.1.2.0 \"node1\""
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone
-eventually "the shutdown ends the quorum" told ".3.5.0.2$service	.3.3.1.23 3	.3.3.1.22 4	.3.3.1.21 1	.3.3.1.20 2"
+eventually "the shutdown ends the quorum" traps ".3.5.0.2$service	.3.3.1.23 3	.3.3.1.22 4	.3.3.1.21 1	.3.3.1.20 2"
 marked="	.3.3.1.2 1	.3.3.1.4 5	.3.3.1.8 [0-9]"
-eventually "it takes real servers down" told ".3.5.0.1	.3.4.1.3 1	.3.4.1.4 0A 01 01 02 	.3.4.1.5 0	.3.4.1.6 2$marked	.3.3.1.21 0"
-eventually "and then their virtual server" told ".3.5.0.2$marked	.3.3.1.23 3	.3.3.1.22 1	.3.3.1.21 0	.3.3.1.20 1"
+eventually "it takes real servers down" traps ".3.5.0.1	.3.4.1.3 1	.3.4.1.4 0A 01 01 02 	.3.4.1.5 0	.3.4.1.6 2$marked	.3.3.1.21 0"
+eventually "and then their virtual server" traps ".3.5.0.2$marked	.3.3.1.23 3	.3.3.1.22 1	.3.3.1.21 0	.3.3.1.20 1"

@@ -1,6 +1,6 @@
-# What the scenarios are written with. They run side by side, each in a shell of its own that has its name in $name.
+# Functions for the scenarios. Scenarios run concurrently, each in its own shell, with its name in $name.
 
-# check WHAT TEXT PATTERN: the text has a line with the pattern.
+# check LABEL TEXT PATTERN: asserts that a line of TEXT matches PATTERN.
 check() {
     if echo "$2" | grep -qE -e "$3"; then
         echo "$name: ok: $1"
@@ -12,7 +12,7 @@ check() {
     fi
 }
 
-# What the hosts of this scenario have: addresses, neighbours, virtual servers.
+# Prints the addresses, neighbours and IPVS tables of the scenario's hosts.
 state() {
     for host in $(ip netns list | cut -d ' ' -f 1); do
         echo "== $host"
@@ -22,17 +22,17 @@ state() {
     done
 }
 
-# eventually WHAT COMMAND PATTERN: within a minute; an emulated processor on a busy machine is slow.
+# eventually LABEL COMMAND PATTERN: like check, but retries for a minute, because an emulated CPU can be slow.
 eventually() {
-    late=$(($(cut -d . -f 1 /proc/uptime) + 60))
-    # What ends the wait is what is judged: a scheduler may answer otherwise the next time.
-    until awaited=$($2 2>&1); echo "$awaited" | grep -qE -e "$3" || [ $(cut -d . -f 1 /proc/uptime) -ge $late ]; do
+    deadline=$(($(cut -d . -f 1 /proc/uptime) + 60))
+    # Check the output that ended the wait; a second run could give another result.
+    until awaited=$($2 2>&1); echo "$awaited" | grep -qE -e "$3" || [ $(cut -d . -f 1 /proc/uptime) -ge $deadline ]; do
         sleep 0.5
     done
     check "$1" "$awaited" "$3"
 }
 
-# A host with eth0 in a namespace, in a VRF for each table named, and what its link sees.
+# host NAME TABLES: creates a namespace with eth0 and a VRF for each table, and captures its link in /tmp/NAME.seen.
 host() {
     ip netns add $1
     ip netns add $1-link
@@ -50,7 +50,7 @@ host() {
     ip netns exec $1-link tcpdump -lneqti far > /tmp/$1.seen 2> /dev/null &
 }
 
-# lan BRIDGE HOST ADDRESS INTERFACE: the host is on it.
+# lan BRIDGE HOST ADDRESS INTERFACE: connects HOST to BRIDGE.
 lan() {
     ip link add $2-$4 type veth peer name $4 netns $2
     ip link set $2-$4 master $1
@@ -59,7 +59,7 @@ lan() {
     ip -n $2 link set $4 up
 }
 
-# hosts NAME...: namespaces.
+# hosts NAME...: creates a namespace for each name.
 hosts() {
     for host; do
         ip netns add $host
@@ -67,29 +67,30 @@ hosts() {
     done
 }
 
-# serve HOST: a web server there, whose only page is its name.
+# serve HOST: starts a web server on HOST whose only page is the name of the host.
 serve() {
     mkdir -p /tmp/$name-$1
     echo $1 > /tmp/$name-$1/index.html
     ip netns exec $1 httpd -f -p 80 -h /tmp/$name-$1 &
 }
 
-# director HOST EXAMPLE NODE: the daemon runs that node of an example, with a check each second.
+# director HOST EXAMPLE NODE: starts the daemon as that node of an example, with a health check every second.
 director() {
     files=/tmp/$name-$1
     sed 's/delay_loop 5/delay_loop 1/' /examples/$2 > $files.conf
     ip netns exec $1 daemon -n -l -D -i $3 -f $files.conf -p $files.p -r $files.r -c $files.c > $files.log 2>&1 &
 }
 
-# Five requests of the host `cl`: who answers. They are open at the same time: `wlc` counts a connection whose end the
-# director did not see for as long as 256 that ended, and one after the other all would go to the other server.
+# Sends five requests from the host `cl` and prints the real servers that answered. The requests are concurrent: `wlc`
+# weighs a connection whose close the director missed like 256 closed ones, so sequential requests could all go to the
+# other server.
 answers() {
     for request in 1 2 3 4 5; do
         (sleep 0.3; printf 'GET / HTTP/1.0\r\n\r\n') | ip netns exec cl timeout 3 nc 10.0.0.100 80 | tail -n 1 &
     done | sort | uniq | tr '\n' ' '
 }
 
-# start HOST LINES: the daemon there, with an instance of these lines.
+# start HOST LINES: starts the daemon on HOST with one instance that has these lines.
 start() {
     printf 'vrrp_instance A {\nvirtual_router_id 51\n%s\n}\n' "$2" > /work/$1.conf
     ip netns exec $1 daemon -n -l -D -f /work/$1.conf -p /tmp/$1.p -r /tmp/$1.r -c /tmp/$1.c > /tmp/$1.log 2>&1 &

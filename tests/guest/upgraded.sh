@@ -1,5 +1,5 @@
-# `vrrpd upgrade` on a balancer: connections go on, new ones find somebody all the time, and the next program knows what is
-# to be taken away.
+# `vrrpd upgrade` on a balancer: existing connections survive, new ones are served throughout, and the new binary removes
+# what the old one created.
 
 . /real_servers.sh
 real_servers
@@ -26,7 +26,7 @@ virtual_server group site {
 }
 END
 daemon -n -l -D -f /work/upgraded.conf -p /tmp/$name.p -r /run/$name.r -c /tmp/$name.c >> /tmp/$name.log 2>&1 &
-said() {
+control() {
     daemon -r /run/$name.r "$@" 2>&1
     echo "status $?"
 }
@@ -34,28 +34,28 @@ answering() {
     for request in 1 2 3 4 5; do ask 10.0.0.100 80; done | sort | uniq | tr '\n' ' '
 }
 eventually "both get traffic" answering "rs1 rs2"
-# A connection that says nothing until the next program serves.
+# Keep a connection idle until the upgrade is complete.
 { while [ ! -e /tmp/$name.go ]; do sleep 0.2; done; printf 'GET / HTTP/1.0\r\n\r\n'; sleep 3; } |
     ip netns exec cl nc 10.0.0.100 80 > /tmp/$name.old &
 eventually "a client is connected" "cat /proc/net/ip_vs_conn" ESTABLISHED
-# Others come all the time.
+# Open new connections continuously.
 while [ ! -e /tmp/$name.go ]; do [ -n "$(ask 10.0.0.100 80 20)" ] && echo served || echo lost; done > /tmp/$name.asked &
 daemon=$(cat /tmp/$name.p)
 balancer=$(cat /tmp/$name.c)
-check "the next program serves" "$(said upgrade)" "^status 0"
-eventually "and balances" "grep -c Starting.Healthcheck /tmp/$name.log" 2
-check "in the same process" "$(cat /tmp/$name.p)" "^$daemon$"
-check "by another one" "$([ "$(cat /tmp/$name.c)" = $balancer ] || echo another)" another
+check "the upgrade succeeds" "$(control upgrade)" "^status 0"
+eventually "a new checker process starts" "grep -c Starting.Healthcheck /tmp/$name.log" 2
+check "the main process keeps its pid" "$(cat /tmp/$name.p)" "^$daemon$"
+check "the checker process has a new pid" "$([ "$(cat /tmp/$name.c)" = $balancer ] || echo another)" another
 touch /tmp/$name.go
-eventually "who was connected is served" "cat /tmp/$name.old" "^rs[12]"
-check "everybody was served" "$(sort /tmp/$name.asked | uniq | tr '\n' ' ')" "^served $"
+eventually "the existing connection is served" "cat /tmp/$name.old" "^rs[12]"
+check "every new connection was served" "$(sort /tmp/$name.asked | uniq | tr '\n' ' ')" "^served $"
 eventually "both get traffic again" answering "rs1 rs2"
 
 sed -i '/real_server 10.1.2.2/,+3d' /work/upgraded.conf
-check "another upgrade reads the file" "$(said upgrade)" "^status 0"
+check "another upgrade reads the changed configuration" "$(control upgrade)" "^status 0"
 only_first() { grep -c 'Masq' /proc/net/ip_vs; }
-eventually "who has left it gets nothing more" only_first "^1$"
+eventually "the removed real server leaves the table" only_first "^1$"
 check "the other one gets all" "$(answering)" "^rs1 $"
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone
-check "and takes all away" "$(grep -c -e TCP -e Masq /proc/net/ip_vs)" "^0$"
+check "the table is empty" "$(grep -c -e TCP -e Masq /proc/net/ip_vs)" "^0$"

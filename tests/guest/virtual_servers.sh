@@ -1,5 +1,5 @@
-# keepalived and vrrpd on the same files with virtual servers. The program is tests/virtual_servers, which has the files
-# and judges; each daemon has a network of its own.
+# Runs tests/virtual_servers, which compares keepalived and vrrpd on the same virtual servers. `daemon` is that test
+# program here.
 
 cat > /bin/hook << 'HOOK'
 #!/bin/sh

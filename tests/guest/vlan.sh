@@ -1,6 +1,6 @@
-# An instance on a VLAN, with a VMAC and without: adverts bear the tag, and the VLAN goes with its parent.
+# An instance on a VLAN, with and without a VMAC: adverts carry the tag, and the instance follows the parent's link state.
 
-# vlan HOST: the VLAN 100 on both ends of its link.
+# vlan HOST: adds VLAN 100 to the eth0 of HOST.
 vlan() {
     ip -n $1 link add link eth0 name eth0.100 type vlan id 100
     ip -n $1 address add 10.1.0.1/24 dev eth0.100
@@ -20,10 +20,10 @@ ip -n d link set eth0 down
 eventually "without the parent the instance is in FAULT" "cat /tmp/d.log" "Entering FAULT STATE"
 held() { ip -n d -o address | grep -c 10.1.0.100; }
 eventually "the address is gone" held "^0$"
-check "its own stays" "$(ip -n d -o address)" "eth0 +inet 10.0.0.1"
+check "the host's own address stays" "$(ip -n d -o address)" "eth0 +inet 10.0.0.1"
 ip -n d link set eth0 up
 ip -n d link set eth0.100 up
-eventually "with it, it serves again" "ip -n d -o address show dev eth0.100" "10.1.0.100/24"
+eventually "the VIP returns with the parent" "ip -n d -o address show dev eth0.100" "10.1.0.100/24"
 stop d
 
 host e ""
@@ -34,6 +34,6 @@ use_vmac
 virtual_ipaddress {
 10.1.0.100/24
 }"
-eventually "a VMAC stands over the VLAN" "ip -n e -o address show dev vrrp.51" "10.1.0.100/24"
+eventually "a VMAC is created on the VLAN" "ip -n e -o address show dev vrrp.51" "10.1.0.100/24"
 eventually "its adverts bear the tag and the virtual MAC" "cat /tmp/e.seen" "^00:00:5e:00:01:33 > .*vlan 100"
 stop e

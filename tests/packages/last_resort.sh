@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs in the guest, where a real systemd is process 1, with the settings of docs/takeover.md for a machine that must not go
-# on when its daemon does not. $1 is what happens to it; the machine is to end by that, so nothing here says that it is well.
+# Runs in a guest with systemd as process 1, using the settings from docs/takeover.md that reboot a machine whose daemon
+# fails. $1 selects the failure. The expected outcome is that the guest ends, so the host evaluates the console.
 exec > /dev/ttyS0 2>&1
 ip link add lan0 type veth peer name lan1
 ip link set lan0 up
@@ -22,14 +22,14 @@ systemctl start vrrpd
 until ip -o address show dev lan0 | grep -q '10\.0\.0\.100/24'; do sleep 0.2; done
 
 case $1 in
-    # A stop by somebody is no failure.
+    # A stop by an operator is not a failure.
     stopped)
         systemctl stop vrrpd
         sleep 5
         echo "goes on"
         systemctl poweroff --force --force
         ;;
-    # The machine would boot for ever.
+    # A bad configuration must not cause a reboot loop.
     misconfigured)
         systemctl stop vrrpd
         echo 'vrrp_instance db {' >> /etc/keepalived/keepalived.conf
@@ -42,10 +42,10 @@ case $1 in
         echo "all are killed"
         systemctl kill --kill-whom=all --signal=KILL vrrpd
         ;;
-    # As when memory is gone, or a driver keeps every processor: the kernel goes on answering for the address.
+    # Like memory exhaustion or a driver that hogs every CPU: the kernel still answers for the VIP.
     hung)
         echo -1 > /proc/sys/kernel/sched_rt_runtime_us
-        echo "nobody gets a processor"
+        echo "the CPU is starved"
         chrt --fifo 99 sh -c 'while :; do :; done'
         ;;
 esac

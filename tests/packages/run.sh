@@ -1,40 +1,40 @@
 #!/bin/bash
-# Builds every package and tries it: installed, run under both names, removed, and what is left then.
+# Builds every package and tests it: installation, running under both names, removal and leftovers.
 #
-#   tests/packages/run.sh                            # everything, with the program that packages ship: minutes
-#   VRRPD=target/release/vrrpd tests/packages/run.sh # with one that is built already
-#   VRRPD=... tests/packages/run.sh unit container   # only these; there are deb, takeover, rpm, unit, container, guest,
+#   tests/packages/run.sh                            # all tests, with the dist build; takes minutes
+#   VRRPD=target/release/vrrpd tests/packages/run.sh # with a prebuilt binary
+#   VRRPD=... tests/packages/run.sh unit container   # a selection of deb, takeover, rpm, unit, container, guest,
 #                                                    # last_resort
 #
-# Root only; no part of tests/run.sh. A Debian for the trials is made once and kept in PACKAGES_CACHE; its packages come
-# from where apt of this machine gets its own.
+# Needs root and is not part of tests/run.sh. A Debian root file system is created once from this machine's apt sources
+# and cached in PACKAGES_CACHE.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 cache=${PACKAGES_CACHE:-${TMPDIR:-/tmp}/vrrpd-packages}
 suite=bookworm
-tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian qemu-system-x86 cpio
+tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio
 
 work=$(mktemp -d)
 failed=0
 trap 'rm -rf "$work"' EXIT
 export OUT=$work/packages
 
-# check WHAT COMMAND...: it must succeed; what it says is shown only if it does not.
+# check LABEL COMMAND...: asserts that COMMAND succeeds, and prints its output if it does not.
 check() {
-    local what=$1 said
+    local what=$1 output
     shift
-    if said=$("$@" 2>&1); then
+    if output=$("$@" 2>&1); then
         echo "ok: $what"
     else
-        printf 'FAILED: %s\n%s\n' "$what" "$said"
+        printf 'FAILED: %s\n%s\n' "$what" "$output"
         failed=1
     fi
 }
 is() { [ "$1" = "$2" ] || { printf 'got  %s\nwant %s\n' "$1" "$2"; return 1; }; }
 has() { grep -qE -e "$2" <<< "$1" || { printf 'no /%s/ in: %s\n' "$2" "$1"; return 1; }; }
 
-# Each crate that asks for its notice in copies, MIT alone, is named.
+# notices FILE: checks that FILE names every crate whose only licence is MIT, which requires a notice in copies.
 notices() {
     local name missing=0
     while read -r name; do
@@ -43,7 +43,15 @@ notices() {
     [ "$missing" = 0 ] && zgrep -q '^Copyright (c) Tokio Contributors' "$1"
 }
 
-# A Debian with what keepalived needs, and keepalived's own package beside it.
+# Checks that the installed vrrpd is stripped, and that its symbols are installed under its build ID.
+has_separate_symbols() {
+    local program=$work/root/usr/sbin/vrrpd id
+    id=$(LC_ALL=C readelf -n "$program" | sed -n 's|.*Build ID: \(..\)|\1/|p')
+    is "$(readelf -SW "$program" | grep -cE '\.(symtab|debug_line) ')" 0 &&
+        has "$(readelf -SW "$work/root/usr/lib/debug/.build-id/$id.debug")" '\.symtab '
+}
+
+# Unpacks a fresh Debian with keepalived's dependencies, and caches keepalived's package.
 debian() {
     if [ ! -e "$cache/debian.tar" ]; then
         mkdir -p "$cache"
@@ -60,7 +68,7 @@ debian() {
     tar -C "$work/root" -xf "$cache/debian.tar"
 }
 inside() { chroot "$work/root" /usr/bin/env DEBIAN_FRONTEND=noninteractive LC_ALL=C PATH=/usr/sbin:/usr/bin:/sbin:/bin "$@"; }
-# Everything but the books of the package managers.
+# Lists all files except the state of the package managers.
 files() {
     (cd "$work/root" && find . \( -path ./var/lib/dpkg -o -path ./var/lib/rpm -o -path ./var/log -o -path ./var/cache \
         -o -path ./proc -o -path ./dev \) -prune -o -printf '%p %y %m %l\n' | sort)
@@ -73,36 +81,38 @@ test_deb() {
     check "the .deb can be installed" inside dpkg -i "${debs[0]}"
     check "it runs" has "$(inside vrrpd -v 2>&1)" "^vrrpd v$version"
     check "its manual is there" has "$(ls "$work/root/usr/share/doc/vrrpd")" '^README'
-    check "so are the notices of what it holds" notices "$work/root/usr/share/doc/vrrpd/notices.txt.gz"
+    check "the licence notices are installed" notices "$work/root/usr/share/doc/vrrpd/notices.txt.gz"
     check "it does not start by itself" is "$(inside systemctl is-enabled vrrpd 2>&1)" disabled
-    # What a daemon leaves on purpose.
+    check "its symbols can be installed" inside dpkg -i "${debs[0]/vrrpd_/vrrpd-dbgsym_}"
+    check "the binary is stripped and has separate symbols" has_separate_symbols
+    # State that the daemon keeps across restarts.
     mkdir "$work/root/var/lib/vrrpd"
     touch "$work/root/var/lib/vrrpd/maintenance"
-    check "the .deb can be removed" inside dpkg -P vrrpd
+    check "the .deb can be removed" inside dpkg -P vrrpd-dbgsym vrrpd
     files > "$work/after"
     check "nothing of it is left" diff "$work/before" "$work/after"
-    # Who publishes packages puts an address of their own there.
+    # A publisher of the packages replaces the maintainer's address.
     check "lintian has no error" lintian --allow-root --fail-on error \
         --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog "$OUT"/*.deb
 }
 
-# restarts NAME COMMAND...: how often the packages that COMMAND changes ask systemd to start a service again. A chroot has
-# no systemd, so what they ask goes into a list.
+# restarts NAME COMMAND...: prints how often COMMAND makes the packages restart NAME.service. A chroot has
+# no systemd, so a stub records the calls of systemctl.
 restarts() {
     local systemctl=$work/root/usr/bin/systemctl name=$1
     shift
     mkdir -p "$work/root/run/systemd/system"
     mv "$systemctl" "$work/systemctl"
-    # Something runs, and cannot be asked to upgrade itself: there is no /proc.
+    # The stub reports a running daemon, which cannot be upgraded in place because there is no /proc.
     printf '#!/bin/sh\necho "$@" >> /asked\n[ "$1" != show ] || echo 1\n' > "$systemctl"
     chmod 755 "$systemctl"
-    "$@" > "$work/said" 2>&1 || cat "$work/said"
+    "$@" > "$work/output" 2>&1 || cat "$work/output"
     grep -c "restart.* $name\.service" "$work/root/asked" || true
     mv "$work/systemctl" "$systemctl"
     (cd "$work/root" && rm -f asked && rmdir -p --ignore-fail-on-non-empty run/systemd/system)
 }
 
-# From keepalived to vrrpd under its name, and back.
+# Replaces keepalived with vrrpd-keepalived, and back.
 test_takeover() {
     debian
     cp "$OUT"/*.deb "$cache/keepalived.deb" "$work/root/tmp/"
@@ -111,7 +121,7 @@ test_takeover() {
     cp keepalived.conf.example "$work/root/etc/keepalived/keepalived.conf"
     check "vrrpd-keepalived takes its place" \
         inside apt-get install -q -y "${debs[@]}"
-    check "who asks for keepalived finds vrrpd" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.4\.3 \(vrrpd v$version\)"
+    check "the keepalived command runs vrrpd" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.4\.3 \(vrrpd v$version\)"
     check "its options are kept" is "$(cat "$work/root/etc/default/keepalived")" 'DAEMON_ARGS="-D"'
     check "its configuration is kept" cmp keepalived.conf.example "$work/root/etc/keepalived/keepalived.conf"
     check "the service stays enabled" is "$(inside systemctl is-enabled keepalived 2> /dev/null)" enabled
@@ -126,12 +136,13 @@ test_takeover() {
 packaged() { rpm --root "$work/root" --dbpath /var/lib/rpm --nodeps "$@"; }
 test_rpm() {
     debian
-    # Their own distributions have these.
+    # RPM distributions have these directories.
     mkdir -p "$work"/root/{etc/sysconfig,usr/share/fish/vendor_completions.d,usr/share/zsh/site-functions}
     files > "$work/before"
     # The libraries come from Debian, so rpm cannot know of them.
     check "the .rpms can be installed" packaged -i "$OUT"/*.rpm
     check "they hold what they should" packaged -V vrrpd vrrpd-keepalived
+    check "the binary is stripped and has separate symbols" has_separate_symbols
     check "an upgrade of vrrpd alone starts keepalived.service again" \
         is "$(restarts keepalived packaged -U --replacepkgs "$OUT"/vrrpd-"$version"-*.rpm)" 1
     check "an upgrade of both does so once" is "$(restarts keepalived packaged -U --replacepkgs "$OUT"/*.rpm)" 1
@@ -139,7 +150,7 @@ test_rpm() {
     check "and are the same" diff <(cd "$OUT" && sha256sum ./*.rpm) <(cd "$work/again" && sha256sum ./*.rpm)
     check "vrrpd runs under both names" \
         has "$(inside vrrpd -v 2>&1; inside keepalived -v 2>&1)" "^Keepalived v2\.4\.3 \(vrrpd v$version\)"
-    check "the .rpms can be removed" packaged -e vrrpd vrrpd-keepalived
+    check "the .rpms can be removed" packaged -e vrrpd vrrpd-keepalived vrrpd-debuginfo
     files > "$work/after"
     check "nothing of them is left" diff "$work/before" "$work/after"
 }
@@ -155,15 +166,15 @@ test_unit() {
     done
 }
 
-# What an engine would do: the files of the image as root, a network, /proc, /run, /dev/null and a configuration from
-# outside, the daemon as process 1 with the two capabilities that it needs.
+# Does what a container engine would: the image as root directory, a network, /proc, /run, /dev/null, a mounted
+# configuration, and the daemon as process 1 with only the two capabilities that it needs.
 test_container() {
     mkdir -p "$work/image" "$work/etc"
     tar -C "$work/image" -xf "$OUT/vrrpd-$version.oci.tar"
-    check "the image is one" umoci unpack --image "$work/image:vrrpd:$version" "$work/bundle"
+    check "the image can be unpacked" umoci unpack --image "$work/image:vrrpd:$version" "$work/bundle"
     printf 'vrrp_instance web {\ninterface lan0\nvirtual_router_id 51\npriority 255\nvirtual_ipaddress {\n%s\n}\n}\n' \
         10.0.0.100/24 > "$work/etc/keepalived.conf"
-    check "it holds the notices of what it is made of" notices "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
+    check "the image has the licence notices" notices "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
     check "glibc's too" zgrep -q '/libc\.so\.6 of libc6 ' "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
     local root=$work/bundle/rootfs lan=vrrpd-packages-$$ entry drop shell
     entry=$(jq -r '.process.args | @sh' "$work/bundle/config.json")
@@ -179,16 +190,16 @@ test_container() {
         exec capsh --chroot=$root --drop=$drop --shell=\$program -- \"\$@\""
     ip netns exec "$lan" unshare --mount --pid --fork --kill-child sh -c "$shell" > "$work/container.log" 2>&1 &
     local engine=$! first
-    check "it serves its address" wait_for "$lan" "10\.0\.0\.100/24"
-    # One that has ended says why.
+    check "the daemon holds the VIP" wait_for "$lan" "10\.0\.0\.100/24"
+    # If the daemon has exited, its log has the reason.
     first=$(pgrep -P "$engine") || { cat "$work/container.log"; ip netns del "$lan"; return; }
     check "with two capabilities" is "$(sed -n 's/^CapEff:\t*//p' "/proc/$first/status")" 0000000000003000
-    check "its health probe says so" nsenter -t "$first" --mount --pid --net --root /usr/sbin/vrrpd --alive
+    check "the health probe succeeds" nsenter -t "$first" --mount --pid --net --root /usr/sbin/vrrpd --alive
     kill -TERM "$first"
     local status=0
     wait "$engine" || status=$?
-    check "it stops in order" is "$status" 0
-    check "and takes its address along" \
+    check "the daemon stops cleanly" is "$status" 0
+    check "the VIP is removed" \
         is "$(ip -n "$lan" -o address show dev lan0 | grep -c '10\.0\.0\.100' || true)" 0
     ip netns del "$lan"
     [ "$failed" = 0 ] || cat "$work/container.log"
@@ -201,7 +212,7 @@ wait_for() {
     done
 }
 
-# A machine of its own, whose process 1 is systemd, with the package; kernel and cache are those of tests/guest.
+# Prepares a guest that boots systemd and has the packages installed. It shares the kernel cache of tests/guest.
 machine() {
     debian
     cp "$OUT"/*.deb "$work/root/tmp/"
@@ -225,19 +236,19 @@ machine() {
     install -m 755 tests/packages/service.sh tests/packages/last_resort.sh "$work/root/"
     printf '[Unit]\nAfter=multi-user.target\n[Service]\nEnvironment=TRIAL=/service.sh\nExecStart=/bin/sh -c "exec $TRIAL"\n' \
         > "$work/root/etc/systemd/system/trial.service"
-    # Its login would take the console away from the trial.
+    # A login prompt would take the console away from the test.
     inside systemctl mask serial-getty@ttyS0.service > /dev/null 2>&1
     ln -sf /lib/systemd/systemd "$work/root/init"
     mkdir -p "$work/root/etc/systemd/system/multi-user.target.wants"
     ln -sf ../trial.service "$work/root/etc/systemd/system/multi-user.target.wants/"
 }
 
-# boots COMMAND: the machine runs it and ends, by itself or not; what it says stands in $work/console.
+# boots COMMAND: runs COMMAND in the guest until it powers off or times out. The output is in $work/console.
 boots() {
     mkdir -p "$work/root/etc/systemd/system/trial.service.d"
     printf '[Service]\nEnvironment="TRIAL=%s"\n' "$1" > "$work/root/etc/systemd/system/trial.service.d/command.conf"
     (cd "$work/root" && find . | cpio -o -H newc 2> /dev/null | gzip -1) > "$work/initrd.gz"
-    timeout "${GUEST_LIMIT:-900}" qemu-system-x86_64 -accel tcg -cpu max -m 2048 -display none -monitor none \
+    timeout "${GUEST_LIMIT:-900}" "$(tests/guest/qemu.sh)" -accel tcg -cpu max -m 2048 -display none -monitor none \
         -serial stdio -no-reboot -nic none -kernel "$kernel/boot/vmlinuz-$release" -initrd "$work/initrd.gz" \
         -append "console=ttyS0 quiet panic=-1 no_timer_check" < /dev/null > "$work/console" 2>&1
 }
@@ -250,21 +261,21 @@ test_guest() {
     grep -aq '^RC=0' "$work/console" || tail -n 100 "$work/console"
 }
 
-# What docs/takeover.md has for a machine that must not go on when its daemon does not.
+# Tests the settings from docs/takeover.md that reboot a machine whose daemon fails.
 test_last_resort() {
     machine
-    local fate said
-    for fate in "killed:all are killed" "hung:nobody gets a processor" "stopped:goes on" \
+    local event output
+    for event in "killed:all are killed" "hung:the CPU is starved" "stopped:goes on" \
         "misconfigured:is not started"; do
-        said=${fate#*:}
-        # A machine that neither ends nor is ended does so by the limit, with a status.
-        check "the machine ends" boots "/last_resort.sh ${fate%%:*}"
-        check "after \"$said\"" grep -a "$said" "$work/console"
-        check "and by that" sh -c "! grep -a 'still there' '$work/console'"
+        output=${event#*:}
+        # If the guest keeps running, the timeout makes this check fail.
+        check "the machine ends" boots "/last_resort.sh ${event%%:*}"
+        check "after \"$output\"" grep -a "$output" "$work/console"
+        check "that event ended it" sh -c "! grep -a 'still there' '$work/console'"
     done
 }
 
-# Nothing but what the scripts call before they build.
+# A PATH with only the commands that the build scripts need in order to report missing tools.
 mkdir "$work/bare"
 ln -s "$(command -v bash)" "$(command -v dirname)" "$work/bare/"
 for tool in debian:dh rpm:rpmbuild container:ldd; do
@@ -274,7 +285,7 @@ done
 VRRPD=$(needs=() && . packaging/program.sh && echo "$program")
 export VRRPD
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
-# Where they lie in the Debian of a trial.
+# The paths of the packages inside the test's Debian.
 debs=("/tmp/vrrpd_$version-1_$(dpkg --print-architecture).deb" "/tmp/vrrpd-keepalived_$version-1_all.deb")
 for kind in debian rpm container; do
     check "packaging/$kind/build.sh" packaging/$kind/build.sh

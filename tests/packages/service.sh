@@ -1,14 +1,14 @@
 #!/bin/bash
-# Runs in the guest, where a real systemd is process 1: the service under both names, started, reloaded, stopped.
+# Runs in a guest with systemd as process 1: starts, reloads, upgrades and stops the service under both names.
 exec > /dev/ttyS0 2>&1
 failed=0
 check() {
     local what=$1 end=$((SECONDS + 60))
     shift
-    until "$@" > /tmp/said 2>&1; do
+    until "$@" > /tmp/output 2>&1; do
         if [ "$SECONDS" -ge "$end" ]; then
             echo "FAILED: $what"
-            cat /tmp/said
+            cat /tmp/output
             failed=1
             return
         fi
@@ -19,7 +19,7 @@ check() {
 address() { ip -o address show dev lan0 | grep -q '10\.0\.0\.100/24'; }
 no_address() { ! address; }
 logged() { journalctl -b --no-pager -t "$1" | grep -q "$2"; }
-said_by() { journalctl -b --no-pager -u "$1" | tail -n 20; }
+journal_of() { journalctl -b --no-pager -u "$1" | tail -n 20; }
 
 ip link add lan0 type veth peer name lan1
 ip link set lan0 up
@@ -35,29 +35,29 @@ configure() {
 for name in keepalived vrrpd; do
     configure 200
     check "$name.service starts" systemctl start $name
-    check "$name serves its address" address
+    check "$name holds the VIP" address
     configure 150
     check "$name.service reloads" systemctl reload $name
-    check "and $name has the new file" logged "$([ $name = vrrpd ] && echo vrrpd || echo Keepalived)" "Reload complete"
+    check "$name has read the new configuration" logged "$([ $name = vrrpd ] && echo vrrpd || echo Keepalived)" "Reload complete"
     check "$name still runs" systemctl is-active $name
-    check "$name still serves" address
-    # As after an upgrade of its package. Another program under the same name would do the same.
+    check "$name still holds the VIP" address
+    # This is what a package upgrade runs.
     main=$(systemctl show -p MainPID --value $name)
     check "$name.service is upgraded" /usr/lib/vrrpd/upgrade-service $name.service
-    check "and $name says so" logged "$([ $name = vrrpd ] && echo vrrpd || echo Keepalived)" "Upgrade complete"
+    check "$name logs the upgrade" logged "$([ $name = vrrpd ] && echo vrrpd || echo Keepalived)" "Upgrade complete"
     check "in the same process" test "$main" = "$(systemctl show -p MainPID --value $name)"
-    check "$name serves on" address
+    check "$name holds the VIP after the upgrade" address
     check "$name is active" systemctl is-active $name
-    [ $failed = 0 ] || said_by $name
+    [ $failed = 0 ] || journal_of $name
 done
 check "the other name's service has ended" sh -c '! systemctl is-active keepalived'
 check "the worker logs as Keepalived_vrrp" logged Keepalived_vrrp "Entering MASTER STATE"
 check "and as vrrpd_vrrp" logged vrrpd_vrrp "Entering MASTER STATE"
 
 check "vrrpd.service stops" systemctl stop vrrpd
-check "and takes its address along" no_address
-check "in order" sh -c 'systemctl show -p Result vrrpd | grep -q success'
-[ $failed = 0 ] || said_by vrrpd
+check "the VIP is removed" no_address
+check "the stop was clean" sh -c 'systemctl show -p Result vrrpd | grep -q success'
+[ $failed = 0 ] || journal_of vrrpd
 echo "RC=$failed"
 sync
 systemctl poweroff --force --force
