@@ -15,7 +15,7 @@ fn only_missing_packages_are_installed_and_no_service_may_be_restarted() {
     let stand_ins = [
         ("dpkg-query", "[ \"$4\" = present ] && echo 'install ok installed'".to_owned()),
         ("systemctl", "echo systemctl \"$@\" >> \"$CALLS\"".to_owned()),
-        // Asks the policy as a maintainer script does.
+        // Queries the policy as a maintainer script does.
         ("apt-get", format!("[ $1 = update ] || {{ {POLICY} etcd restart; echo $? \"$@\" >> \"$CALLS\"; }}")),
     ];
     for (name, body) in stand_ins {

@@ -1,11 +1,11 @@
 #!/bin/bash
-# Fuzzes one target: lines (the file layer), model (files to a Model or problems), packet (what comes from the wire)
-# or agentx (what an SNMP agent asks).
+# Fuzzes one target: lines (the configuration's line reader), model (the whole configuration reader), packet (VRRP
+# packets) or agentx (SNMP requests).
 #
-#   tests/fuzz/run.sh TARGET [SECONDS]    # half an hour unless told; what breaks it is in target/fuzz/artifacts
+#   tests/fuzz/run.sh TARGET [SECONDS]    # default: 30 minutes; failing inputs are saved in target/fuzz/artifacts
 #
-# Needs a nightly compiler and cargo-fuzz, and with them a package of its own. That is made here and not kept in the
-# repository, where `cargo install --git` would find two packages with programs and ask which one is meant.
+# Needs a nightly compiler and cargo-fuzz, which requires a package of its own. That package is generated here: in the
+# repository, `cargo install --git` would find two packages with binaries and ask which one to install.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -31,6 +31,9 @@ cargo-fuzz = true
 [dependencies]
 libfuzzer-sys = "0.4"
 vrrpd = { path = "$PWD" }
+vrrpd-config = { path = "$PWD/src/config" }
+vrrpd-control = { path = "$PWD/src/control" }
+vrrpd-proto = { path = "$PWD/src/proto" }
 
 [profile.release]
 debug = "line-tables-only"

@@ -1,5 +1,6 @@
-//! Each check against a server program of Debian: nginx, OpenSMTPD, NSD and chrony, on ports of this host that are free.
-//! `openssl s_server` has its tests beside the check (`src/checker/tls_tests.rs`).
+//! Runs the health checks against Debian's nginx, OpenSMTPD, NSD and chrony, on free loopback ports.
+//!
+//! The tests against `openssl s_server` are unit tests of the TLS check.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
@@ -15,13 +16,14 @@ use vrrpd_sys::checker::{Means, look};
 use vrrpd_sys::script::ScriptPermissions;
 
 const PASSED: Outcome = Outcome::Passed { weight: None };
-/// For a server to start.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for a server to start.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn failed(why: &str) -> Outcome {
     Outcome::Failed(why.to_owned())
 }
 
+//=> probe
 async fn find(port: u16, kind: ProbeKind) -> Outcome {
     let target = Target {
         address: [127, 0, 0, 1].into(),
@@ -35,20 +37,22 @@ async fn find(port: u16, kind: ProbeKind) -> Outcome {
     look(&Probe { target, kind }, &Means::new(ScriptPermissions::default(), TlsClient::default())).await
 }
 
-/// Looks until the server has started.
+/// Repeats a probe until it passes.
+//=> wait_until_ready
 async fn until_it_serves(port: u16, kind: &ProbeKind) {
     let began = Instant::now();
     loop {
-        let found = find(port, kind.clone()).await;
-        if found == PASSED {
+        let outcome = find(port, kind.clone()).await;
+        if outcome == PASSED {
             return;
         }
-        assert!(began.elapsed() < PATIENCE, "{kind:?}: {found:?}");
+        assert!(began.elapsed() < STARTUP_TIMEOUT, "{kind:?}: {outcome:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
-/// KiB that this process has had at a time.
+/// Returns the peak resident size of this process in KiB.
+//=> peak_memory
 fn most_memory() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
@@ -107,12 +111,12 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
     // A large body is searched to its end without being held in memory.
     let large = || Url { path: "/large".to_owned(), regex: Some("absent".to_owned()), ..Url::default() };
     for (port, is_tls) in [(plain, false), (tls, true)] {
-        let found = find(port, page(Some("a.example"), is_tls, large())).await;
-        assert_eq!(found, failed("the page has no match of the regex"));
+        let outcome = find(port, page(Some("a.example"), is_tls, large())).await;
+        assert_eq!(outcome, failed("the page has no match of the regex"));
     }
     assert!(most_memory() < 300 * 1024, "{} KiB", most_memory());
-    let found = find(plain, page(Some("a.example"), true, Url::default())).await;
-    assert!(matches!(&found, Outcome::Failed(why) if why.starts_with("TLS: ")), "{found:?}");
+    let outcome = find(plain, page(Some("a.example"), true, Url::default())).await;
+    assert!(matches!(&outcome, Outcome::Failed(why) if why.starts_with("TLS: ")), "{outcome:?}");
 }
 
 #[tokio::test]
@@ -125,11 +129,11 @@ async fn opensmtpd_greets() {
     let packages = ["libevent-2.1-7", "libdb5.3", "libpam0g"];
     let _server = server.start_apart("opensmtpd", &packages, "usr/sbin/smtpd", "-d -f smtpd.conf");
     until_it_serves(port, &ProbeKind::Smtp { helo_name: None }).await;
-    // A web server's question is none to it.
-    let found = find(port, page(None, false, Url::default())).await;
+    // An HTTP check of a mail server fails.
+    let outcome = find(port, page(None, false, Url::default())).await;
     assert!(
-        matches!(&found, Outcome::Failed(why) if why.starts_with("the answer is not HTTP: `220 ")),
-        "{found:?}"
+        matches!(&outcome, Outcome::Failed(why) if why.starts_with("the answer is not HTTP: `220 ")),
+        "{outcome:?}"
     );
 }
 
@@ -145,16 +149,17 @@ async fn nsd_answers_for_its_zone_alone() {
     let server = Server::new("nsd").file("nsd.conf", &text).file("zone", zone);
     let packages = ["libevent-2.1-7", "libfstrm0", "libprotobuf-c1"];
     let _server = server.start_apart("nsd", &packages, "usr/sbin/nsd", "-d -c nsd.conf");
-    let asked = |kind, name: &str| ProbeKind::Dns { kind, name: Some(name.to_owned()) };
-    until_it_serves(port, &asked(DnsType::A, "www.example")).await;
-    assert_eq!(find(port, asked(DnsType::Soa, "example")).await, PASSED);
-    for (name, word) in [("none.example", "NXDOMAIN"), ("elsewhere.test", "REFUSED")] {
-        let found = find(port, asked(DnsType::A, name)).await;
-        assert!(matches!(&found, Outcome::Failed(why) if why.contains(word)), "{name}: {found:?}");
+    let query = |kind, name: &str| ProbeKind::Dns { kind, name: Some(name.to_owned()) };
+    until_it_serves(port, &query(DnsType::A, "www.example")).await;
+    assert_eq!(find(port, query(DnsType::Soa, "example")).await, PASSED);
+    for (name, rcode) in [("none.example", "NXDOMAIN"), ("elsewhere.test", "REFUSED")] {
+        let outcome = find(port, query(DnsType::A, name)).await;
+        assert!(matches!(&outcome, Outcome::Failed(why) if why.contains(rcode)), "{name}: {outcome:?}");
     }
 }
 
 #[tokio::test]
+//=> chrony_answers_an_ntp_request
 async fn chrony_tells_the_time() {
     let port = free_port();
     let text = format!(
@@ -162,17 +167,17 @@ async fn chrony_tells_the_time() {
     );
     let server = Server::new("chrony").file("chrony.conf", &text);
     let _server = server.start("chrony", "usr/sbin/chronyd", "-d -x -U -u root -f chrony.conf");
-    // The question of a client of version 4, and the mode of a server in the answer.
-    let question = [vec![0x23], vec![0; 47]].concat();
-    let asked = |mode: u8, min_reply| ProbeKind::Udp {
-        payload: question.clone(),
+    // An NTPv4 client request. The reply must have the mode of a server.
+    let request = [vec![0x23], vec![0; 47]].concat();
+    let query = |mode: u8, min_reply| ProbeKind::Udp {
+        payload: request.clone(),
         reply: Some(vec![(mode, 0x07)]),
         min_reply,
         max_reply: 48,
     };
-    until_it_serves(port, &asked(4, 48)).await;
-    for kind in [asked(3, 48), asked(4, 49)] {
-        let found = find(port, kind.clone()).await;
-        assert!(matches!(found, Outcome::Failed(_)), "{kind:?}: {found:?}");
+    until_it_serves(port, &query(4, 48)).await;
+    for kind in [query(3, 48), query(4, 49)] {
+        let outcome = find(port, kind.clone()).await;
+        assert!(matches!(outcome, Outcome::Failed(_)), "{kind:?}: {outcome:?}");
     }
 }

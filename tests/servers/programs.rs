@@ -1,5 +1,6 @@
-//! Server programs out of Debian's packages. They are unpacked into a folder and not installed: nothing of this host starts
-//! them, and no mail server that it has gives way to another.
+//! Runs server programs from Debian packages that are unpacked but not installed.
+//!
+//! The host therefore does not start them as services, and its own mail server is not replaced.
 
 use std::fs;
 use std::net::TcpListener;
@@ -9,29 +10,29 @@ use std::sync::Mutex;
 
 use tempfile::TempDir;
 
-/// One at a time unpacks.
+/// Serializes the unpacking of packages.
 static UNPACKING: Mutex<()> = Mutex::new(());
 
-/// Users that these programs want to become.
+/// The users that OpenSMTPD switches to.
 const USERS: [&str; 2] = ["opensmtpd", "opensmtpq"];
 
-/// A port on which nobody listens, for a moment.
+/// Returns a TCP port that is currently free.
 pub(crate) fn free_port() -> u16 {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
-/// A server before its start: a folder with its files.
+/// The working directory of a server that has not been started yet.
 pub(crate) struct Server(TempDir);
 
-/// It ends with this value.
+/// A running server, which is stopped on drop.
 pub(crate) struct Running {
     process: Child,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Its own processes end with it.
+        // SIGTERM lets the server stop its own children.
         drop(Command::new("kill").arg(self.process.id().to_string()).status());
         drop(self.process.wait());
     }
@@ -47,23 +48,25 @@ impl Server {
         self
     }
 
-    /// Runs a program to its end in the folder.
-    pub(crate) fn run(self, program: &str, words: &str) -> Self {
+    /// Runs a program in the server's directory and asserts that it succeeds.
+    pub(crate) fn run(self, program: &str, arguments: &str) -> Self {
         let mut command = Command::new(program);
-        let status = command.args(words.split(' ')).current_dir(&self.0).stderr(Stdio::null()).status();
-        assert!(status.unwrap().success(), "{program} {words}");
+        let status = command.args(arguments.split(' ')).current_dir(&self.0).stderr(Stdio::null()).status();
+        assert!(status.unwrap().success(), "{program} {arguments}");
         self
     }
 
-    /// Starts the program of a package whose libraries every host has.
-    pub(crate) fn start(self, package: &str, program: &str, words: &str) -> Running {
+    /// Starts a program from a package that needs no further libraries.
+    pub(crate) fn start(self, package: &str, program: &str, arguments: &str) -> Running {
         let root = unpacked(package, &[]);
         let mut command = Command::new(root.join(program));
-        self.spawn(command.args(words.split(' ')), &root)
+        self.spawn(command.args(arguments.split(' ')), &root)
     }
 
-    /// Starts one that needs more packages, and users and folders that this host does not have, which it alone sees.
-    pub(crate) fn start_apart(self, package: &str, more: &[&str], program: &str, words: &str) -> Running {
+    /// Starts a program that also needs the packages `more`. A private mount namespace provides its users and
+    /// spool directories.
+    //=> start_isolated
+    pub(crate) fn start_apart(self, package: &str, more: &[&str], program: &str, arguments: &str) -> Running {
         let root = unpacked(package, more);
         let users = |file: &str| {
             let known = fs::read_to_string(format!("/etc/{file}")).unwrap();
@@ -78,7 +81,7 @@ impl Server {
         let script = format!(
             "mount --bind passwd /etc/passwd && mount --bind group /etc/group && mount -t tmpfs spool /var/spool && \
              mkdir -m 711 /var/spool/smtpd && mount -t tmpfs lib /var/lib && mkdir -p /var/lib/opensmtpd/empty && \
-             exec {} {words}",
+             exec {} {arguments}",
             root.join(program).display()
         );
         let mut command = Command::new("unshare");
@@ -88,18 +91,18 @@ impl Server {
     fn spawn(self, command: &mut Command, root: &Path) -> Running {
         let libraries: Vec<String> = ["usr/lib", "lib"]
             .iter()
-            .map(|folder| root.join(folder))
-            .flat_map(|folder| fs::read_dir(folder).into_iter().flatten())
+            .map(|directory| root.join(directory))
+            .flat_map(|directory| fs::read_dir(directory).into_iter().flatten())
             .map(|entry| entry.unwrap().path().display().to_string())
-            .filter(|folder| folder.ends_with("-linux-gnu"))
+            .filter(|directory| directory.ends_with("-linux-gnu"))
             .collect();
         let command = command.env("LD_LIBRARY_PATH", libraries.join(":")).current_dir(&self.0);
         let process = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        Running { process, _folder: self.0 }
+        Running { process, _directory: self.0 }
     }
 }
 
-/// Where the files of a package and of those that it needs lie, as if that were a host's root.
+/// Downloads and unpacks `package` and `more` unless they are cached, and returns the root of their files.
 fn unpacked(package: &str, more: &[&str]) -> PathBuf {
     let _unpacking = UNPACKING.lock().unwrap();
     let cache = std::env::temp_dir().join("vrrpd-servers");
@@ -115,16 +118,16 @@ fn unpacked(package: &str, more: &[&str]) -> PathBuf {
         got.status.success()
     };
     if !fetch() {
-        // The list of packages may be old.
+        // The package lists may be out of date.
         drop(Command::new("apt-get").args(["-q", "update"]).output());
-        assert!(fetch(), "{package} cannot be had");
+        assert!(fetch(), "{package} cannot be downloaded");
     }
     let made = work.path().join("root");
     for file in fs::read_dir(&work).unwrap().map(|entry| entry.unwrap().path()) {
         let status = Command::new("dpkg").arg("-x").args([&file, &made]).status().unwrap();
         assert!(status.success(), "{}", file.display());
     }
-    // Whole or not there.
+    // The rename is atomic, so the cache never holds a partial tree.
     fs::rename(made, &root).unwrap();
     root
 }

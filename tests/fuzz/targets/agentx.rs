@@ -1,4 +1,4 @@
-//! What an SNMP agent may ask.
+//! Fuzzes the AgentX requests that an SNMP master agent sends.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

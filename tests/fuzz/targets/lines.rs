@@ -1,6 +1,6 @@
-//! The file layer: any bytes become logical lines, each byte with its place.
+//! Fuzzes the configuration's line reader: every byte of a logical line must have a source position.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|bytes: &[u8]| vrrpd::config::invariants::lines_have_places(bytes));
+fuzz_target!(|bytes: &[u8]| vrrpd_config::invariants::lines_have_places(bytes));

@@ -1,12 +1,13 @@
-//! A whole configuration: any bytes end in a Model or in problems, which can be told in every format.
+//! Fuzzes the configuration reader: any input yields a `Model` or problems, which can be printed in every
+//! format.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use vrrpd::cli::{MessageFormat, told};
 
 fuzz_target!(|bytes: &[u8]| {
-    let reading = vrrpd::config::invariants::model_or_problems(bytes);
-    // Nobody reads more; a file of faults alone would do nothing but draw them.
+    let reading = vrrpd_config::invariants::model_or_problems(bytes);
+    // Print only the first problems; otherwise an input full of errors would spend all its time on rendering.
     let first = &reading.problems[..reading.problems.len().min(5)];
     for format in [MessageFormat::Human, MessageFormat::Short, MessageFormat::Json] {
         assert_eq!(told(first, format, false).is_empty(), first.is_empty());
