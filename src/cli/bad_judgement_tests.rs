@@ -67,7 +67,7 @@ fn equal_priorities_and_peers_of_one_side() {
         instance("web", 100, &lines, "10.0.0.100")
     };
     insta::assert_snapshot!(said(&[("a", &node(1, 2)), ("b", &node(2, 3))]), @r"
-    warning[equal-priority]: b has priority 100 too: the higher of their addresses decides who serves
+    warning[equal-priority]: b has priority 100 too: the node with the higher address becomes MASTER
      --> a.conf:4:5
       |
     4 |     priority 100
@@ -103,7 +103,7 @@ fn two_clusters_on_one_virtual_router_id() {
       |
     5 |     virtual_ipaddress {
       |     ^^^^^^^^^^^^^^^^^
-    web (virtual router 51): a serves with priority 150, nobody takes over
-    mail (virtual router 51): b serves with priority 100, nobody takes over
+    web (virtual router 51): a serves with priority 150, no node takes over
+    mail (virtual router 51): b serves with priority 100, no node takes over
     ");
 }

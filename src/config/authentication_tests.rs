@@ -1,4 +1,4 @@
-//! What `authentication`, `auth_hmac` and the options of packets come to in the Model.
+//! Tests of `authentication`, `auth_hmac` and the packet options.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,25 +11,26 @@ use super::{Level, Request, read};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
-/// The instance of a file with this block inside, and what was said.
+/// Reads an instance that contains `inner`. Returns it with the reported problems.
 fn instance(inner: &str) -> (VrrpInstance, String) {
     let (reading, problems) = on_small_host(&VALID.replace("@@", inner));
     (Arc::unwrap_or_clone(reading.model.expect("a model").instances.swap_remove(0)), problems)
 }
 
 fn hmac(lines: &str) -> (Authentication, String) {
-    let (made, problems) = instance(&format!("auth_hmac {{\n{lines}\n}}"));
-    (made.authentication, problems)
+    let (parsed, problems) = instance(&format!("auth_hmac {{\n{lines}\n}}"));
+    (parsed.authentication, problems)
 }
 
 #[test]
+//=> auth_hmac_has_the_defaults_of_keepalived
 fn auth_hmac_has_keepalived_s_defaults() {
-    let (made, problems) = hmac(&format!("key 7 {SECRET}\nkey 8 hex:{}\nactive_key 7", "0a".repeat(64)));
+    let (parsed, problems) = hmac(&format!("key 7 {SECRET}\nkey 8 hex:{}\nactive_key 7", "0a".repeat(64)));
     assert_eq!(problems, "");
     let keys =
         vec![HmacKey { id: 7, secret: SECRET.as_bytes().to_vec() }, HmacKey { id: 8, secret: vec![10; 64] }];
     let window = Some(Duration::from_secs(5));
-    assert_eq!(made, Authentication::Hmac(Hmac { keys, active: 7, mode: HmacMode::Enforce, window }));
+    assert_eq!(parsed, Authentication::Hmac(Hmac { keys, active: 7, mode: HmacMode::Enforce, window }));
 }
 
 #[test]
@@ -42,20 +43,21 @@ fn the_window_is_three_intervals_between_its_bounds_unless_given() {
         ("3", "time_window 20\nanti_replay monotonic", None),
     ] {
         let block = format!("advert_int {interval}\nauth_hmac {{\nkey 7 {SECRET}\nactive_key 7\n{line}\n}}");
-        let (made, problems) = instance(&block);
-        let Authentication::Hmac(hmac) = made.authentication else { panic!("{problems}") };
+        let (parsed, problems) = instance(&block);
+        let Authentication::Hmac(hmac) = parsed.authentication else { panic!("{problems}") };
         assert_eq!(hmac.window, seconds.map(Duration::from_secs), "{interval} {line}");
     }
 }
 
 #[test]
+//=> a_key_file_is_read_and_an_invalid_secret_drops_the_key
 fn a_secret_of_a_file_reaches_the_model_and_a_wrong_one_leaves_the_key_out() {
-    let (made, problems) = hmac("key 7 file:/key\nactive_key 7");
-    let Authentication::Hmac(hmac_) = made else { panic!("{problems}") };
+    let (parsed, problems) = hmac("key 7 file:/key\nactive_key 7");
+    let Authentication::Hmac(hmac_) = parsed else { panic!("{problems}") };
     assert_eq!(hmac_.keys, [HmacKey { id: 7, secret: vec![7; 32] }]);
     for secret in ["file:/elsewhere", "short", "hex:0123", "hex:zz"] {
-        let (made, problems) = hmac(&format!("key 7 {secret}\nactive_key 7"));
-        assert_eq!(made, Authentication::None);
+        let (parsed, problems) = hmac(&format!("key 7 {secret}\nactive_key 7"));
+        assert_eq!(parsed, Authentication::None);
         assert!(
             problems.contains("32 to 64 bytes") && problems.contains("no key with the number"),
             "{problems}"
@@ -146,24 +148,25 @@ fn authentication_that_cannot_be_used_holds_the_instance_in_fault() {
         (signing.replace("active_key", "key 8 short\nactive_key"), false),
         (format!("authentication {{\nauth_type PASS\n}}\n{signing}"), false),
     ] {
-        let (made, problems) = instance(&block);
-        assert_eq!(made.authentication_unusable, unusable, "{block}");
+        let (parsed, problems) = instance(&block);
+        assert_eq!(parsed.authentication_unusable, unusable, "{block}");
         assert_eq!(problems.contains("stays in FAULT"), unusable, "{block}: {problems}");
         assert!(!problems.is_empty(), "{block}");
     }
 }
 
 #[test]
+//=> auth_hmac_replaces_authentication_and_is_enforced_in_strict_mode
 fn auth_hmac_takes_the_place_of_authentication_and_must_be_enforced_in_strict_mode() {
     let block = format!(
         "authentication {{\nauth_type PASS\nauth_pass secret\n}}\nauth_hmac {{\nkey 7 {SECRET}\nactive_key 7\n}}"
     );
-    let (made, problems) = instance(&block);
-    assert!(matches!(made.authentication, Authentication::Hmac(_)));
+    let (parsed, problems) = instance(&block);
+    assert!(matches!(parsed.authentication, Authentication::Hmac(_)));
     assert!(problems.contains("takes the place of `authentication`"), "{problems}");
     let block = format!("strict_mode\nauth_hmac {{\nkey 7 {SECRET}\nactive_key 7\nmode permissive\n}}");
-    let (made, problems) = instance(&block);
-    let Authentication::Hmac(hmac) = made.authentication else { panic!("{problems}") };
+    let (parsed, problems) = instance(&block);
+    let Authentication::Hmac(hmac) = parsed.authentication else { panic!("{problems}") };
     assert_eq!(hmac.mode, HmacMode::Enforce);
 }
 
@@ -172,17 +175,18 @@ fn ah_is_for_vrrpv2_over_ipv4() {
     let ah = "authentication {\nauth_type AH\nauth_pass secret\n}";
     assert!(matches!(instance(ah).0.authentication, Authentication::Ah(_)));
     for line in ["version 3", "strict_mode"] {
-        let (made, problems) = instance(&format!("{line}\n{ah}"));
-        assert_eq!(made.authentication, Authentication::None, "{line}");
+        let (parsed, problems) = instance(&format!("{line}\n{ah}"));
+        assert_eq!(parsed.authentication, Authentication::None, "{line}");
         assert!(problems.contains("is not used"), "{problems}");
     }
 }
 
 #[test]
+//=> strict_mode_overrides_advert_handling_and_accept_mode
 fn strict_mode_decides_who_is_answered_and_heard() {
-    let (made, problems) = instance("strict_mode");
-    assert!(made.lower_prio_no_advert && !made.higher_prio_send_advert && !made.accept, "{made:?}");
-    assert_eq!((made.announce.lower_prio_repeat, made.owner_ignore_adverts), (0, false));
+    let (parsed, problems) = instance("strict_mode");
+    assert!(parsed.lower_prio_no_advert && !parsed.higher_prio_send_advert && !parsed.accept, "{parsed:?}");
+    assert_eq!((parsed.announce.lower_prio_repeat, parsed.owner_ignore_adverts), (0, false));
     assert_eq!(problems, "");
     let (owner, _) = instance("strict_mode\npriority 255");
     assert!(owner.owner_ignore_adverts && owner.accept, "{owner:?}");
@@ -199,6 +203,7 @@ fn timer_expired_backup_needs_nopreempt() {
 }
 
 #[test]
+//=> the_receive_buffer_comes_from_the_instance_or_the_global_policy
 fn the_receive_buffer_is_the_instance_s_own_or_that_of_the_policy() {
     let buffer = |global: &str, inner: &str| {
         let text = format!("global_defs {{\n{global}\n}}\n") + &VALID.replace("@@", inner);
@@ -230,19 +235,20 @@ fn old_unicast_checksum_is_sent_accepted_or_refused() {
         ("old_unicast_checksum", OldChecksum::Sent(group)),
         ("old_unicast_checksum never", OldChecksum::Never),
     ] {
-        let (made, problems) = instance(&format!("{line}\nunicast_peer {{\n192.0.2.2\n}}"));
-        let Transport::Unicast(unicast) = made.transport else { panic!("{problems}") };
+        let (parsed, problems) = instance(&format!("{line}\nunicast_peer {{\n192.0.2.2\n}}"));
+        let Transport::Unicast(unicast) = parsed.transport else { panic!("{problems}") };
         assert_eq!(unicast.old_checksum, form, "{line}");
     }
 }
 
 #[test]
+//=> a_signed_advert_holds_one_ipv6_address_less
 fn a_signed_advert_has_room_for_one_ipv6_address_less() {
     let list: String = (1..=89).map(|n| format!("fe80::{n:x}/64\n")).collect();
-    let said = |block: &str| check(&VALID.replace("@@", block).replace("192.0.2.100/24", &list));
-    assert!(!said("version 3").contains("has room"), "{}", said("version 3"));
+    let problems_of = |block: &str| check(&VALID.replace("@@", block).replace("192.0.2.100/24", &list));
+    assert!(!problems_of("version 3").contains("has room"), "{}", problems_of("version 3"));
     let signing = format!("auth_hmac {{\nkey 7 {SECRET}\nactive_key 7\n}}");
-    assert!(said(&signing).contains("has room for 88 addresses"), "{}", said(&signing));
+    assert!(problems_of(&signing).contains("has room for 88 addresses"), "{}", problems_of(&signing));
     let receiving = signing.replace("active_key", "mode receive-only\nactive_key");
-    assert!(!said(&receiving).contains("has room"), "{}", said(&receiving));
+    assert!(!problems_of(&receiving).contains("has room"), "{}", problems_of(&receiving));
 }

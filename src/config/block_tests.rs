@@ -1,8 +1,9 @@
-//! What a person reads about groups, tracking, routes and rules: whole files through [`super::read`].
+//! Tests of sync groups, tracking, routes and rules, using whole files.
 
 use super::tests::{VALID, check, on_small_host, reading_offline};
 
 #[test]
+//=> invalid_sync_group_members_are_reported
 fn a_sync_group_names_the_members_that_it_cannot_have() {
     let group = "vrrp_sync_group G {\n    group {\n        VI_1 VI_1 VI_2\n    }\n}";
     insta::assert_snapshot!(check(&(group.to_owned() + &VALID.replace("@@", ""))), @"
@@ -14,6 +15,7 @@ fn a_sync_group_names_the_members_that_it_cannot_have() {
 }
 
 #[test]
+//=> a_tracked_object_must_be_defined_before_use
 fn what_is_tracked_must_be_defined_before() {
     let files = "track_file quorum {\n    file /run/quorum\n}\n";
     let inner = "track_file {\n        qourum weight 5\n        quorum weight 400\n    }";
@@ -25,6 +27,7 @@ fn what_is_tracked_must_be_defined_before() {
 }
 
 #[test]
+//=> route_and_rule_errors_point_at_the_offending_word
 fn faults_of_routes_and_rules_are_on_their_words() {
     let inner = "virtual_routes {
         10.0.0.0/8 via 2001:db8::1
@@ -75,6 +78,7 @@ fn a_sync_group_reaches_the_model_with_the_members_it_has() {
 }
 
 #[test]
+//=> members_inherit_the_tracking_of_their_sync_group
 fn what_a_group_tracks_its_members_track_with_its_weight() {
     let scripts = "vrrp_script a {\nscript /bin/true\n}\nvrrp_script b {\nscript /bin/true\n}\n";
     let group = "vrrp_sync_group G {\ngroup {\nVI_1\n}\nsync_group_tracking_weight\ntrack_script {\na weight 5\nb\n}\n\
@@ -86,7 +90,7 @@ fn what_a_group_tracks_its_members_track_with_its_weight() {
     assert_eq!(scripts, [("a", 5), ("b", 0)]);
     let interfaces: Vec<_> =
         instance.track_interfaces.iter().map(|t| (t.name.as_str(), t.weight.get())).collect();
-    assert_eq!(interfaces, [("eth8", 3), ("eth7", 0)], "its own interface counts anyway");
+    assert_eq!(interfaces, [("eth8", 3), ("eth7", 0)], "the instance's own interface is always tracked");
 }
 
 #[test]
@@ -100,7 +104,7 @@ fn tracked_files_and_processes_reach_the_model() {
     let inner = "track_file {\nf\n}\ntrack_process {\np weight 254\n}";
     let (reading, _) = reading_offline(&(blocks.to_owned() + &VALID.replace("@@", inner)));
     let model = reading.model.unwrap();
-    let [file] = &model.track_files[..] else { panic!("the first of a name counts") };
+    let [file] = &model.track_files[..] else { panic!("the first block of a name is used") };
     assert_eq!(
         (file.path.as_str(), file.initial),
         ("/run/number", Some(InitialContent { value: 7, overwrite: true }))
@@ -120,6 +124,7 @@ fn tracked_files_and_processes_reach_the_model() {
 }
 
 #[test]
+//=> link_delays_are_capped_below_the_master_down_interval
 fn a_delay_of_a_link_is_no_longer_than_its_instances_may_be_silent() {
     let delays = "global_defs {\ndynamic_interfaces\n}\ninterface_up_down_delays {\neth0 5 5\neth5 9\n}\n\
                   linkbeat_interfaces {\neth5 ETHTOOL\n}\n";

@@ -1,39 +1,40 @@
-//! What follows from a fault: for the daemon, and for the exit status of `-t`.
+//! The effect of a configuration problem on the daemon and on the exit status of `-t`.
 
-/// keepalived's fault classes; the highest one seen decides the exit status of `-t`.
+/// keepalived's classes of configuration errors. The highest class that occurs determines the exit status of
+/// `-t`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
-    /// A file is not there.
+    /// A file does not exist.
     FileNotFound,
-    /// An interface is not there.
+    /// An interface does not exist.
     BadInterface,
-    /// Something else that is named is not there.
+    /// Another named object does not exist.
     Fatal,
     /// The main file's name matches several files.
     MultipleFiles,
-    /// No keyword of this block.
+    /// A keyword is not valid in its block.
     UnknownKeyword,
-    /// A `{` where none belongs.
+    /// An unexpected `{`.
     UnexpectedOpen,
-    /// No `{` where one belongs.
+    /// A missing `{`.
     MissingOpen,
-    /// A `}` too many.
+    /// An unmatched `}`.
     UnexpectedClose,
     /// A block that is not closed.
     MissingClose,
     /// A `"` that is not closed.
     UnmatchedQuote,
-    /// A word that a keyword needs, where keepalived goes on without it.
+    /// A keyword lacks an argument, and keepalived continues without it.
     MissingParameter,
-    /// A number that is none, or out of range.
+    /// A number is malformed or out of range.
     InvalidNumber,
-    /// Anything else.
+    /// Any other error.
     General,
-    /// Works, but probably not as meant.
+    /// A setting that works, but probably not as intended.
     Warning,
-    /// An old spelling.
+    /// A deprecated keyword or syntax.
     Deprecated,
-    /// A script that should not run.
+    /// A script or secret that is insecure.
     Security,
 }
 
@@ -48,30 +49,32 @@ impl Class {
     }
 }
 
-/// What follows from a problem.
+/// The effect of a configuration problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Consequence {
-    /// keepalived only logs it; `-t` passes.
+    /// The problem is only logged, and `-t` passes.
     Noted,
-    /// The keyword is understood but has no effect yet.
+    /// The keyword is recognized but has no effect yet.
     NoEffectYet,
-    /// The keyword is understood, and running without its effect would change the election, packets or traffic.
+    /// The daemon does not start, because running without the keyword's effect would change the election,
+    /// packets or traffic.
     Refused,
-    /// `-t` fails with the class; a daemon runs, without the faulty part.
+    /// `-t` fails with this class. The daemon runs without the invalid part.
     Reported(Class),
-    /// The same, but a daemon that runs already keeps what it has.
+    /// Like [`Self::Reported`], but a reload is rejected and the running configuration stays.
     EndsReload(Class),
-    /// `-t` fails with the class; a daemon exits.
+    /// `-t` fails with this class, and the daemon does not start.
     EndsDaemon(Class),
-    /// A mandatory word is missing: `-t` and a daemon exit 2 at once.
+    /// A mandatory argument is missing: `-t` and the daemon exit with status 2.
     MissingWord {
-        /// Found while `global_defs` is read, which is before anything else counts.
+        /// The problem is in keepalived's first pass (`global_defs` and top level), and takes precedence over
+        /// all others.
         early: bool,
     },
-    /// Text is missing, because it cannot be read or is beyond a limit: what is known is not the configuration. `-t` fails
-    /// and nothing starts or changes.
+    /// Part of the text is unreadable or exceeds a limit, so the configuration is incomplete. `-t` fails, the
+    /// daemon does not start, and a reload is rejected.
     ReadInPart,
-    /// An include that must not fail has failed.
+    /// A mandatory include has failed.
     IncludeFailed,
     /// The main file cannot be read.
     NoMainFile,

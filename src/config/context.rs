@@ -1,4 +1,4 @@
-//! What every step from the tree to the Model may have to know: the host, what was defined so far, where to report.
+//! State shared by all parsing and validation steps: the host, the definitions so far, and the problem list.
 
 use std::path::{Path, PathBuf};
 
@@ -12,78 +12,81 @@ use super::fault::Fault;
 use super::problem::Problems;
 use super::text::{Lines, Position};
 
-/// What every keyword may have to know.
+/// The state that keyword parsers and validators share.
 pub(crate) struct Context<'c> {
-    /// What is read.
+    /// The preprocessed lines of the configuration.
     pub(crate) lines: &'c Lines,
     pub(crate) problems: &'c mut Problems,
     pub(crate) host: &'c dyn Host,
-    /// The block in which a keyword belongs, for one that stands elsewhere.
+    /// Returns the name of the block in which a keyword is valid, for reporting a misplaced keyword.
+    //=> block_of_keyword
     pub(crate) home: fn(&str) -> Option<&'static str>,
-    /// By what the nodes of a cluster know this one (`-i`).
+    /// This node's name (`-i`).
     pub(crate) config_id: &'c str,
-    /// `-P`: virtual servers are none of our business.
+    /// `-P`: ignore virtual servers.
     pub(crate) vrrp_only: bool,
     /// `dynamic_interfaces` was given.
     pub(crate) dynamic_interfaces: bool,
-    /// The network namespace cannot be entered, at which `keepalived -t` ends with status 0.
+    /// The network namespace cannot be entered. `keepalived -t` then exits with status 0.
+    //=> namespace_unavailable
     pub(crate) elsewhere: bool,
-    /// An interface is missing, at which keepalived stops before it looks at scripts.
+    /// An interface is missing. keepalived then exits before it checks scripts.
     pub(crate) interface_missing: bool,
-    /// The `vrrp_script` blocks read so far; the first of a name counts.
+    /// The `vrrp_script` blocks read so far. The first block of each name is used.
     pub(crate) scripts: FxHashMap<String, KnownScript>,
-    /// Other things that must be defined before they are used.
+    /// The other objects that must be defined before they are used.
     pub(crate) defined: Defined,
 }
 
-/// What the blocks before a line define.
+/// The objects that the configuration has defined up to the current line.
 #[derive(Debug, Default)]
 pub(crate) struct Defined {
     /// `track_file` blocks, each with its weight.
     pub(crate) files: FxHashMap<String, KnownScript>,
     /// `vrrp_track_process` blocks, each with its weight.
     pub(crate) processes: FxHashMap<String, KnownScript>,
-    /// `bfd_instance` blocks, those too that are left out: what they lack is found when they are complete.
+    /// `bfd_instance` blocks, including incomplete ones that are dropped later.
     pub(crate) bfd_instances: FxHashMap<String, KnownBfd>,
     pub(crate) track_groups: FxHashMap<String, Position>,
     /// Interfaces that are in a `garp_group`.
     pub(crate) grouped_interfaces: FxHashMap<IfName, Position>,
     /// Deleted interfaces that have already been reported.
     vanished_interfaces: FxHashSet<IfName>,
-    /// Names that `use_vmac` and `use_ipvlan` give.
+    /// Interface names set by `use_vmac` and `use_ipvlan`.
     pub(crate) own_interfaces: FxHashSet<IfName>,
-    /// That of the main file, from which relative folders are looked up.
-    pub(crate) folder: PathBuf,
+    /// Directory of the main file, against which relative paths are resolved.
+    pub(crate) directory: PathBuf,
     /// `iproute_etc_dir` and `iproute_usr_dir`.
     pub(crate) iproute: IprouteFolders,
     /// `default_interface`.
     pub(crate) default_interface: Option<IfName>,
-    /// What the next rule without a preference gets.
+    /// The default preference of the next routing rule.
     pub(crate) rule_preferences: RulePreferences,
-    /// Real servers without a problem, by the number of their block's text.
+    /// Cache of real servers that parsed without problems, by the ID of their block's text.
     pub(crate) real_servers: FxHashMap<u32, RealServer>,
-    /// Where those of the Model stand, and the place that each had at the last reading if it is still the same.
+    /// The position of each virtual server, and its index in the previous configuration if it is unchanged.
     pub(crate) virtual_servers: Vec<(Position, Option<u32>)>,
 }
 
 impl Defined {
-    /// Nothing yet, for a main file in this folder.
-    pub(crate) fn in_folder(folder: &Path) -> Self {
-        Self { folder: folder.to_owned(), ..Self::default() }
+    /// Creates an empty set of definitions for a main file in this directory.
+    pub(crate) fn in_directory(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), ..Self::default() }
     }
 }
 
-/// What a line of a `track_*` block takes over from what it names.
+/// The default weight that a `track_*` entry inherits from the block that it names.
 #[derive(Clone, Copy, Debug, Default)]
+//=> TrackDefaults
 pub(crate) struct KnownScript {
     pub(crate) weight: Weight,
     pub(crate) reverse: bool,
 }
 
-/// What other blocks may know of a `bfd_instance`.
+/// The properties of a `bfd_instance` that other blocks depend on.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KnownBfd {
-    /// What a `track_bfd` takes over from it.
+    /// The default weight of `track_bfd` entries.
     pub(crate) weight: KnownScript,
     /// Whether a `track_bfd` may name it.
     pub(crate) for_vrrp: bool,
@@ -98,7 +101,7 @@ impl KnownScript {
 }
 
 impl Context<'_> {
-    /// The number that iproute2's lists, where `global_defs` says that they are, give this name.
+    /// Looks up `name` in an iproute2 database, in the directories that `global_defs` sets.
     pub(crate) fn number_of(&self, file: &'static str, name: &str) -> Option<u32> {
         self.host.number_of(&self.defined.iproute, file, name)
     }
@@ -127,7 +130,7 @@ impl Context<'_> {
     }
 }
 
-/// What rules without a preference get: one less each time.
+/// The default preferences of routing rules, which count down separately for each family.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RulePreferences {
     v4: u32,
@@ -142,7 +145,7 @@ impl Default for RulePreferences {
 }
 
 impl RulePreferences {
-    /// For the next rule of this family.
+    /// Returns the default preference for the next rule of this family.
     pub(crate) fn next(&mut self, family: Family) -> u32 {
         let of_family = match family {
             Family::V4 => &mut self.v4,

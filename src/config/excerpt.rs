@@ -1,4 +1,4 @@
-//! The part of a source line that a problem is about.
+//! The source excerpt that is shown with a problem.
 
 use std::ops::Range;
 
@@ -6,17 +6,19 @@ use vrrpd_model::units::any_bytes::readable;
 
 use super::text::{Physical, is_blank};
 
-/// A line as the file has it, and the bytes of it that are meant.
+/// A source line and the byte range that a problem refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Excerpt {
     /// The line, without its newline.
     pub line: String,
-    /// Never reversed, on character boundaries; empty at the end of the line.
+    /// The byte range in `line`, on character boundaries. It is empty if the problem is at the end of the
+    /// line.
     pub span: Range<usize>,
 }
 
 impl Excerpt {
-    /// The word at a byte of a line; `None` when a whole file is meant.
+    /// Creates an excerpt that marks the word at the given position. Returns `None` if the position refers to
+    /// a whole file.
     pub(super) fn of(physical: Physical<'_>) -> Option<Self> {
         if physical.number == 0 {
             return None;
@@ -36,16 +38,20 @@ impl Excerpt {
     }
 }
 
-/// A line may have as many bytes as a file, and each problem has a copy.
+/// Bytes kept after the marked position. A line may be as large as the file, and each problem holds a copy.
+//=> MAX_TRAILING_BYTES
 const SHOWN_BEHIND: usize = 2_000;
 
-/// `text` up to about byte `most`.
-fn beginning(text: &str, most: usize) -> &str {
-    let end = (most..text.len()).find(|byte| text.is_char_boundary(*byte));
+/// Truncates `text` at the first character boundary from byte `max_len` on.
+//=> truncate
+fn beginning(text: &str, max_len: usize) -> &str {
+    let end = (max_len..text.len()).find(|byte| text.is_char_boundary(*byte));
     end.and_then(|end| text.get(..end)).unwrap_or(text)
 }
 
-/// Bytes of the word that `rest` begins with: a quoted one, a use of a definition, a brace, or up to the next blank.
+/// Length in bytes of the word at the start of `rest`: a quoted string, a `$` reference, a brace, or the text
+/// up to the next blank.
+//=> word_length
 fn word(rest: &str) -> usize {
     let upto = |end: usize| rest.char_indices().nth(end).map_or(rest.len(), |(at, _)| at);
     let mut letters = rest.chars();
@@ -66,6 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> the_span_covers_one_word
     fn what_is_underlined_is_one_word() {
         let cases = [
             ("state MASTER", "state"),

@@ -1,14 +1,14 @@
-//! Everything that can be wrong with a configuration, with its data.
+//! The kinds of problem that a configuration can have.
 
 use super::consequence::{Class, Consequence};
 
-/// One fault of a configuration, with its data.
+/// A kind of configuration problem, with the data for its message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// No main file.
+    /// The main file cannot be read.
     #[error("the configuration cannot be read: {why}")]
     NoMainFile {
-        /// Reason.
+        /// Why the file cannot be read.
         why: String,
     },
     /// The main file has an execute bit.
@@ -16,273 +16,273 @@ pub enum Fault {
         "the configuration file is executable; vrrpd reads it, but keepalived would not: run `chmod a-x` on it"
     )]
     ExecutableMainFile,
-    /// The name of the main file is a pattern.
+    /// The name of the main file is a pattern that matches several files.
     #[error("{count} files match; all of them are read, in this order")]
     SeveralMainFiles {
-        /// How many.
+        /// Number of matching files.
         count: usize,
     },
-    /// A line beyond the limit.
+    /// A line exceeds the length limit.
     #[error("the line is longer than {most} bytes, so the file cannot be used")]
     LineTooLong {
-        /// Limit in bytes.
+        /// Maximum line length in bytes.
         most: usize,
     },
-    /// A line that counts as it is written, though not in keepalived.
+    /// A line is longer than keepalived's line buffer. vrrpd reads it whole, but keepalived splits it.
     #[error("keepalived takes what stands behind {most} bytes of a line for another line")]
     LongEnd {
-        /// Limit in bytes.
+        /// keepalived's line length limit in bytes.
         most: usize,
     },
     /// A carriage return without a line feed.
     #[error("this carriage return ends no line: what follows it belongs to the same one, or to its comment")]
     LoneReturn,
-    /// A character that looks like another one.
+    /// A character is invisible or looks like an ASCII character.
     #[error("{what}")]
     Lookalike {
-        /// Its name, and what it counts for.
+        /// The character's name and how it is interpreted.
         what: String,
     },
-    /// A NUL byte.
+    /// A line contains a NUL byte.
     #[error("the line holds a NUL byte and is left out")]
     NulByte,
-    /// Includes and loops give too much.
+    /// Includes and loops produce too many lines.
     #[error("there are more than {most} lines, so the file cannot be used")]
     TooManyLines {
-        /// Limit.
+        /// Maximum number of lines.
         most: u32,
     },
-    /// Definitions are used too often.
+    /// `$` definitions are expanded too often.
     #[error("definitions are used more than {most} times, so the file cannot be used")]
     TooManyReferences {
-        /// Limit.
+        /// Maximum number of expansions.
         most: u32,
     },
-    /// Files, and what definitions make of them.
+    /// The files and their expanded definitions contain too much text.
     #[error("there are more than {most} bytes of text, so the file cannot be used")]
     TooMuchText {
-        /// Limit.
+        /// Maximum size in bytes.
         most: u64,
     },
-    /// A definition that stands in its own value.
+    /// A `$` definition refers to itself.
     #[error("{why}, so it is left out")]
     EndlessDefinition {
-        /// What is beyond which limit.
+        /// The definition and the limit that it exceeds.
         why: String,
     },
-    /// A loop or a line that grows beyond its limit.
+    /// A loop or an expanded line exceeds its limit.
     #[error("{why}, so the file cannot be used")]
     Endless {
-        /// What is beyond which limit.
+        /// The construct and the limit that it exceeds.
         why: String,
     },
     /// A file that includes itself.
     #[error("`{path}` is being read already and cannot include itself")]
     IncludeLoop {
-        /// The file.
+        /// Path of the file.
         path: String,
     },
-    /// Includes inside includes.
+    /// Includes are nested too deeply.
     #[error("includes nest deeper than {most}, so the file cannot be used")]
     IncludeTooDeep {
-        /// Limit.
+        /// Maximum include depth.
         most: usize,
     },
-    /// Blocks, loops or values inside each other.
+    /// Blocks, loops or definitions are nested too deeply.
     #[error("nested deeper than {most}, so the file cannot be used")]
     NestedTooDeep {
-        /// Limit.
+        /// Maximum nesting depth.
         most: usize,
     },
-    /// `{a,b}` in the name of an include.
+    /// The `{a,b}` alternatives in an include pattern expand to too many names.
     #[error("this names more than {most} files, so the file cannot be used")]
     TooManyAlternatives {
-        /// Limit.
+        /// Maximum number of names.
         most: usize,
     },
-    /// An include that is there but cannot be read.
+    /// An included file exists but cannot be read.
     #[error("cannot include `{path}`: {why}; without it the file cannot be used")]
     IncludeLost {
-        /// The file or pattern.
+        /// The included path or pattern.
         path: String,
-        /// Reason.
+        /// Why the file cannot be read.
         why: String,
     },
-    /// An include that names nothing.
+    /// An include pattern matches no file.
     #[error("no file matches `{pattern}`")]
     IncludeWithoutMatch {
-        /// The pattern, without braces.
+        /// The pattern, after brace expansion.
         pattern: String,
-        /// Whether the form of include makes it an error.
+        /// Whether the include is mandatory, which makes this an error.
         strict: bool,
     },
-    /// An include that names something unreadable.
+    /// An include names something that is not a readable file.
     #[error("cannot include `{path}`: {why}")]
     IncludeUnread {
-        /// The file.
+        /// The included path.
         path: String,
-        /// Reason.
+        /// Why the path cannot be read.
         why: String,
-        /// Whether the form of include makes it an error.
+        /// Whether the include is mandatory, which makes this an error.
         strict: bool,
     },
-    /// `~SEQ` or `~LST`.
+    /// A `~SEQ` or `~LST` loop is malformed.
     #[error("this loop cannot be: {why}; the line is left out")]
     BadLoop {
-        /// Reason.
+        /// What is wrong with the loop.
         why: String,
     },
-    /// `$NAME`.
+    /// A `$NAME` reference cannot be expanded.
     #[error("substitution stopped: {why}")]
     Substitution {
-        /// Reason.
+        /// Why the expansion stopped.
         why: String,
     },
-    /// No `"` to its end.
+    /// A quoted string lacks its closing `"`.
     #[error("this `\"` is never closed; the word is left out")]
     UnclosedQuote,
-    /// A block without end.
+    /// A block lacks its closing `}`.
     #[error("the block `{keyword}` opened here is never closed")]
     Unclosed {
         /// Keyword of the block.
         keyword: String,
     },
-    /// A block without begin.
+    /// A block keyword is not followed by `{`.
     #[error("`{keyword}` needs a block, but no `{{` follows")]
     MissingOpen {
         /// Keyword of the block.
         keyword: String,
     },
-    /// A brace too many.
+    /// A `{` appears where no block is expected.
     #[error("{}", match keyword {
         Some(keyword) => format!("`{keyword}` takes no block; what stands in it is left out"),
         None => "no keyword stands before this `{`; what stands in it is left out".to_owned(),
     })]
     UnexpectedOpen {
-        /// The word before it.
+        /// The keyword before the brace, if any.
         keyword: Option<String>,
     },
-    /// A brace too many.
+    /// A `}` has no matching `{`.
     #[error("this `}}` closes nothing")]
     UnexpectedClose,
-    /// A word that is no keyword.
+    /// A statement starts with an unknown keyword.
     #[error("unknown keyword `{word}` in {block}")]
     UnknownKeyword {
-        /// The word.
+        /// The unknown keyword.
         word: String,
-        /// The block, as people call it.
+        /// Display name of the enclosing block.
         block: &'static str,
-        /// The nearest keyword.
+        /// The most similar valid keyword.
         suggestion: Option<&'static str>,
     },
-    /// A keyword at the wrong level.
+    /// A keyword appears in the wrong block.
     #[error("`{word}` belongs in {right}, not in {block}")]
     Misplaced {
-        /// The keyword.
+        /// The misplaced keyword.
         word: String,
-        /// Where it stands.
+        /// The block that contains the keyword.
         block: &'static str,
-        /// Where it belongs.
+        /// The block in which the keyword is valid.
         right: &'static str,
     },
-    /// A word is missing without which keepalived ends.
+    /// A keyword lacks an argument, which is fatal in keepalived.
     #[error("`{keyword}` needs {what}")]
     MissingWord {
-        /// The keyword.
+        /// The keyword that lacks an argument.
         keyword: String,
-        /// What is missing.
+        /// Description of the missing argument.
         what: &'static str,
-        /// In `global_defs` or at root level.
+        /// The keyword is in `global_defs` or at the top level.
         early: bool,
     },
-    /// A word is missing and the line does not count.
+    /// A keyword lacks an argument, and the line is ignored.
     #[error("`{keyword}` needs {what}; the line is left out")]
     Incomplete {
-        /// The keyword.
+        /// The keyword that lacks an argument.
         keyword: String,
-        /// What is missing.
+        /// Description of the missing argument.
         what: &'static str,
     },
-    /// A value that cannot be.
+    /// An argument has an invalid value.
     #[error("expected {want}, found `{found}`{}", then(.instead))]
     Expected {
-        /// What the keyword takes.
+        /// Description of the valid values.
         want: String,
-        /// The word.
+        /// The invalid argument.
         found: String,
-        /// What counts instead; empty when the line does not count.
+        /// Description of the fallback value. Empty if the line is ignored.
         instead: &'static str,
     },
-    /// A word that no option has.
+    /// A keyword has an unknown option.
     #[error("`{keyword}` has no option `{word}`")]
     UnknownOption {
-        /// The keyword.
+        /// The keyword that the option follows.
         keyword: String,
-        /// The word.
+        /// The unknown option.
         word: String,
     },
-    /// Words beyond what the keyword takes.
+    /// A keyword has too many arguments.
     #[error("`{keyword}` takes no `{word}`")]
     SurplusWord {
-        /// The keyword.
+        /// The keyword that the argument follows.
         keyword: String,
-        /// The word.
+        /// The first surplus argument.
         word: String,
     },
-    /// A keyword that counts once.
+    /// A non-repeatable keyword is repeated.
     #[error("`{keyword}` is given again; the first one counts")]
     Repeated {
-        /// The keyword.
+        /// The repeated keyword.
         keyword: String,
     },
-    /// Two things of one name.
+    /// Two blocks have the same name.
     #[error("{kind} `{name}` is defined again; the first one counts")]
     Redefined {
         /// The kind of block.
         kind: &'static str,
-        /// Its name.
+        /// The duplicate name.
         name: String,
     },
-    /// An entry that stands twice.
+    /// A list contains the same entry twice.
     #[error("{kind} `{name}` is listed twice; the first one counts")]
     ListedTwice {
         /// The kind of entry.
         kind: &'static str,
-        /// The entry.
+        /// The duplicate entry.
         name: String,
     },
-    /// A name that nothing before it defines.
+    /// A name is used before it is defined.
     #[error("no {kind} `{name}` is defined before this line")]
     Undefined {
         /// The kind of block.
         kind: &'static str,
-        /// The name.
+        /// The undefined name.
         name: String,
-        /// The nearest name.
+        /// The most similar defined name.
         suggestion: Option<String>,
     },
-    /// A keyword whose value is changed or dropped.
+    /// A keyword's value is changed or ignored.
     #[error("`{keyword}` {what}")]
     Adjusted {
-        /// The keyword.
+        /// The affected keyword.
         keyword: &'static str,
-        /// What happens and why.
+        /// How the value is treated, and why.
         what: String,
     },
-    /// The same, where the ignored part makes no difference. `-t` still fails, as keepalived's does.
+    /// A keyword is ignored, which makes no difference. `-t` still fails, as keepalived's does.
     #[error("`{keyword}` {what}")]
     Redundant {
-        /// The keyword.
+        /// The ignored keyword.
         keyword: &'static str,
         /// What is ignored and why.
         what: String,
     },
-    /// A changed or dropped value that keepalived only logs.
+    /// A warning that does not make `-t` fail, because keepalived at most logs it.
     #[error("`{keyword}` {what}")]
     Remark {
-        /// The keyword.
+        /// The affected keyword.
         keyword: &'static str,
-        /// What happens and why.
+        /// The rest of the warning, after the keyword.
         what: String,
     },
     /// A comment starts inside a value. The value may be a secret, so it is never shown.
@@ -294,116 +294,117 @@ pub enum Fault {
         /// The keyword or parameter.
         name: String,
     },
-    /// Scripts should run as somebody who does not exist.
+    /// The user or group for scripts does not exist.
     #[error("`{keyword}` names {who} that does not exist; {what} left out")]
     UnknownUser {
-        /// The keyword.
+        /// The keyword that names the account.
         keyword: &'static str,
-        /// The account.
+        /// Description of the missing user or group.
         who: String,
-        /// What does not run.
+        /// Description of the scripts that are disabled as a result.
         what: &'static str,
     },
-    /// Works, but is probably not meant.
+    /// A setting works, but is probably unintended.
     #[error("`{keyword}` {what}")]
     Doubtful {
-        /// The keyword.
+        /// The affected keyword.
         keyword: &'static str,
-        /// What happens and why.
+        /// The effect of the setting.
         what: String,
     },
-    /// An old spelling.
+    /// A keyword or syntax is deprecated.
     #[error("`{keyword}` is deprecated: {what}")]
     Deprecated {
-        /// The keyword.
+        /// The deprecated keyword.
         keyword: &'static str,
-        /// What to write.
+        /// The recommended replacement.
         what: &'static str,
     },
     /// An instance that cannot run.
     #[error("vrrp_instance `{name}` {what}")]
     Unusable {
-        /// The instance.
+        /// Name of the instance.
         name: String,
-        /// Why.
+        /// Why the instance cannot run.
         what: String,
     },
-    /// The network namespace in which everything would happen.
+    /// The configured network namespace cannot be entered.
     #[error("network namespace `{name}` cannot be entered; interfaces are not looked up")]
     NoNamespace {
-        /// Its name.
+        /// Name of the namespace.
         name: String,
     },
     /// An interface that is not on this host.
     #[error("interface `{name}` does not exist")]
     NoInterface {
-        /// The interface.
+        /// Name of the interface.
         name: String,
-        /// Whether a daemon could start all the same.
+        /// Whether the missing interface prevents the daemon from starting.
         ends: bool,
     },
     /// A script that cannot or may not run.
     #[error("script `{path}` {why}; it is left out")]
     Script {
-        /// The program.
+        /// The script's program, as configured.
         path: String,
-        /// Reason.
+        /// Why the script cannot run.
         why: String,
-        /// keepalived only logs it.
+        /// keepalived only logs this problem, so `-t` passes.
         noted: bool,
     },
     /// Scripts run without `enable_script_security`.
     #[error("scripts are run, but `enable_script_security` is not set")]
     NoScriptSecurity,
-    /// A secret that others than its owner may read.
+    /// A file that contains a secret is readable by users other than its owner.
     #[error("the secret in `{path}` can be read by others than its owner")]
     ExposedSecret {
-        /// The file.
+        /// Path of the file.
         path: String,
     },
-    /// A file that `SSL_GET` needs: which one, and what is wrong with it.
+    /// A file that `SSL_GET` needs is unusable. The text names the file and the problem.
     #[error("{0}; no SSL_GET can begin without it, so no daemon starts")]
     TlsFile(String),
-    /// A group that cannot be.
+    /// A sync group is invalid.
     #[error("vrrp_sync_group `{name}` {what}")]
     SyncGroup {
-        /// The group.
+        /// Name of the sync group.
         name: String,
-        /// Why, and what follows.
+        /// The problem and how it is handled.
         what: String,
     },
-    /// A service or a takeover that is not as it was meant.
+    /// A service, takeover or fence block is invalid.
     #[error("{kind} `{name}` {what}, so no daemon starts")]
     Takeover {
         /// The kind of block.
         kind: &'static str,
-        /// Its name.
+        /// Name of the block.
         name: String,
-        /// Why.
+        /// Description of the problem.
         what: String,
-        /// What may have been meant.
+        /// A similar valid name, if there is one.
         suggestion: Option<String>,
     },
-    /// Understood only.
+    /// A keyword is recognized but has no effect yet.
     #[error("`{keyword}` is understood, no effect yet")]
     NoEffectYet {
-        /// The keyword.
+        /// The ignored keyword.
         keyword: &'static str,
     },
-    /// Understood only, and not safe to ignore.
+    /// A keyword is recognized but not implemented, and is unsafe to ignore.
     #[error("`{keyword}` is not supported yet")]
     Refused {
-        /// The keyword.
+        /// The unsupported keyword.
         keyword: &'static str,
     },
 }
 
+//=> fallback_suffix
 fn then(instead: &str) -> String {
     if instead.is_empty() { String::new() } else { format!("; {instead}") }
 }
 
 impl Fault {
-    /// What follows from it, as keepalived has it.
+    /// Returns the effect of this problem, following keepalived where it has an equivalent.
     pub fn consequence(&self) -> Consequence {
         match self {
             Self::NoMainFile { .. } => Consequence::NoMainFile,
@@ -428,7 +429,7 @@ impl Fault {
             | Self::NestedTooDeep { .. }
             | Self::TooManyAlternatives { .. }
             | Self::IncludeLost { .. } => Consequence::ReadInPart,
-            // What was meant is unknown, and something runs that works.
+            // The intent is unknown, so a reload keeps the working configuration.
             Self::NulByte | Self::BadLoop { .. } | Self::EndlessDefinition { .. } => {
                 Consequence::EndsReload(Class::General)
             }
@@ -437,9 +438,10 @@ impl Fault {
             Self::MissingOpen { .. } => Consequence::EndsReload(Class::MissingOpen),
             Self::UnexpectedOpen { .. } => Consequence::EndsReload(Class::UnexpectedOpen),
             Self::UnexpectedClose => Consequence::EndsReload(Class::UnexpectedClose),
-            // The user database may only be away, and a check that is left out fails no more.
+            // The user database may be temporarily unavailable, and a disabled script would no longer report
+            // failures.
             Self::UnknownUser { .. } => Consequence::EndsReload(Class::General),
-            // Never less protection than the file asks for.
+            // Never run with less split-brain protection than the configuration asks for.
             Self::UnknownKeyword { word, suggestion: meant, .. }
                 if [word, meant.unwrap_or_default()].iter().any(|word| protects(word)) =>
             {
@@ -459,8 +461,8 @@ impl Fault {
             Self::Script { noted: true, .. } => Consequence::Noted,
             Self::NoScriptSecurity | Self::ExposedSecret { .. } => Consequence::Reported(Class::Security),
             Self::NoEffectYet { .. } => Consequence::NoEffectYet,
-            // keepalived's `-t` has no word against it, and then it ends as a whole.
-            // Never a start with less protection than the file asks for.
+            // `keepalived -t` accepts these, and keepalived then exits at startup. Never start with less
+            // protection than the configuration asks for.
             Self::Refused { .. } | Self::TlsFile { .. } | Self::Takeover { .. } => Consequence::Refused,
             Self::LongEnd { .. }
             | Self::IncludeLoop { .. }
@@ -478,7 +480,7 @@ impl Fault {
         }
     }
 
-    /// What may have been meant.
+    /// Returns the "did you mean" suggestion, if any.
     pub(super) fn suggestion(&self) -> Option<String> {
         match self {
             Self::UnknownKeyword { suggestion, .. } => suggestion.map(str::to_owned),
@@ -488,7 +490,8 @@ impl Fault {
     }
 }
 
-/// Whether a block of this name keeps something from running twice.
+/// Whether `word` is the keyword of a block that protects against split brain.
+//=> is_protective_keyword
 fn protects(word: &str) -> bool {
     matches!(word, "vrrp_takeover" | "vrrp_service" | "lease" | "fence")
 }

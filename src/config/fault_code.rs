@@ -1,9 +1,9 @@
-//! The short names by which programs know kinds of faults.
+//! The stable, machine-readable codes of configuration problems.
 
 use super::fault::Fault;
 
 impl Fault {
-    /// Every [`Self::code`].
+    /// All values of [`Self::code`], sorted.
     pub const CODES: &[&str] = &[
         "adjusted",
         "bad-loop",
@@ -56,7 +56,7 @@ impl Fault {
         "unusable-instance",
     ];
 
-    /// Short name of the kind of fault, for programs.
+    /// Returns the machine-readable code of this kind of problem.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::NoMainFile { .. } => "no-main-file",
@@ -117,6 +117,7 @@ mod tests {
     use super::Fault;
 
     #[test]
+    //=> every_code_is_listed
     fn every_code_stands_in_the_list() {
         let (_, code) = include_str!("fault_code.rs").split_once("pub const fn code").unwrap();
         let (code, _) = code.split_once("#[cfg(test)]").unwrap();

@@ -1,4 +1,4 @@
-//! `fence`: what is right, and that an agent gets no option that it does not know.
+//! Tests of `fence` blocks, including validation of agent parameters.
 
 use std::time::Duration;
 
@@ -47,6 +47,7 @@ fn file(text: &str) -> String {
 }
 
 #[test]
+//=> fence_blocks_list_all_nodes_and_identify_the_local_one
 fn a_fence_knows_each_node_and_which_of_them_this_one_is() {
     let (reading, problems) = on_small_host(&file(GOOD));
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0));
@@ -63,8 +64,9 @@ fn a_fence_knows_each_node_and_which_of_them_this_one_is() {
 }
 
 #[test]
+//=> a_mistake_rejects_start_and_reload_with_a_suggestion
 fn a_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() {
-    for (right, wrong, says) in [
+    for (right, wrong, message) in [
         (
             "plug 7",
             "plgu 7",
@@ -115,7 +117,7 @@ fn a_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() {
         let text = GOOD.replacen(right, wrong, 1);
         assert_ne!(text, GOOD, "{right}");
         let (reading, problems) = on_small_host(&file(&text));
-        assert!(problems.contains(says), "{wrong}:\n{problems}");
+        assert!(problems.contains(message), "{wrong}:\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{wrong}:\n{problems}");
         assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{wrong}:\n{problems}");
     }

@@ -1,10 +1,11 @@
-//! What `accept`, strict mode and the keywords of the firewall come to in the Model.
+//! Tests of accept mode and the firewall keywords.
 
 use vrrpd_model::config::FirewallTable;
 
 use super::tests::{VALID, on_small_host};
 
 #[test]
+//=> accept_mode_follows_the_last_keyword_or_strict_mode_and_ownership
 fn who_takes_packets_is_what_was_said_last_else_what_strict_mode_and_ownership_say() {
     for (inner, accept, blocks) in [
         ("", true, false),
@@ -45,8 +46,8 @@ fn the_table_of_the_firewall_is_the_one_that_was_named_first() {
         let (reading, problems) = on_small_host(&text);
         assert_eq!(reading.model.expect("a model").global.firewall, table, "{lines}: {problems}");
         for keyword in ["vrrp_iptables", "vrrp_ipsets"] {
-            let said = problems.contains(&format!("`{keyword}` is served by nftables"));
-            assert_eq!(said, lines.contains(keyword), "{problems}");
+            let warned = problems.contains(&format!("`{keyword}` is served by nftables"));
+            assert_eq!(warned, lines.contains(keyword), "{problems}");
         }
     }
 }

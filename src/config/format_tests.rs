@@ -1,4 +1,4 @@
-//! What the formatter does to a file, and that no word of any file changes by it.
+//! Tests that the formatter produces the expected layout and never changes a file's meaning.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ fn formatted(text: &str) -> String {
 }
 
 #[test]
+//=> lines_are_indented_by_block_depth
 fn lines_are_as_far_in_as_their_blocks_are_deep() {
     let cases = [
         ("a {\nb {\n1\n}\n}\n", "a {\n    b {\n        1\n    }\n}\n"),
@@ -25,10 +26,10 @@ fn lines_are_as_far_in_as_their_blocks_are_deep() {
         ("global_defs {\n router_id a\\#b   # c\n}", "global_defs {\n    router_id a\\#b   # c\n}\n"),
         // Quotes.
         ("a {\nscript  \"x   y\"   'p   q'  z\n}", "a {\n    script \"x   y\" 'p   q' z\n}\n"),
-        // Conditions: one brace closes both.
+        // Conditional blocks: one brace closes both alternatives.
         ("@a x 1 {\n@b x 2 {\npriority 1\n}", "@a x 1 {\n@b x 2 {\n    priority 1\n}\n"),
         ("x {\n@a priority  1\n  @^a priority 2\n}", "x {\n    @a priority 1\n    @^a priority 2\n}\n"),
-        // Definitions hold what they hold.
+        // The values of definitions are not reformatted.
         (
             "$X=a   b\n$Y=\\\n b  {\\\n  1\\\n }\nx {\n$Y\n  y  $X   z\n}",
             "$X=a   b\n$Y=\\\n b  {\\\n  1\\\n }\nx {\n    $Y\n    y $X   z\n}\n",
@@ -38,7 +39,7 @@ fn lines_are_as_far_in_as_their_blocks_are_deep() {
             "x {\n~SEQ(i, 3)  10.0.0.$i\ninclude  a  b.conf\n}",
             "x {\n    ~SEQ(i, 3) 10.0.0.$i\n    include  a  b.conf\n}\n",
         ),
-        // What somebody else fills.
+        // Template placeholders are preserved.
         ("x {{ name }} {\npriority {{ p }}\n}", "x {{ name }} {\n    priority {{ p }}\n}\n"),
     ];
     for (before, after) in cases {
@@ -48,14 +49,15 @@ fn lines_are_as_far_in_as_their_blocks_are_deep() {
 }
 
 #[test]
+//=> unbalanced_braces_are_an_error
 fn a_file_whose_braces_do_not_fit_is_left_alone() {
-    let fault = |text: &str| format(text.as_bytes().to_vec()).unwrap_err().to_string();
-    assert_eq!(fault("a {\n b {\n }\n"), "a block that begins in line 1 is never closed");
-    assert_eq!(fault("a {\n }\n}\n"), "the `}` in line 3 closes nothing");
-    assert_eq!(fault("~SEQ(i,2000000000) x\n"), "it cannot be read to its end");
+    let error = |text: &str| format(text.as_bytes().to_vec()).unwrap_err().to_string();
+    assert_eq!(error("a {\n b {\n }\n"), "a block that begins in line 1 is never closed");
+    assert_eq!(error("a {\n }\n}\n"), "the `}` in line 3 closes nothing");
+    assert_eq!(error("~SEQ(i,2000000000) x\n"), "it cannot be read to its end");
 }
 
-/// Copies the configurations of a folder, with what they include beside them.
+/// Copies a directory of configurations, including the files that they include.
 fn copy(from: &Path, to: &Path, copied: &mut Vec<PathBuf>) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).into_iter().flatten() {
@@ -71,38 +73,40 @@ fn copy(from: &Path, to: &Path, copied: &mut Vec<PathBuf>) {
     }
 }
 
-/// What each of them comes to, for some nodes.
+/// Returns the model and the problems of each file, for several node names.
 fn readings(files: &[PathBuf]) -> Vec<(PathBuf, String)> {
     let of = |file: &PathBuf| {
         let readings = ["", "node1", "node2", "main"].map(|config_id| {
             let reading = read(&Request { config_id, ..Request::offline(file) });
-            // Blanks that were none are blanks now.
-            let faults = reading.problems.iter().filter(|one| one.code != "odd-character");
-            let faults = faults.map(|one| (one.code, one.text.clone()));
-            format!("{:#?}{:#?}", reading.model, faults.collect::<Vec<_>>())
+            // The formatter replaces lookalike whitespace, which removes these warnings.
+            let problems = reading.problems.iter().filter(|one| one.code != "odd-character");
+            let problems = problems.map(|one| (one.code, one.text.clone()));
+            format!("{:#?}{:#?}", reading.model, problems.collect::<Vec<_>>())
         });
         (file.clone(), readings.concat())
     };
     files.iter().map(of).collect()
 }
 
-/// All configurations of this repository and those of keepalived's package; with `CONFIGURATIONS` those of a folder too.
+/// Covers all configurations in this repository, keepalived's samples, and the directory named by
+/// `CONFIGURATIONS` if that is set.
 #[test]
+//=> formatting_preserves_the_model_and_is_idempotent
 fn no_model_changes_and_a_second_time_changes_nothing() {
-    let (root, folder) =
+    let (root, directory) =
         (Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), tempfile::tempdir().unwrap());
     let more = std::env::var_os("CONFIGURATIONS").map(PathBuf::from);
-    let folders = [
+    let directories = [
         "tests/differential/files",
         "tests/fuzz/seeds/model",
         "examples",
         "/usr/share/doc/keepalived/samples",
     ];
     let mut files = Vec::new();
-    for (number, from) in folders.iter().map(|from| root.join(from)).chain(more).enumerate() {
-        copy(&from, &folder.path().join(number.to_string()), &mut files);
+    for (number, from) in directories.iter().map(|from| root.join(from)).chain(more).enumerate() {
+        copy(&from, &directory.path().join(number.to_string()), &mut files);
     }
-    // One with a number by chance has another Model each time.
+    // A file that uses `_RANDOM` yields a different model each time.
     files.retain(|file| !fs::read_to_string(file).is_ok_and(|text| text.contains("_RANDOM")));
     let before = readings(&files);
     let mut formatted = 0;
@@ -119,9 +123,10 @@ fn no_model_changes_and_a_second_time_changes_nothing() {
 }
 
 #[test]
+//=> the_examples_are_formatted
 fn the_examples_are_in_form() {
-    let folder = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
-    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
+    let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     for file in files.filter(|file| file.extension().is_some_and(|end| end == "conf")) {
         let text = fs::read_to_string(&file).unwrap();
         assert_eq!(formatted(&text), text, "{}", file.display());

@@ -1,24 +1,24 @@
-//! Input that nobody means to write: any bytes, files without end, files that are none.
+//! Tests with hostile input: arbitrary bytes, unbounded expansion and special files.
 
 use std::time::Duration;
 
 use super::tests::{VALID, reading, reading_offline, request};
 use super::*;
 
-/// A main file of these bytes, read to its end.
+/// Reads a main file with this content. Returns the result and the problems as text.
 pub(super) fn reading_bytes(bytes: &[u8]) -> (Reading, String) {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("k.conf");
     std::fs::write(&file, bytes).unwrap();
     let reading = read(&request(&file));
     let text: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
-    (reading, text.join("\n").replace(&format!("{}/", folder.path().display()), ""))
+    (reading, text.join("\n").replace(&format!("{}/", directory.path().display()), ""))
 }
 
 #[test]
 fn a_file_of_1_gb_without_a_newline_is_refused_by_its_size_unread() {
-    let folder = tempfile::tempdir().unwrap();
-    let (main, large) = (folder.path().join("k.conf"), folder.path().join("large.conf"));
+    let directory = tempfile::tempdir().unwrap();
+    let (main, large) = (directory.path().join("k.conf"), directory.path().join("large.conf"));
     std::fs::File::create(&large).unwrap().set_len(1 << 30).unwrap();
     std::fs::write(&main, format!("include large.conf\n{}", VALID.replace("@@", ""))).unwrap();
     let began = std::time::Instant::now();
@@ -26,7 +26,7 @@ fn a_file_of_1_gb_without_a_newline_is_refused_by_its_size_unread() {
     let reading = read(&request(&main));
     assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
     assert!(reading.problems[0].text.contains("1073741824 bytes"), "{}", reading.problems[0]);
-    assert!(reading.for_start().is_err(), "a part is not the whole");
+    assert!(reading.for_start().is_err(), "an incomplete configuration must be rejected");
 }
 
 #[test]
@@ -61,15 +61,16 @@ fn files_that_include_themselves_or_each_other_end() {
 }
 
 #[test]
+//=> special_files_are_reported_without_blocking
 fn what_is_no_readable_file_is_named_and_never_waited_for() {
-    let folder = tempfile::tempdir().unwrap();
-    let (main, pipe) = (folder.path().join("k.conf"), folder.path().join("pipe"));
+    let directory = tempfile::tempdir().unwrap();
+    let (main, pipe) = (directory.path().join("k.conf"), directory.path().join("pipe"));
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRUSR).unwrap();
-    std::fs::create_dir(folder.path().join("folder")).unwrap();
-    std::os::unix::fs::symlink("around", folder.path().join("around")).unwrap();
+    std::fs::create_dir(directory.path().join("directory")).unwrap();
+    std::os::unix::fs::symlink("around", directory.path().join("around")).unwrap();
     let cases = [
         ("pipe", "it is not a regular file"),
-        ("folder", "it is a directory"),
+        ("directory", "it is a directory"),
         ("/dev/zero", "it is not a regular file"),
         ("around", "Too many levels of symbolic links"),
         ("none", "no such file"),
@@ -79,11 +80,12 @@ fn what_is_no_readable_file_is_named_and_never_waited_for() {
         let reading = read(&request(&main));
         assert!(reading.problems[0].text.contains(why), "{name}: {}", reading.problems[0]);
         assert_eq!(reading.model.as_ref().unwrap().instances.len(), 1, "{name}");
-        assert_eq!(read(&request(&folder.path().join(name))).exit_status(), 4, "{name}");
+        assert_eq!(read(&request(&directory.path().join(name))).exit_status(), 4, "{name}");
     }
 }
 
 #[test]
+//=> crlf_is_accepted_and_a_line_with_a_nul_is_ignored
 fn line_ends_of_windows_are_blanks_and_a_line_with_a_zero_does_not_count() {
     let text = VALID.replace("@@", "priority 150");
     let (windows, problems) = reading_bytes(text.replace('\n', "\r\n").as_bytes());
@@ -103,6 +105,7 @@ fn a_macro_that_names_itself_ends() {
 }
 
 #[test]
+//=> quotes_must_be_closed_in_skipped_lines_and_definitions
 fn what_conditions_and_definitions_take_out_of_sight_must_close_its_quotes_all_the_same() {
     for line in ["@other bogus \"x", "@^node1 \"", "$X=\"x", "$X=a \\\n\"b"] {
         let (reading, problems) = reading_offline(&format!("{line}\n{}", VALID.replace("@@", "")));
@@ -120,7 +123,7 @@ mod anything {
 
     use super::*;
 
-    /// Pieces that mean something to the file layer and the tree.
+    /// Generates fragments that are significant to the preprocessor or the parser.
     fn piece() -> impl Strategy<Value = &'static str> {
         let pieces = [
             "vrrp_instance",

@@ -1,6 +1,7 @@
-//! What must hold whatever the files say, for property tests and fuzz targets (`tests/fuzz`); no part of a daemon.
+//! Invariants that hold for any input, for property tests and the fuzz targets in `tests/fuzz`.
 //!
-//! Each function takes bytes: the main file, and after a line `=== NAME` a file that it may include by that name.
+//! Each function takes the main file as bytes. A line `=== NAME` starts another file, which can be included
+//! by that name.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -15,10 +16,10 @@ use super::text::Position;
 use super::unchanged::Before;
 use super::{Excerpt, Level, Reading, Request, read_from};
 
-/// Every byte of every logical line has its place in a physical line.
+/// Asserts that every byte of every logical line maps to a position in a physical line.
 ///
 /// # Panics
-/// When it has not.
+/// If the invariant is violated.
 pub fn lines_have_places(bytes: &[u8]) {
     let mut problems = Problems::default();
     let lines = source::read(&request(), &Memory::of(bytes), Before::default(), &mut problems);
@@ -37,10 +38,10 @@ pub fn lines_have_places(bytes: &[u8]) {
     }
 }
 
-/// The text ends in a Model or in problems, and both are what those who take them rely on.
+/// Asserts that any input yields a well-formed model or well-formed problems.
 ///
 /// # Panics
-/// When they are not.
+/// If the invariant is violated.
 pub fn model_or_problems(bytes: &[u8]) -> Reading {
     let reading = read_from(&Memory::of(bytes), &request(), &Offline, &[]);
     assert!([0, 2, 4, 5, 6].contains(&reading.exit_status()), "{}", reading.exit_status());
@@ -54,17 +55,17 @@ pub fn model_or_problems(bytes: &[u8]) -> Reading {
     if let Some(model) = &reading.model {
         is_sound(model);
     }
-    // Both judge every problem; what they say is for other tests.
+    // Only check that neither call panics. Other tests check the results.
     let _ = (reading.clone().for_start(), reading.clone().for_reload());
     reading
 }
 
-/// The formatter changes neither what a file means nor what it has formatted itself.
+/// Asserts that the formatter preserves a file's meaning and is idempotent.
 ///
 /// # Panics
-/// When it does.
+/// If the invariant is violated.
 pub fn formatted_is_the_same(bytes: &[u8]) {
-    // One with a number by chance has another Model each time, and the formatter knows nothing of several files in one.
+    // `_RANDOM` yields a different model each time, and the formatter does not know the `===` separator.
     let has = |word: &[u8]| bytes.windows(word.len()).any(|found| found == word);
     if has(b"_RANDOM") || has(b"=== ") {
         return;
@@ -74,19 +75,22 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
     let [before, after] = [bytes, &once].map(|bytes| {
         let reading = read_from(&Memory::of(bytes), &request(), &Offline, &[]);
         let codes = reading.problems.iter().map(|problem| problem.code);
-        // Blanks that were none are blanks now.
+        // The formatter replaces lookalike whitespace, which removes these warnings.
         (reading.model, codes.filter(|code| *code != "odd-character").collect::<Vec<_>>())
     });
     assert_eq!(before, after, "{}", String::from_utf8_lossy(bytes));
 }
 
+//=> assert_excerpt_matches
 fn shows_its_word(column: u32, excerpt: &Excerpt) {
     let before = excerpt.line.get(..excerpt.span.start).expect("the span begins in the line");
     assert!(excerpt.line.get(excerpt.span.clone()).is_some(), "{excerpt:?}");
     assert_eq!(before.chars().count() + 1, column as usize, "{excerpt:?}");
 }
 
-/// The worker gets the Model as a message, and finds instances by their names.
+/// Asserts that the model survives serialization, that instance names are unique, and that VIP lists fit in
+/// an advert.
+//=> assert_sound
 fn is_sound(model: &Model) {
     let sent = postcard::to_stdvec(model).expect("a Model can be sent");
     let received: Model = postcard::from_bytes(&sent).expect("a Model can be received");

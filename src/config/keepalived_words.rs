@@ -1,8 +1,9 @@
-//! The words of keepalived for the commonest faults: what tools look for in the output of `-t`.
+//! keepalived's wording of the most common errors, which tools search for in the output of `-t`.
 
 use super::fault::Fault;
 
-/// What keepalived says, where tools are known to read it; `None` where our own words do.
+/// Returns keepalived's message for a problem, or `None` if no tool is known to depend on it.
+//=> keepalived_message
 pub(super) fn words(fault: &Fault) -> Option<String> {
     Some(match fault {
         Fault::UnknownKeyword { word, .. } | Fault::Misplaced { word, .. } => {

@@ -146,7 +146,7 @@ fn read_changes(
         elsewhere: elsewhere.is_some(),
         interface_missing: false,
         scripts: FxHashMap::default(),
-        defined: Defined::in_folder(request.file.parent().unwrap_or(Path::new(""))),
+        defined: Defined::in_directory(request.file.parent().unwrap_or(Path::new(""))),
     };
     let mut tree = Tree::new(&lines, keyword::shapes());
     let mut draft = keyword::apply(&mut tree, lines.last_global_defs(), &mut context);

@@ -1,4 +1,4 @@
-//! What keywords of instances, scripts and `global_defs` come to in the Model.
+//! Tests of how instance, script and `global_defs` keywords map to the model.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ fn instance(inner: &str) -> VrrpInstance {
 }
 
 #[test]
+//=> defaults_match_keepalived
 fn defaults_are_keepalived_s() {
     let made = instance("");
     assert_eq!((made.name.as_str(), made.vrid.get()), ("VI_1", 51));
@@ -46,6 +47,7 @@ fn the_state_decides_the_priority_and_the_other_way_round() {
 }
 
 #[test]
+//=> conflicting_keywords_override_preemption_settings
 fn preemption_gives_way_to_what_forbids_it() {
     let delay = |seconds| Preemption::Delayed(Duration::from_secs(seconds));
     let cases = [
@@ -65,6 +67,7 @@ fn preemption_gives_way_to_what_forbids_it() {
 }
 
 #[test]
+//=> intervals_are_rounded_to_the_unit_of_the_version
 fn intervals_are_rounded_to_what_the_version_can_say() {
     let cases = [
         ("advert_int 0.5", 1_000),
@@ -96,6 +99,7 @@ fn unicast_peers_make_the_transport() {
 }
 
 #[test]
+//=> unicast_ttl_without_peers_only_changes_the_exit_status
 fn unicast_ttl_without_peers_changes_nothing_but_the_verdict() {
     let text = check(&VALID.replace("@@", "unicast_ttl 3"));
     assert!(text.contains("unicast_ttl") && text.ends_with("exit 5"), "{text}");
@@ -120,6 +124,7 @@ fn address_options_reach_the_model() {
 }
 
 #[test]
+//=> global_defaults_apply_to_instances_defined_before_them
 fn global_defaults_reach_the_instances_wherever_they_stand() {
     let global = "global_defs {
     vrrp_version 3
@@ -164,6 +169,7 @@ fn tracked_scripts_take_their_weight_from_the_script() {
 }
 
 #[test]
+//=> an_out_of_range_weight_is_clamped
 fn a_weight_beyond_the_limit_is_the_nearest_one_within() {
     for (given, want) in [("300", 253), ("-300", -253), ("253", 253)] {
         let script = format!("vrrp_script check {{\nscript /bin/true\nweight {given}\n}}\n");

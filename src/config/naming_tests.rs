@@ -1,8 +1,9 @@
-//! What a person reads about things that a file names: on the host, and elsewhere in the file.
+//! Tests of references to host objects and to other blocks of the configuration.
 
 use super::tests::{VALID, check, on_small_host, reading_offline};
 
 #[test]
+//=> global_scripts_are_validated_like_the_others
 fn scripts_of_the_daemon_are_judged_with_the_others() {
     let global = |lines: &str| format!("global_defs {{\n{lines}\n}}\n{}", VALID.replace("@@", ""));
     let (reading, problems) =
@@ -20,8 +21,10 @@ fn scripts_of_the_daemon_are_judged_with_the_others() {
     assert_eq!(reading_offline(&text).0.exit_status(), 0);
 }
 
-/// The user database may only be away, and a node whose check failed must not serve because the check is gone.
+/// The user database may be temporarily unavailable, and a node whose script was failing must not become
+/// MASTER because the script is dropped.
 #[test]
+//=> an_unknown_script_user_rejects_a_reload_but_not_a_start
 fn a_script_user_who_is_unknown_makes_a_reload_unusable_but_not_a_start() {
     let check =
         |user: &str| format!("vrrp_script c {{\nscript /bin/check\n{user}\n}}\n{}", VALID.replace("@@", ""));
@@ -63,6 +66,7 @@ fn a_mail_server_that_does_not_resolve_now_may_do_so_later() {
 }
 
 #[test]
+//=> a_vmac_or_ipvlan_name_must_be_unused_or_of_the_same_type
 fn a_name_for_an_interface_of_our_own_must_be_free_or_of_its_kind() {
     for (line, taken) in [
         ("use_vmac mac0", false),
@@ -78,6 +82,7 @@ fn a_name_for_an_interface_of_our_own_must_be_free_or_of_its_kind() {
 }
 
 #[test]
+//=> a_macvlan_shares_the_link_of_its_parent
 fn what_stands_on_an_interface_is_on_its_link() {
     let second = VALID.replace("VI_1", "VI_2").replace("eth0", "mac0").replace("@@", "");
     let text = VALID.replace("@@", "") + &second;
@@ -91,6 +96,7 @@ fn what_stands_on_an_interface_is_on_its_link() {
 }
 
 #[test]
+//=> a_missing_namespace_hides_no_other_problem
 fn a_namespace_that_cannot_be_entered_hides_no_other_fault() {
     let text = format!("net_namespace nowhere\n{}", VALID.replace("@@", "bogus"));
     let (reading, problems) = on_small_host(&text);
@@ -98,11 +104,12 @@ fn a_namespace_that_cannot_be_entered_hides_no_other_fault() {
     k.conf:1:15: warning: `net_namespace` names `nowhere`, which cannot be entered; interfaces are not looked up
     k.conf:6:5: error: unknown keyword `bogus` in vrrp_instance
     ");
-    assert_eq!(reading.keepalived_status(), 0, "keepalived looks at nothing more");
+    assert_eq!(reading.keepalived_status(), 0, "keepalived stops checking");
     assert_eq!(reading.exit_status(), 5, "a daemon does not start");
 }
 
 #[test]
+//=> track_bfd_requires_a_session_that_is_enabled_for_vrrp
 fn a_bfd_instance_is_known_to_those_for_whom_it_is() {
     let bfd = |inner: &str| format!("bfd_instance b {{\nneighbor_ip 192.0.2.9\n{inner}\n}}\n");
     let track = VALID.replace("@@", "track_bfd {\nb\n}");
@@ -117,6 +124,7 @@ fn a_bfd_instance_is_known_to_those_for_whom_it_is() {
 }
 
 #[test]
+//=> a_duplicate_entry_points_at_the_first_one
 fn what_is_listed_twice_shows_where_it_stands_first() {
     let inner = "track_interface {\neth1\neth1\n}\nvirtual_ipaddress_excluded {\n192.0.2.101\n192.0.2.101\n}";
     let text = VALID.replace("@@", inner).replace("192.0.2.100/24", "192.0.2.100/24\n192.0.2.100/24");
@@ -130,6 +138,7 @@ fn what_is_listed_twice_shows_where_it_stands_first() {
 }
 
 #[test]
+//=> a_virtual_server_command_is_reported_at_its_position
 fn a_command_of_a_virtual_server_is_told_where_it_stands() {
     let text = "virtual_server 192.0.2.1 80 {
     protocol TCP
@@ -155,6 +164,7 @@ fn a_command_of_a_virtual_server_is_told_where_it_stands() {
 }
 
 #[test]
+//=> a_check_without_a_port_is_reported
 fn a_check_without_a_port_is_named() {
     let (tcp, ping) = ("TCP_CHECK {\n}", "PING_CHECK {\n}");
     for (service, check_block, is_named) in [
@@ -175,6 +185,7 @@ fn a_check_without_a_port_is_named() {
 }
 
 #[test]
+//=> a_misc_check_with_a_missing_program_is_dropped
 fn a_program_that_is_missing_judges_no_real_server() {
     let text = |alpha: &str| {
         format!(
@@ -191,7 +202,7 @@ fn a_program_that_is_missing_judges_no_real_server() {
         (count, problems.as_str()),
         (1, "k.conf:8:11: warning: script `/gone` does not exist; it is left out")
     );
-    // keepalived keeps such a real server out of the pool for ever.
+    // keepalived never adds such a real server to the pool.
     let (count, problems) = checks(&text("alpha"));
     assert_eq!(count, 2);
     assert!(

@@ -1,4 +1,4 @@
-//! Where the statements of a file stand, for remarks that are made of the whole Model.
+//! The positions of a configuration's statements, for attaching lint warnings to the source.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use super::tree::{Statement, Tree};
 use super::unchanged::Before;
 use super::{Request, keyword};
 
-/// The blocks of a configuration and the keywords in them.
+/// The top-level blocks of a configuration and their keywords, with positions.
 #[derive(Debug)]
 pub struct Outline {
     lines: Lines,
@@ -20,14 +20,14 @@ pub struct Outline {
 #[derive(Debug)]
 struct Block {
     keyword: String,
-    /// The words behind it.
+    /// The block's arguments, joined by spaces.
     name: String,
     place: Position,
     keywords: Vec<(String, Position)>,
 }
 
 impl Outline {
-    /// Reads the file once more.
+    /// Reads the configuration again to collect the positions.
     pub fn of(request: &Request<'_>) -> Self {
         let mut problems = Problems::default();
         let mut lines = source::read(request, &Disk, Before::default(), &mut problems);
@@ -36,7 +36,8 @@ impl Outline {
         Self { lines, blocks, whole_file }
     }
 
-    /// A warning at that keyword of that block, or at the block, or of the whole file.
+    /// Creates a warning at the given keyword of the given block. It falls back to the block, and then to the
+    /// whole file.
     pub fn warning(
         &self,
         code: &'static str,

@@ -1,4 +1,4 @@
-//! Problems as people read them, and their collection.
+//! Configuration problems as shown to users, and their collection during reading.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -13,12 +13,12 @@ use super::fault::Fault;
 use super::keepalived_words::words;
 use super::text::{Lines, Position};
 
-/// How bad a problem is.
+/// The severity of a configuration problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
-    /// Works, but look.
+    /// The configuration works, but should be reviewed.
     Warning,
-    /// Something of the file does not count.
+    /// Part of the configuration is ignored or rejected.
     Error,
 }
 
@@ -31,50 +31,50 @@ impl fmt::Display for Severity {
     }
 }
 
-/// A fault with its place, as people read it: `file:line:column: error|warning: what`.
+/// A configuration problem with its source position. It displays as `file:line:column: error|warning: text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The file as it was named or found.
+    /// Path of the file, as given or as matched by an include.
     pub file: Arc<Path>,
-    /// From 1; 0 when the whole file is meant.
+    /// Line number, from 1. It is 0 for a problem with the whole file.
     pub line: u32,
-    /// From 1, in characters; 0 when the whole file is meant.
+    /// Column in characters, from 1. It is 0 for a problem with the whole file.
     pub column: u32,
-    /// How bad it is.
+    /// Whether the problem is a warning or an error.
     pub severity: Severity,
-    /// Short name of the kind of fault.
+    /// Machine-readable code of the kind of problem.
     pub code: &'static str,
-    /// One sentence.
+    /// The message, as one line.
     pub text: String,
-    /// keepalived's own words for it, where tools read them.
+    /// keepalived's wording of the message, if tools depend on it.
     pub keepalived: Option<String>,
-    /// What may have been meant.
+    /// A "did you mean" suggestion.
     pub suggestion: Option<String>,
-    /// What follows from it.
+    /// The effect on `-t`, startup and reload.
     pub consequence: Consequence,
-    /// The line and the word in it; `None` when the whole file is meant.
+    /// The source line with the offending word marked. `None` for a problem with the whole file.
     pub excerpt: Option<Excerpt>,
-    /// Another place that has to do with it.
+    /// A second source position that helps to explain the problem.
     pub related: Option<Related>,
 }
 
-/// A further place, such as the first definition of what is defined twice.
+/// A secondary position of a problem, such as the first of two duplicate definitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Related {
-    /// What is there.
+    /// Describes what is at this position.
     pub label: &'static str,
-    /// The file as it was named or found.
+    /// Path of the file, as given or as matched by an include.
     pub file: Arc<Path>,
-    /// From 1.
+    /// Line number, from 1.
     pub line: u32,
-    /// From 1, in characters.
+    /// Column in characters, from 1.
     pub column: u32,
-    /// The line and the word in it.
+    /// The source line with the relevant word marked.
     pub excerpt: Excerpt,
 }
 
 impl Problem {
-    /// keepalived's fault class, when it reports the fault as one.
+    /// Returns keepalived's error class, if keepalived reports this problem as an error.
     pub const fn class(&self) -> Option<Class> {
         match self.consequence {
             Consequence::Reported(class)
@@ -100,49 +100,54 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Faults that are kept whatever they are.
+/// Number of problems that are stored unconditionally.
+//=> MAX_PROBLEMS
 const MOST: usize = 10_000;
 
-/// A fault, where it is, and a further place with what is there.
+/// A recorded problem with its position and an optional labelled second position.
 #[derive(Debug)]
+//=> Recorded
 struct Found {
     place: Position,
     fault: Fault,
     related: Option<(Position, &'static str)>,
 }
 
-/// Collects faults while a configuration is read.
+/// Collects problems while a configuration is read.
 #[derive(Debug, Default)]
 pub(super) struct Problems {
     found: Vec<Found>,
-    /// Those too that were not kept.
+    /// Number of problems added, including those that were not stored.
     added: usize,
     consequences: HashSet<Consequence>,
-    /// Keywords of which it was said once that they have no effect or are refused.
-    /// With the index of what was found, if it was kept.
+    /// The unsupported keywords that have been reported, by block and keyword, with the index into `found` if
+    /// the problem was stored.
+    //=> reported_once
     told: HashMap<(&'static str, &'static str), Option<usize>>,
-    /// Lines with one of these that was not the first.
+    /// Lines with further occurrences of a keyword that is reported only once.
+    //=> repeated_lines
     told_again: Vec<u32>,
 }
 
 impl Problems {
-    /// Adds a fault. Beyond [`MOST`] only what changes the verdict is kept: nobody reads that many, and a file that is
-    /// no configuration at all must not fill the memory.
+    /// Adds a problem. Beyond [`MAX_PROBLEMS`], only problems with a new consequence are stored, so that a
+    /// file that is not a configuration cannot exhaust memory.
     pub(super) fn add(&mut self, place: Position, fault: Fault) {
         self.add_related(place, fault, None);
     }
 
-    /// Whether text is missing, so that what else is wrong would be wrong with something that nobody wrote.
+    /// Whether part of the text could not be read. Other problems may then be spurious.
+    //=> is_incomplete
     pub(super) fn read_in_part(&self) -> bool {
         self.consequences.contains(&Consequence::ReadInPart)
     }
 
-    /// How many were added.
+    /// Returns the number of problems added.
     pub(super) fn count(&self) -> usize {
         self.added
     }
 
-    /// Adds a fault with a further place, and what is there.
+    /// Adds a problem with a labelled second position.
     pub(super) fn add_related(
         &mut self,
         place: Position,
@@ -151,13 +156,13 @@ impl Problems {
     ) {
         self.added += 1;
         let consequence = fault.consequence();
-        let news = self.consequences.insert(consequence);
-        if news || self.found.len() < MOST {
+        let is_new_consequence = self.consequences.insert(consequence);
+        if is_new_consequence || self.found.len() < MOST {
             self.found.push(Found { place, fault, related });
         }
     }
 
-    /// Adds a fault that is told once for each keyword of a block: where it stands first, whatever was judged first.
+    /// Adds a problem that is reported once per block type and keyword, at its earliest position in the file.
     pub(super) fn once(&mut self, place: Position, block: &'static str, keyword: &'static str, fault: Fault) {
         let next = self.found.len();
         match self.told.get(&(block, keyword)) {
@@ -175,7 +180,7 @@ impl Problems {
         }
     }
 
-    /// Takes over what was found by another step of the reading.
+    /// Adds the problems that another step collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();
         for Found { place, fault, related } in other.found {
@@ -183,7 +188,8 @@ impl Problems {
         }
     }
 
-    /// The lines that have to do with one, in rising order; `None` when not all were kept.
+    /// Returns the sorted numbers of all lines that a problem refers to, or `None` if some problems were not
+    /// stored.
     pub(super) fn lines(&self) -> Option<Vec<u32>> {
         let found = self.found.iter().flat_map(|found| {
             let related = found.related.map(|(place, _)| place.line);
@@ -226,7 +232,7 @@ fn problem(lines: &Lines, found: &Found) -> Option<Problem> {
     })
 }
 
-/// A warning of which nothing follows; `None` when there is no such place.
+/// Creates a warning without consequences. Returns `None` if the position does not exist.
 pub(super) fn remark(lines: &Lines, place: Position, code: &'static str, text: &str) -> Option<Problem> {
     let spot = lines.spot(place)?;
     Some(Problem {
@@ -244,6 +250,7 @@ pub(super) fn remark(lines: &Lines, place: Position, code: &'static str, text: &
     })
 }
 
+//=> to_related
 fn elsewhere(lines: &Lines, place: Position, label: &'static str) -> Option<Related> {
     let (spot, excerpt) = (lines.spot(place)?, Excerpt::of(lines.physical(place)?)?);
     Some(Related { label, file: spot.file, line: spot.line, column: spot.column, excerpt })

@@ -1,4 +1,4 @@
-//! What the keywords about the daemon as a whole come to in the Model.
+//! Tests of the keywords that configure the daemon's processes.
 
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ fn micros(micros: u64) -> Duration {
 }
 
 #[test]
+//=> the_first_namespace_and_instance_name_apply
 fn the_place_of_a_daemon_is_what_the_file_names_first() {
     let place =
         model("net_namespace blue\nnet_namespace green\ninstance one\nnet_namespace_ipvs", "").global.place;

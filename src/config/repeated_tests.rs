@@ -1,11 +1,11 @@
-//! Blocks that read like one before them are not read again, and nobody can tell: a comment behind the brace keeps them from
-//! being taken for alike, and must change nothing.
+//! Tests that caching identical `real_server` blocks changes nothing. A comment after the opening brace
+//! disables the cache, so both forms must give the same result.
 
 use vrrpd_model::config::Model;
 
 use super::hostile_tests::reading_bytes;
 
-/// What stands in real servers: right, wrong, with commands, with braces that are missing or too many.
+/// Bodies of real servers: valid, invalid, with commands, and with unbalanced braces.
 const BODIES: [&str; 14] = [
     "",
     "weight 1\nTCP_CHECK {\nconnect_timeout 3\n}\n",
@@ -25,29 +25,32 @@ const BODIES: [&str; 14] = [
 const ADDRESSES: [&str; 7] =
     ["10.0.0.1 80", "10.0.0.2 80", "10.0.0.3 8080", "10.0.0.4", "2001:db8::1 80", "fe80::1 80", "nowhere 80"];
 
-/// Numbers that look like chance and are always the same.
+/// A deterministic pseudo-random number generator.
+//=> Rng
 struct Dice(u64);
 
 impl Dice {
+    //=> below
     fn throw(&mut self, sides: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % sides
     }
 }
 
-/// Virtual servers whose real servers have some of the bodies; `mark` stands behind the braces that open those.
+/// Generates virtual servers with random real server bodies. `mark` follows the opening brace of each real
+/// server.
 fn text(seed: u64, mark: &str) -> String {
-    let mut dice = Dice(seed);
-    let bodies: Vec<&str> = (0..3).map(|_| BODIES[dice.throw(BODIES.len())]).collect();
+    let mut rng = Dice(seed);
+    let bodies: Vec<&str> = (0..3).map(|_| BODIES[rng.throw(BODIES.len())]).collect();
     let mut text = String::new();
     for server in 0..4 {
         text += &format!("virtual_server 192.0.2.{server} 80 {{\nprotocol TCP\nlb_algo rr\n");
-        if dice.throw(2) == 0 {
+        if rng.throw(2) == 0 {
             text += "lb_kind NAT\n";
         }
-        for _ in 0..dice.throw(6) {
-            let (address, body) = (ADDRESSES[dice.throw(ADDRESSES.len())], bodies[dice.throw(3)]);
-            let indent = ["", "  "][dice.throw(2)];
+        for _ in 0..rng.throw(6) {
+            let (address, body) = (ADDRESSES[rng.throw(ADDRESSES.len())], bodies[rng.throw(3)]);
+            let indent = ["", "  "][rng.throw(2)];
             text += &format!("{indent}real_server {address} {{{mark}\n{body}{indent}}}\n");
         }
         text += "lb_kind TUN\n}\n";
@@ -55,13 +58,14 @@ fn text(seed: u64, mark: &str) -> String {
     text
 }
 
-/// The Model and every problem with its place.
+/// Returns the model and all problems with their positions.
 fn read(text: &str) -> (Option<Model>, String) {
     let (reading, problems) = reading_bytes(text.as_bytes());
     (reading.model, problems)
 }
 
 #[test]
+//=> cached_blocks_give_the_same_result_as_parsed_ones
 fn blocks_that_read_alike_mean_what_each_would_mean_alone() {
     let (mut models, mut problems) = (0, 0);
     for seed in 0..400 {
@@ -69,7 +73,7 @@ fn blocks_that_read_alike_mean_what_each_would_mean_alone() {
         let (now, each) = (read(&plain), read(&text(seed, " # x")));
         assert_eq!(now, each, "{plain}");
         let sent = postcard::to_stdvec(&now.0).unwrap();
-        assert_eq!(postcard::from_bytes::<Option<Model>>(&sent).unwrap(), now.0, "as another process has it");
+        assert_eq!(postcard::from_bytes::<Option<Model>>(&sent).unwrap(), now.0, "the model survives serialization");
         models += now.0.map_or(0, |model| model.virtual_servers.len());
         problems += now.1.lines().count();
     }

@@ -1,35 +1,36 @@
-//! What is asked of the reader of a configuration.
+//! The options for reading a configuration.
 
 use std::path::Path;
 
-/// How much of the host a check may look at.
+/// Whether validation consults the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// Only the files: no interface, user or script needs to exist (`--check-config`).
+    /// Check only the files: no interface, user or script needs to exist (`--check-config`).
     Offline,
-    /// This host too: interfaces, users, scripts (`-t`, a start, a reload).
+    /// Also check interfaces, users and scripts on this host (`-t`, startup and reload).
     Host,
 }
 
-/// What to read, and how to judge it.
+/// The configuration file to read and the options for validating it.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
     /// The main file; may be a shell pattern.
     pub file: &'a Path,
-    /// What `@ID` conditions are compared with (`-i`, or the host's name up to its first dot).
+    /// The node name that `@ID` conditions are compared with: `-i`, or else the host name up to its first
+    /// dot.
     pub config_id: &'a str,
     /// `-e`: every include that fails is an error.
     pub strict_includes: bool,
-    /// How much of the host to look at.
+    /// Whether validation consults the host.
     pub level: Level,
-    /// `-P`: virtual servers are not looked at.
+    /// `-P`: ignore virtual servers.
     pub vrrp_only: bool,
-    /// `-s`: the network namespace whatever the file names.
+    /// `-s`: the network namespace, overriding `net_namespace`.
     pub namespace: Option<&'a str>,
 }
 
 impl<'a> Request<'a> {
-    /// Nothing but the file, without a look at the host.
+    /// Creates a request for offline validation of `file` with default options.
     pub fn offline(file: &'a Path) -> Self {
         Self {
             file,

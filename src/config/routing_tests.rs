@@ -1,4 +1,4 @@
-//! What lines of routes, rules and static entries become in the Model.
+//! Tests of how routes, rules and static entries map to the model.
 
 use std::sync::Arc;
 
@@ -40,6 +40,7 @@ fn dev(name: &str) -> Option<IfName> {
 }
 
 #[test]
+//=> route_options_reach_the_model
 fn a_route_line_keeps_what_it_says() {
     let plain = |to: &str| Route::plain(prefix(to));
     let ip = |text: &str| Some(text.parse().unwrap());
@@ -68,7 +69,7 @@ fn a_route_line_keeps_what_it_says() {
                 ..plain("10.1.0.0/16")
             },
         ),
-        // Of another protocol, and tracked: not so.
+        // A tracked route always gets keepalived's protocol ID.
         ("10.1.0.0/16 dev eth0 protocol 4", Route { dev: dev("eth0"), ..plain("10.1.0.0/16") }),
         (
             "2001:db8::/32 from 2001:db8:1::/48 dev eth0 expires 9 pref high",
@@ -143,6 +144,7 @@ fn a_route_line_keeps_what_it_says() {
 }
 
 #[test]
+//=> metrics_use_kernel_units_and_keep_their_lock
 fn metrics_are_in_the_kernel_s_units_and_a_lock_stays() {
     let made = route(
         "10.1.0.0/16 dev eth0 mtu lock 1400 mtu 1500 rtt 500ms rttvar 800 rto_min 0.1s congctl lock cubic features ecn",
@@ -160,6 +162,7 @@ fn metrics_are_in_the_kernel_s_units_and_a_lock_stays() {
 }
 
 #[test]
+//=> rule_options_reach_the_model
 fn a_rule_line_keeps_what_it_says() {
     let plain = |priority| Rule::plain(Family::V4, priority, RuleAction::Table(5));
     let cases = [

@@ -1,4 +1,5 @@
-//! Files as people save, copy and type them: each says the same as the clean one, or one message names the cause.
+//! Tests with files as editors and copy-and-paste produce them. Each must be equivalent to the clean file, or
+//! yield one message that names the cause.
 
 use vrrpd_model::config::{Authentication, Password, Preemption};
 
@@ -14,7 +15,7 @@ fn clean() -> String {
     )
 }
 
-/// The Model of `bytes` is that of the clean file; what was said about them.
+/// Asserts that `bytes` yields the same model as the clean file. Returns the messages.
 fn same_as_clean(bytes: &[u8]) -> Vec<String> {
     let (reading, _) = reading_bytes(bytes);
     let shown: Vec<String> = reading.problems.iter().map(|problem| problem.text.clone()).collect();
@@ -28,6 +29,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[test]
+//=> encoding_and_line_endings_change_nothing
 fn the_form_in_which_an_editor_saves_changes_nothing() {
     let text = clean();
     for bytes in [
@@ -43,16 +45,18 @@ fn the_form_in_which_an_editor_saves_changes_nothing() {
 }
 
 #[test]
+//=> included_files_may_have_their_own_encoding
 fn included_files_are_read_in_their_own_form() {
-    let folder = tempfile::tempdir().unwrap();
-    let main = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let main = directory.path().join("k.conf");
     std::fs::write(&main, "include part.conf\n").unwrap();
-    std::fs::write(folder.path().join("part.conf"), utf16(&clean())).unwrap();
+    std::fs::write(directory.path().join("part.conf"), utf16(&clean())).unwrap();
     let reading = read(&request(&main));
     assert_eq!((reading.problems.len(), reading.model), (0, reading_bytes(clean().as_bytes()).0.model));
 }
 
 #[test]
+//=> lookalike_whitespace_is_reported_once
 fn blanks_that_are_none_are_named_once() {
     for (blank, name) in
         [("\u{a0}", "U+00A0"), ("\u{200b}", "U+200B"), ("\u{3000}", "U+3000"), ("\u{feff}", "U+FEFF")]
@@ -66,6 +70,7 @@ fn blanks_that_are_none_are_named_once() {
 }
 
 #[test]
+//=> a_lone_carriage_return_in_a_comment_is_reported
 fn a_line_that_is_lost_in_a_comment_of_an_old_mac_is_told() {
     let (_, problems) = reading_bytes(clean().replace("priority", "# old\rpriority").as_bytes());
     assert!(problems.starts_with("k.conf:5:10: warning: this carriage return ends no line"), "{problems}");
@@ -96,6 +101,7 @@ fn a_password_has_the_bytes_of_the_file() {
 }
 
 #[test]
+//=> punctuation_after_a_prefix_length_does_not_change_it
 fn a_comma_behind_a_prefix_length_does_not_change_it() {
     for (written, length) in [("/24,", 24), ("/24;", 24), ("/24\u{a0}", 24), ("/,", 32), ("/99,", 32)] {
         let (reading, problems) = reading_bytes(clean().replace("/24", written).as_bytes());
@@ -106,6 +112,7 @@ fn a_comma_behind_a_prefix_length_does_not_change_it() {
 }
 
 #[test]
+//=> a_definition_may_contain_a_condition
 fn a_condition_may_stand_in_a_definition() {
     for (condition, priority) in [("@node1", 240), ("@other", 150), ("@^node1", 150), ("@^other", 240)] {
         for line in ["$MAIN priority 240", "  ${MAIN} priority 240", "$MAIN $X=240\n$MAIN priority $X"] {
@@ -129,6 +136,7 @@ fn a_condition_may_stand_in_a_definition() {
 }
 
 #[test]
+//=> control_characters_are_escaped_in_messages
 fn no_character_of_a_file_steers_a_terminal() {
     let (reading, problems) =
         reading_bytes("\u{1b}[32mvrrp_script \u{9b}x {\n}\npriority\u{202e}1 2\n".as_bytes());
@@ -141,6 +149,7 @@ fn no_character_of_a_file_steers_a_terminal() {
 }
 
 #[test]
+//=> malformed_encodings_yield_a_model_or_problems
 fn any_form_of_anything_ends_in_a_model_or_problems() {
     for bytes in [
         &b"\xff\xfe"[..],

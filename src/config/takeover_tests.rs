@@ -1,4 +1,5 @@
-//! Services and takeovers: what is right, and that nothing is let pass that is not.
+//! Tests of `vrrp_service`, `vrrp_takeover` and `lease`: valid blocks are accepted, and every mistake is
+//! fatal.
 
 use std::time::Duration;
 
@@ -33,6 +34,7 @@ fn file(text: &str) -> String {
 }
 
 #[test]
+//=> services_are_split_at_the_address_entry
 fn a_takeover_knows_what_runs_before_its_addresses_and_after_them() {
     let (reading, problems) = on_small_host(&file(GOOD));
     assert_eq!((problems.as_str(), reading.exit_status()), ("", 0));
@@ -48,11 +50,12 @@ fn a_takeover_knows_what_runs_before_its_addresses_and_after_them() {
     assert_eq!((takeover.fail_limit, takeover.fail_time), (2, Duration::from_secs(60)));
     let (fs, app) = (&takeover.above[0], &takeover.below[0]);
     let seconds = [fs.start_timeout, fs.stop_timeout, fs.interval, app.interval].map(|time| time.as_secs());
-    assert_eq!(seconds, [7, 60, 20, 0], "the agent's advice, the file, what is usual, none");
+    assert_eq!(seconds, [7, 60, 20, 0], "from the agent, configured, default, disabled");
     assert_eq!(app.agent, Agent::Systemd("nginx.service".to_owned()));
 }
 
 #[test]
+//=> without_an_address_entry_the_vips_come_first
 fn without_the_word_the_addresses_come_first() {
     let (reading, _) = on_small_host(&file(&GOOD.replace("        address\n", "")));
     let takeover = &reading.for_start().unwrap().takeovers[0];
@@ -60,8 +63,9 @@ fn without_the_word_the_addresses_come_first() {
 }
 
 #[test]
+//=> every_mistake_rejects_start_and_reload_with_a_suggestion
 fn every_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() {
-    for (right, wrong, says) in [
+    for (right, wrong, message) in [
         (
             "stop_timeout 60",
             "stop_timout 60",
@@ -93,7 +97,7 @@ fn every_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() 
         ),
         ("vrrp_takeover VI_1", "vrrp_takover VI_1", "did you mean `vrrp_takeover`?"),
         ("        fs\n", "        sf\n        fsx\n", "lists `sf`, which is no vrrp_service"),
-        ("        app\n", "        ap\n", "vrrp_service `app` is started by nobody"),
+        ("        app\n", "        ap\n", "vrrp_service `app` is never started"),
         ("        app\n", "        adress\n        app\n", "did you mean `address`?"),
         ("        app\n", "        app\n        fs\n", "vrrp_service `fs` is listed twice"),
         ("fail_limit 2 60", "fail_limit 2", "`fail_limit` needs a number and seconds"),
@@ -103,7 +107,7 @@ fn every_mistake_ends_a_start_and_a_reload_and_names_what_may_have_been_meant() 
         let text = GOOD.replacen(right, wrong, 1);
         assert_ne!(text, GOOD, "{right}");
         let (reading, problems) = on_small_host(&file(&text));
-        assert!(problems.contains(says), "{wrong}:\n{problems}");
+        assert!(problems.contains(message), "{wrong}:\n{problems}");
         assert_ne!(reading.exit_status(), 0, "{wrong}:\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{wrong}:\n{problems}");
         assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{wrong}:\n{problems}");
@@ -115,10 +119,10 @@ fn a_group_is_taken_over_as_a_whole() {
     let group = "vrrp_sync_group G {\n group {\n VI_1\n VI_2\n }\n}\n";
     let second = VALID.replace("@@", "").replace("VI_1", "VI_2").replace("id 51", "id 52");
     let text = file(&(second + group + GOOD));
-    let said = check(&text);
-    assert!(said.contains("vrrp_takeover `VI_1` is for one member of `G`"), "{said}");
-    let said = check(&text.replace("takeover VI_1", "takeover G"));
-    assert_eq!(said, "\nexit 0");
+    let output = check(&text);
+    assert!(output.contains("vrrp_takeover `VI_1` is for one member of `G`"), "{output}");
+    let output = check(&text.replace("takeover VI_1", "takeover G"));
+    assert_eq!(output, "\nexit 0");
 }
 
 const LEASE: &str = "
@@ -136,6 +140,7 @@ fn backup() -> String {
 }
 
 #[test]
+//=> lease_settings_reach_the_model
 fn a_lease_knows_its_store() {
     let (reading, problems) = on_small_host(&backup());
     assert!(problems.contains("`etcd` is not encrypted"), "{problems}");
@@ -161,6 +166,7 @@ fn an_etcd_endpoint_may_be_a_host_name_that_does_not_resolve() {
 }
 
 #[test]
+//=> a_lease_does_not_restrict_preemption
 fn a_lease_leaves_the_choice_whether_an_address_comes_back() {
     for (lines, preempts) in [
         ("state BACKUP\n    nopreempt\n", false),
@@ -177,12 +183,13 @@ fn a_lease_leaves_the_choice_whether_an_address_comes_back() {
 }
 
 #[test]
+//=> an_invalid_lease_rejects_start_and_reload
 fn a_lease_that_would_protect_less_than_was_asked_for_ends_a_start_and_a_reload() {
-    for (right, wrong, says) in [
+    for (right, wrong, message) in [
         (
             "on_store_loss release",
             "",
-            "has a `lease` without `on_store_loss`, which says who serves while the store is away: `release`, `keep` \
+            "has a `lease` without `on_store_loss`, which selects the behaviour while etcd is down: `release`, `keep` \
              or `vrrp`, so no daemon starts",
         ),
         ("on_store_loss release", "on_store_loss kept", "expected `release`, `keep` or `vrrp`"),
@@ -205,7 +212,7 @@ fn a_lease_that_would_protect_less_than_was_asked_for_ends_a_start_and_a_reload(
         let text = backup().replacen(right, wrong, 1);
         assert_ne!(text, backup(), "{right}");
         let (reading, problems) = on_small_host(&text);
-        assert!(problems.contains(says), "{wrong}:\n{problems}");
+        assert!(problems.contains(message), "{wrong}:\n{problems}");
         assert!(reading.clone().for_reload().is_err(), "{wrong}:\n{problems}");
         assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{wrong}:\n{problems}");
     }
@@ -214,11 +221,12 @@ fn a_lease_that_would_protect_less_than_was_asked_for_ends_a_start_and_a_reload(
 }
 
 #[test]
+//=> a_lease_supports_tls_and_authentication
 fn a_store_and_its_node_may_have_to_prove_who_they_are() {
     let more = "ca_file /ca\ncert_file /cert\nkey_file /its_key\nuser vrrpd\npassword_file /key";
     let text = backup().replace("http://", "https://").replace("ttl 10", more);
     let (reading, problems) = on_small_host(&text);
-    assert_eq!((problems.as_str(), reading.exit_status()), ("", 0), "it is encrypted");
+    assert_eq!((problems.as_str(), reading.exit_status()), ("", 0), "no warning with TLS");
     let model = reading.for_start().unwrap();
     let access = &model.takeovers[0].lease.as_ref().unwrap().access;
     let files = [&access.tls.ca, &access.tls.certificate, &access.tls.key].map(|file| file.as_deref());
@@ -228,10 +236,11 @@ fn a_store_and_its_node_may_have_to_prove_who_they_are() {
     let (_, problems) = on_small_host(&text.replace("/its_key", "/open_key"));
     assert!(problems.contains("/open_key") && problems.lines().count() == 1, "{problems}");
     let (_, problems) = on_small_host(&backup().replace("ttl 10", "user vrrpd\npassword_file /key"));
-    assert!(problems.contains("who can listen in on the way has the password"), "{problems}");
+    assert!(problems.contains("an eavesdropper can read the password"), "{problems}");
 }
 
 #[test]
+//=> a_misspelt_or_misplaced_lease_rejects_start_and_reload
 fn a_lease_that_is_misspelt_or_stands_elsewhere_ends_a_start_and_a_reload() {
     let inner = LEASE.split_once("{\n").unwrap().1.rsplit_once('}').unwrap().0;
     let within = backup().replace(LEASE, "");

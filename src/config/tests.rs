@@ -1,4 +1,4 @@
-//! What a person reads of whole files, and whether they can run: through [`super::read`].
+//! Tests of the messages and exit statuses for whole files, and helpers for the other test modules.
 
 use std::time::Duration;
 
@@ -30,26 +30,28 @@ pub(super) fn request(file: &Path) -> Request<'_> {
     }
 }
 
-/// Reads files from a folder of their own; the first one is the main file.
+/// Writes the files to a temporary directory and reads the first one. Returns the result and the problems as
+/// text.
 pub(super) fn reading(files: &[(&str, &str)]) -> (Reading, String) {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
-        std::fs::write(folder.path().join(name), text).unwrap();
+        std::fs::write(directory.path().join(name), text).unwrap();
     }
-    let reading = read(&request(&folder.path().join(files[0].0)));
-    let root = format!("{}/", folder.path().display());
+    let reading = read(&request(&directory.path().join(files[0].0)));
+    let root = format!("{}/", directory.path().display());
     let text: Vec<String> =
         reading.problems.iter().map(|problem| problem.to_string().replace(&root, "")).collect();
     (reading, text.join("\n"))
 }
 
-/// What a person reads about one file, and the exit status.
+/// Returns the problems of one file and its exit status, as text.
 pub(super) fn check(text: &str) -> String {
     let (reading, problems) = reading(&[("keepalived.conf", text)]);
     format!("{problems}\nexit {}", reading.exit_status())
 }
 
 #[test]
+//=> misspelt_keywords_get_a_suggestion
 fn misspelt_keywords_name_what_may_have_been_meant() {
     insta::assert_snapshot!(check("vrrp_instance VI_1 {
     interface eth0
@@ -100,6 +102,7 @@ vrrp_instance VI_2 {
 }
 
 #[test]
+//=> an_instance_is_parsed_after_an_unclosed_block
 fn an_instance_counts_although_the_block_before_it_is_open() {
     for before in ["vrrp_script chk {\nscript /bin/true\n", "global_defs {\n"] {
         let (reading, _) = reading(&[("k.conf", &(before.to_owned() + &VALID.replace("@@", "")))]);
@@ -156,6 +159,7 @@ fn a_vrid_out_of_range_leaves_an_instance_that_cannot_run() {
 }
 
 #[test]
+//=> virtual_server_and_bfd_blocks_are_validated
 fn the_insides_of_virtual_servers_and_bfd_are_judged() {
     let text = "bfd_instance b {
     neighbor_ip 192.0.2.9
@@ -192,19 +196,20 @@ virtual_server 192.0.2.100 80 {
 
 #[test]
 fn virtual_servers_are_waived_when_only_vrrp_runs() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("k.conf");
     let text = VALID.replace("@@", "")
         + "virtual_server 192.0.2.100 80 {\nreal_server 192.0.2.1 80 {\nBFD_CHECK {\n}\n}\n}\n";
     std::fs::write(&file, text).unwrap();
-    let told = |vrrp_only| {
+    let count = |vrrp_only| {
         let problems = read(&Request { vrrp_only, ..request(&file) }).problems;
         problems.iter().filter(|problem| problem.to_string().contains("BFD_CHECK")).count()
     };
-    assert_eq!((told(false), told(true)), (1, 0));
+    assert_eq!((count(false), count(true)), (1, 0));
 }
 
 #[test]
+//=> failed_includes_are_reported_in_file_order
 fn includes_that_fail_are_told_in_their_place() {
     let main = "include none.conf\n@node1 include a.conf\nincludem *.none\nincludea none.conf\nbogus 1\n";
     let files = [("k.conf", main), ("a.conf", "global_defs {\n  bogus 2\n}\n")];
@@ -259,6 +264,7 @@ fn a_file_that_includes_itself_is_one_problem() {
 }
 
 #[test]
+//=> nested_loops_and_floods_of_errors_are_bounded
 fn a_loop_over_loops_and_a_flood_of_faults_end() {
     let (looping, _) = reading(&[("k.conf", "~SEQ(i,1000000) ~SEQ(j,1000000) $X=1\n")]);
     assert_eq!(looping.problems[0].code, "too-many-lines");
@@ -268,6 +274,7 @@ fn a_loop_over_loops_and_a_flood_of_faults_end() {
 }
 
 #[test]
+//=> positions_survive_conditions_definitions_and_loops
 fn places_survive_conditions_definitions_and_loops() {
     let inner = "@node1 priority 300\n    $P=priority\n    ~SEQ(i,256,257) $P $i\n    $M=\\\n  state FOO\\\n  state BAR\n  $M";
     insta::assert_snapshot!(check(&VALID.replace("@@", inner)), @"
@@ -292,6 +299,7 @@ fn an_open_quote_or_brace_makes_a_reload_unusable_but_not_a_start() {
 }
 
 #[test]
+//=> any_error_is_fatal_with_reload_check_config
 fn a_fault_ends_the_start_when_reload_check_config_is_set() {
     let text = "global_defs {\n  reload_check_config\n}\n".to_owned() + &VALID.replace("@@", "bogus 1");
     let (reading, _) = reading(&[("k.conf", &text)]);
@@ -309,6 +317,7 @@ fn the_password_never_shows() {
 }
 
 #[test]
+//=> an_unrendered_template_fails_the_check
 fn a_template_that_nobody_filled_in_is_no_configuration() {
     let text = VALID.replace("@@", "");
     let entry = text.replace("192.0.2.100/24", "{% for vip in vips %}\n192.0.2.100/24\n{% endfor %}");
@@ -328,7 +337,8 @@ fn two_instances_of_one_vrid_on_a_link_are_in_conflict() {
     ");
 }
 
-/// A host with one interface and two on it, one user and one program.
+/// A fake host with one interface, a macvlan and an ipvlan on top of it, one user and a few programs.
+//=> FakeHost
 struct Small;
 
 impl Host for Small {
@@ -363,7 +373,7 @@ impl Host for Small {
     fn ip_protocol(&self, name: &str) -> Option<u8> {
         (name == "tcp").then_some(6)
     }
-    fn folder(&self, path: &Path) -> bool {
+    fn is_directory(&self, path: &Path) -> bool {
         path == Path::new("/run")
     }
     fn secret(&self, path: &Path) -> Secret {
@@ -387,8 +397,8 @@ impl Host for Small {
     fn units(&self) -> Option<Vec<String>> {
         Some(vec!["nginx.service".to_owned()])
     }
-    fn names_in(&self, folder: &Path) -> Vec<String> {
-        match folder.to_str() {
+    fn names_in(&self, directory: &Path) -> Vec<String> {
+        match directory.to_str() {
             Some("/bin") => vec!["check".to_owned()],
             Some("/usr/sbin") => vec!["fence_small".to_owned()],
             _ => Vec::new(),
@@ -396,6 +406,7 @@ impl Host for Small {
     }
 }
 
+//=> on_fake_host
 pub(super) fn on_small_host(text: &str) -> (Reading, String) {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), text).unwrap();
@@ -406,6 +417,7 @@ pub(super) fn on_small_host(text: &str) -> (Reading, String) {
 }
 
 #[test]
+//=> a_missing_interface_is_fatal_without_dynamic_interfaces
 fn an_interface_that_is_missing_ends_the_start_unless_they_may_come_and_go() {
     let text = VALID.replace("eth0", "eth7").replace("@@", "");
     let (reading, problems) = on_small_host(&text);

@@ -1,4 +1,4 @@
-//! Whatever changes between two readings, the second one comes to what a first one would have come to.
+//! Tests that an incremental read gives the same result as a full read, whatever has changed.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use vrrpd_model::config::VirtualServer;
 use super::source::memory::Memory;
 use super::{Fingerprint, Origin, Reading, Request, read_from};
 
-/// What stands in real servers and in virtual servers: right, wrong, with what hangs on other lines of the file.
+/// Bodies of real servers: valid, invalid, and dependent on other lines of the file.
 const BODIES: [&str; 16] = [
     "weight 1\nTCP_CHECK {\nconnect_timeout 3\n}\n",
     "  weight 1 # one\n  TCP_CHECK {\n    connect_timeout 3 ! three }\n  }\n",
@@ -27,7 +27,7 @@ const BODIES: [&str; 16] = [
     "TCP_CHECK {\nbindto 192.0.2.9\n}\n}\n",
     "weight 1\nvirtualhost global_defs\n",
 ];
-/// What else stands in a file.
+/// Other top-level content of a file.
 const OTHERS: [&str; 16] = [
     "",
     "# nothing\n",
@@ -49,10 +49,12 @@ const OTHERS: [&str; 16] = [
 const SERVICES: [&str; 5] = ["192.0.2.1 80", "192.0.2.2 80", "192.0.2.3 80", "group G", "fwmark 5"];
 const IDS: [&str; 2] = ["node1", "node2"];
 
-/// Numbers that look like chance and are always the same.
+/// A deterministic pseudo-random number generator.
+//=> Rng
 struct Dice(u64);
 
 impl Dice {
+    //=> below
     fn throw(&mut self, sides: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % sides
@@ -69,14 +71,14 @@ impl Dice {
         let mut text = format!("virtual_server {} {{\nprotocol TCP\nlb_algo rr\n", self.one_of(&SERVICES));
         text += self.one_of(&["lb_kind NAT\n", "lb_kind NAT\n", "lb_kind DR # \"}\n", "quorum 9\n"]);
         for real in 0..=self.throw(2) {
-            // Most are of the first few kinds, else hardly a block would be right.
+            // Prefer the first few bodies, or hardly any block would be valid.
             let kinds = [4, 4, BODIES.len()][self.throw(3)];
             text += &format!("  real_server 10.0.0.{real} 80 {{\n{}  }}\n", self.one_of(&BODIES[..kinds]));
         }
         text + self.one_of(&["}\n", "}\n", "}\n", "} # end\n", "  }\n", "} }\n", "}\n\n"])
     }
 
-    /// Changes a block or the order of blocks, or lines wherever they stand.
+    /// Applies a random edit: to a block, to the order of blocks, or to a single line.
     fn change(&mut self, blocks: &mut Vec<String>) {
         let at = self.throw(blocks.len());
         match self.throw(7) {
@@ -105,14 +107,14 @@ impl Dice {
     }
 }
 
-/// What a reading has left.
+/// The virtual servers and fingerprints of the previous read.
 #[derive(Default)]
 struct Known {
     servers: Vec<VirtualServer>,
     texts: Vec<Option<Fingerprint>>,
 }
 
-/// Puts what was left out where it belongs; answers how much that was.
+/// Fills in the skipped virtual servers from `before`. Returns the new state and the number skipped.
 fn complete(reading: &mut Reading, before: &Known) -> (Known, usize) {
     let Some(model) = &mut reading.model else { return (Known::default(), 0) };
     assert_eq!(model.virtual_servers.len(), reading.origins.len());
@@ -132,8 +134,8 @@ fn complete(reading: &mut Reading, before: &Known) -> (Known, usize) {
     (Known { servers: model.virtual_servers.clone(), texts }, count)
 }
 
-/// All that a daemon has of a reading.
-fn told(reading: &Reading) -> String {
+/// Returns everything except the model that the daemon uses from a result, as text.
+fn summary(reading: &Reading) -> String {
     let problems: Vec<String> = reading.problems.iter().map(|problem| format!("{problem:?}")).collect();
     let verdicts =
         (reading.exit_status(), reading.clone().for_start().is_ok(), reading.clone().for_reload().is_ok());
@@ -141,29 +143,30 @@ fn told(reading: &Reading) -> String {
 }
 
 #[test]
+//=> an_incremental_read_equals_a_full_read
 fn a_file_that_is_read_again_means_what_it_would_mean_to_who_reads_it_first() {
     let (mut left_out, mut read, mut wrong) = (0, 0, 0);
     for seed in 0..300 {
-        let mut dice = Dice(seed);
-        let mut blocks: Vec<String> = (0..2 + dice.throw(6)).map(|_| dice.block()).collect();
+        let mut rng = Dice(seed);
+        let mut blocks: Vec<String> = (0..2 + rng.throw(6)).map(|_| rng.block()).collect();
         let mut before = Known::default();
         for _ in 0..8 {
             let more = "=== body.conf\nweight 4\n=== more.conf\n";
             let included =
-                dice.one_of(&["", "virtual_server 192.0.2.9 80 {\nreal_server 10.0.0.9 80 {\n}\n}\n"]);
+                rng.one_of(&["", "virtual_server 192.0.2.9 80 {\nreal_server 10.0.0.9 80 {\n}\n}\n"]);
             let text = blocks.concat() + more + included;
             let request =
-                Request { config_id: IDS[dice.throw(8) / 7], ..Request::offline(Path::new(Memory::MAIN)) };
+                Request { config_id: IDS[rng.throw(8) / 7], ..Request::offline(Path::new(Memory::MAIN)) };
             let files = Memory::of(text.as_bytes());
             let first = read_from(&files, &request, &Offline, &[]);
             let mut again = read_from(&files, &request, &Offline, &before.texts);
             let (known, count) = complete(&mut again, &before);
-            assert_eq!(told(&again), told(&first), "seed {seed}:\n{text}");
+            assert_eq!(summary(&again), summary(&first), "seed {seed}:\n{text}");
             assert_eq!(again.model, first.model, "seed {seed}:\n{text}");
             (left_out, read) = (left_out + count, read + known.servers.len());
             wrong += usize::from(!first.problems.is_empty());
             before = known;
-            (0..=dice.throw(2)).for_each(|_| dice.change(&mut blocks));
+            (0..=rng.throw(2)).for_each(|_| rng.change(&mut blocks));
         }
     }
     assert!(

@@ -1,4 +1,4 @@
-//! What the problems of a configuration come to: an exit status, a start, a reload.
+//! The result of reading a configuration, and what its problems mean for `-t`, startup and reload.
 
 use vrrpd_model::config::Model;
 
@@ -6,47 +6,49 @@ use super::consequence::{Class, Consequence};
 use super::problem::Problem;
 use super::unchanged::Origin;
 
-/// A mandatory word is missing, or the configuration cannot run.
+/// Exit status when a mandatory argument is missing or the configuration cannot run.
 const EXIT_CONFIG: u8 = 2;
-/// The main file cannot be read.
+/// Exit status when the main file cannot be read.
 const EXIT_NO_FILE: u8 = 4;
-/// Something was reported.
+/// Exit status when any other problem was reported.
 const EXIT_REPORTED: u8 = 5;
-/// Nothing can be configured: include errors, and a start without a main file.
+/// Exit status when a mandatory include fails, or at startup when there is no main file.
 const EXIT_NOT_CONFIGURED: u8 = 6;
 
-/// What reading a configuration gave.
+/// The result of reading a configuration: the model and all problems.
 #[derive(Clone, Debug)]
 pub struct Reading {
-    /// What may run; `None` when the main file or a part of it could not be read.
+    /// The validated configuration. `None` if the main file or part of the text could not be read.
     pub model: Option<Model>,
-    /// Everything that was found, in the order of the input.
+    /// All problems, in input order.
     pub problems: Vec<Problem>,
-    /// Everything that was read as one text, for `config_save_dir`.
+    /// The preprocessed text, if `config_save_dir` is set.
     pub copy: Option<String>,
     /// Where each virtual server of the Model comes from.
     pub origins: Vec<Origin>,
-    /// `reload_check_config`: keepalived ends at any fault that it reports.
+    /// `reload_check_config` is set, so keepalived treats every reported problem as fatal.
+    //=> all_problems_fatal
     every_fault_ends: bool,
-    /// Its network namespace cannot be entered, so that nobody knows whether the file is right there.
+    /// The network namespace cannot be entered, so the configuration could not be checked against it.
+    //=> namespace_unavailable
     elsewhere: bool,
 }
 
-/// Why a daemon does not start.
+/// Why a configuration prevents the daemon from starting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the configuration cannot be used (exit status {status})")]
 pub struct StartRefusal {
     /// keepalived's exit status.
     pub status: u8,
-    /// The problems that forbid it.
+    /// The problems that prevent the start.
     pub problems: Vec<Problem>,
 }
 
-/// Why a reload changes nothing.
+/// Why a reload is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the configuration is unusable; the one that runs stays")]
 pub struct ReloadRefusal {
-    /// The problems that forbid it.
+    /// The problems that prevent the reload.
     pub problems: Vec<Problem>,
 }
 
@@ -59,8 +61,9 @@ impl Reading {
         Self { model, problems, every_fault_ends, elsewhere, copy: None, origins: Vec::new() }
     }
 
-    /// Of a file that was not read whole: what it comes to would be another configuration than the one that was meant, and
-    /// what else is wrong with it follows from that.
+    /// Creates the result for an incompletely read configuration. It has no model, and keeps only the
+    /// problems that caused this, because the others may be spurious.
+    //=> incomplete
     pub(super) fn in_part(mut problems: Vec<Problem>) -> Self {
         problems.retain(|problem| {
             matches!(problem.consequence, Consequence::ReadInPart | Consequence::IncludeFailed)
@@ -75,7 +78,8 @@ impl Reading {
         }
     }
 
-    /// Exit status of `-t` and `--check-config`: keepalived's, but never 0 for a file with which a daemon does not start.
+    /// Exit status of `-t` and `--check-config`. It is keepalived's, except that it is never 0 if the daemon
+    /// would not start.
     pub fn exit_status(&self) -> u8 {
         match self.keepalived_status() {
             0 if self.elsewhere || self.start_status() != 0 => EXIT_REPORTED,
@@ -83,8 +87,8 @@ impl Reading {
         }
     }
 
-    /// Exit status of `keepalived -t`, which knows nothing of what vrrpd does not support; but for a main file that
-    /// cannot be read (4, not 0).
+    /// Exit status of `keepalived -t`, ignoring vrrpd's own restrictions. An unreadable main file gives 4,
+    /// where keepalived gives 0.
     pub fn keepalived_status(&self) -> u8 {
         if self.has(|consequence| matches!(consequence, Consequence::MissingWord { early: true })) {
             return EXIT_CONFIG;
@@ -103,7 +107,8 @@ impl Reading {
         highest.map_or(if unread { EXIT_NO_FILE } else { 0 }, Class::exit_status)
     }
 
-    /// The Model for a daemon that starts, judged as keepalived judges; keywords that are not supported refuse too.
+    /// Returns the model if the daemon may start with it. keepalived's rules apply, and unsupported keywords
+    /// are rejected too.
     pub fn for_start(self) -> Result<Model, StartRefusal> {
         let status = self.start_status();
         match (status, self.model) {
@@ -131,7 +136,7 @@ impl Reading {
         }
     }
 
-    /// The Model for a daemon that runs already; an unusable file must change nothing.
+    /// Returns the model if a running daemon may reload it. An unusable configuration must change nothing.
     pub fn for_reload(self) -> Result<Model, ReloadRefusal> {
         let every = self.every_fault_ends;
         let ends = |problem: &Problem| {
@@ -149,6 +154,7 @@ impl Reading {
     }
 }
 
+//=> prevents_start
 fn ends_start(consequence: Consequence, every_fault_ends: bool) -> bool {
     match consequence {
         Consequence::Refused

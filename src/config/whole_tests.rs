@@ -1,4 +1,5 @@
-//! A configuration is read whole or not at all: what stands behind a limit would lose its addresses at a reload.
+//! Tests that a configuration is read completely or rejected. A reload would otherwise remove the VIPs that
+//! are defined after a limit.
 
 use std::path::PathBuf;
 
@@ -7,13 +8,15 @@ use super::source::Unreadable;
 use super::tests::{VALID, reading, request};
 use super::*;
 
-/// Nothing starts or changes with it, a check fails, and one message says why.
-fn cannot_be_used(reading: &Reading, says: &str) {
-    let told: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
-    assert!(told.len() == 1 && told[0].contains(says), "{says}: {told:?}");
-    assert_ne!(reading.exit_status(), 0, "{told:?}");
-    assert_eq!(reading.clone().for_start().map_err(|refusal| refusal.problems.len()), Err(1), "{told:?}");
-    assert_eq!(reading.clone().for_reload().map_err(|refusal| refusal.problems.len()), Err(1), "{told:?}");
+/// Asserts that the check fails, that start and reload are rejected, and that exactly one message explains
+/// why.
+//=> assert_unusable
+fn cannot_be_used(reading: &Reading, expected: &str) {
+    let messages: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
+    assert!(messages.len() == 1 && messages[0].contains(expected), "{expected}: {messages:?}");
+    assert_ne!(reading.exit_status(), 0, "{messages:?}");
+    assert_eq!(reading.clone().for_start().map_err(|refusal| refusal.problems.len()), Err(1), "{messages:?}");
+    assert_eq!(reading.clone().for_reload().map_err(|refusal| refusal.problems.len()), Err(1), "{messages:?}");
 }
 
 #[test]
@@ -34,20 +37,21 @@ fn a_file_beyond_a_limit_of_the_reader_cannot_be_used() {
         (format!("include {}\n", "{a,b}".repeat(40)), "k.conf:1:1: error: this names more than 4096 files"),
         ("a {\n".repeat(70) + &"}\n".repeat(70), "nested deeper than 64"),
     ];
-    for (text, says) in cases {
+    for (text, expected) in cases {
         let (reading, _) = reading_bytes((text + &valid).as_bytes());
-        cannot_be_used(&reading, says);
+        cannot_be_used(&reading, expected);
     }
 }
 
 #[test]
+//=> a_recursive_definition_drops_only_its_line_at_startup
 fn a_definition_that_names_itself_costs_a_start_its_line_alone() {
     for text in ["$A=x ${A}\n$A\n", "$A=x$B\n$B=y$A\n$A\n", "$R= \\\n$R \\\n$R\n$R\n"] {
         let (reading, problems) = reading_bytes((text.to_owned() + &VALID.replace("@@", "")).as_bytes());
         assert!(problems.contains("leads back to itself, so it is left out"), "{problems}");
         assert_eq!(problems.lines().count(), 1, "{problems}");
         assert_eq!(reading.clone().for_start().unwrap().instances.len(), 1, "{text}");
-        assert!(reading.for_reload().is_err(), "what was meant is unknown, and something runs that works");
+        assert!(reading.for_reload().is_err(), "a reload keeps the working configuration");
     }
 }
 
@@ -74,6 +78,7 @@ fn includes_that_nest_too_deep_are_not_left_out() {
 }
 
 #[test]
+//=> a_comment_may_have_any_length
 fn a_comment_may_be_as_long_as_it_likes() {
     let comment = format!("# {}\n", "x".repeat(5000));
     let (reading, problems) = reading_bytes((comment + &VALID.replace("@@", "")).as_bytes());
@@ -81,6 +86,7 @@ fn a_comment_may_be_as_long_as_it_likes() {
 }
 
 #[test]
+//=> a_line_that_is_too_long_for_keepalived_is_read_whole
 fn a_line_that_is_too_long_for_keepalived_counts_as_it_is_written() {
     let (long, half) = ("x".repeat(1100), "x".repeat(600));
     for (before, line) in [
@@ -96,10 +102,10 @@ fn a_line_that_is_too_long_for_keepalived_counts_as_it_is_written() {
     let check = format!("vrrp_script s {{\nscript \"/x/y {long}\"\n}}\n")
         + &VALID.replace("@@", "track_script {\ns\n}");
     let model = reading_bytes(check.as_bytes()).0.for_start().unwrap();
-    assert!(model.scripts[0].unproven, "it has never run");
+    assert!(model.scripts[0].unproven, "keepalived never ran this script");
 }
 
-/// A main file, and others that are there but cannot be read.
+/// A file source in which the main file is readable and the others exist but fail.
 struct Failing(&'static str);
 
 impl Files for Failing {
@@ -127,6 +133,6 @@ fn an_include_that_is_there_but_cannot_be_read_is_not_left_out() {
     );
     cannot_be_used(&read("include conf.d/*.conf\n"), "cannot include `conf.d/*.conf`: Permission denied");
     let missing = read("include missing.conf\n");
-    assert_eq!(missing.exit_status(), 0, "keepalived passes over it, and people rely on that");
+    assert_eq!(missing.exit_status(), 0, "keepalived ignores a missing include");
     assert!(missing.for_reload().is_ok());
 }

@@ -1,4 +1,4 @@
-//! Who a script runs as: names of the host's user database, resolved to numbers once.
+//! Resolves the user and group names of scripts to numeric IDs.
 
 use std::collections::BTreeSet;
 use std::ffi::CString;
@@ -6,14 +6,14 @@ use std::ffi::CString;
 use nix::unistd::{Gid, Group, Uid, User, getegid, geteuid, getgrouplist, getgroups};
 use serde::{Deserialize, Serialize};
 
-/// Numbers that a process runs with.
+/// The numeric user and group IDs that a process runs with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// User.
+    /// User ID.
     pub uid: u32,
-    /// Group.
+    /// Primary group ID.
     pub gid: u32,
-    /// Supplementary groups.
+    /// Supplementary group IDs.
     pub groups: Vec<u32>,
 }
 
@@ -32,17 +32,17 @@ impl Identity {
     /// The account that scripts run as if it exists and the configuration names none.
     pub const DEFAULT_USER: &'static str = "keepalived_script";
 
-    /// Our own.
+    /// Returns the effective IDs of the current process.
     pub fn own() -> Self {
         let groups = getgroups().unwrap_or_default().into_iter().map(Gid::as_raw).collect();
         Self { uid: geteuid().as_raw(), gid: getegid().as_raw(), groups }
     }
 
-    /// Looks up a user with its supplementary groups, and a group that replaces the user's primary group. The group
-    /// may start with `:`, and `:` alone names no group. As in keepalived, numbers are not accepted as names.
+    /// Looks up `user` with its supplementary groups. `group` replaces the user's primary group; it may start
+    /// with `:`, and `:` alone names no group. As in keepalived, numbers are not accepted as names.
     ///
     /// # Errors
-    /// When the host does not know the user or the group.
+    /// The user or the group does not exist.
     pub fn of(user: &str, group: Option<&str>) -> Result<Self, AccountError> {
         let known = User::from_name(user).ok().flatten();
         let user = known.ok_or_else(|| AccountError::User(user.to_owned()))?;
@@ -57,7 +57,9 @@ impl Identity {
         Ok(Self { uid: user.uid.as_raw(), gid: gid.as_raw(), groups: groups(&user, gid) })
     }
 
-    /// That of scripts when nobody is named: [`Self::DEFAULT_USER`], else our own.
+    /// Returns the identity for scripts that have no configured user: [`Self::DEFAULT_USER`] if it exists, or
+    /// else that of the current process.
+    //=> default_for_scripts
     pub fn of_nobody_named() -> Self {
         Self::of(Self::DEFAULT_USER, None).unwrap_or_else(|_| Self::own())
     }
@@ -93,6 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> resolves_known_names_and_reports_unknown_ones
     fn names_are_found_and_unknown_ones_are_named() {
         let ids = |user, group| Identity::of(user, group).map(|found| (found.uid, found.gid));
         assert_eq!(ids("root", None), Ok((0, 0)));
@@ -102,6 +105,6 @@ mod tests {
         assert_eq!(ids("root", Some(":0")), Err(AccountError::Group("0".into())));
         assert_eq!(ids("0", None), Err(AccountError::User("0".into())));
         assert_eq!(ids("root", Some("0")), Err(AccountError::Group("0".into())));
-        assert_eq!(ids("nobody-of-this-name", None), Err(AccountError::User("nobody-of-this-name".into())));
+        assert_eq!(ids("no-such-user", None), Err(AccountError::User("no-such-user".into())));
     }
 }

@@ -1,4 +1,4 @@
-//! The addresses that this host has now.
+//! The IP addresses that are currently assigned on this host.
 
 use std::io;
 use std::net::IpAddr;
@@ -9,7 +9,8 @@ use vrrpd_model::units::{Family, IfName};
 use super::links;
 use crate::netlink::{RequestSocket, RouteNetlinkMessage, own_address, request_addresses};
 
-/// All of them, asked for once: a file may name thousands.
+/// A snapshot of the host's IP addresses. It is read once, because a configuration may refer to thousands of
+/// addresses.
 #[derive(Debug, Default)]
 pub struct OwnAddresses {
     all: FxHashSet<IpAddr>,
@@ -17,10 +18,11 @@ pub struct OwnAddresses {
 }
 
 impl OwnAddresses {
-    /// Those of the network namespace of this process.
+    /// Reads the addresses in the current network namespace.
     ///
     /// # Errors
-    /// When the kernel does not tell them.
+    /// The netlink request fails.
+    //=> read
     pub(super) fn here() -> io::Result<Self> {
         let mut socket = RequestSocket::open()?;
         let links = links::all(&mut socket)?;
@@ -37,12 +39,13 @@ impl OwnAddresses {
         Ok(found)
     }
 
-    /// Whether any interface has it.
+    /// Whether `address` is assigned to any interface.
+    //=> contains
     pub fn has(&self, address: IpAddr) -> bool {
         self.all.contains(&address)
     }
 
-    /// Those of one interface.
+    /// Returns the addresses of `family` on the interface `link`.
     pub fn on(&self, link: &IfName, family: Family) -> impl Iterator<Item = IpAddr> {
         let there = self.by_link.get(link.as_str()).map(Vec::as_slice).unwrap_or_default();
         there.iter().copied().filter(move |address| Family::of(*address) == family)
@@ -54,6 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> contains_the_loopback_address_but_no_documentation_address
     fn the_loopback_address_is_ours_and_a_documentation_address_is_not() {
         let own = OwnAddresses::here().unwrap();
         let [loopback, other] = [[127, 0, 0, 1], [192, 0, 2, 1]].map(IpAddr::from);

@@ -1,4 +1,4 @@
-//! What a resource agent says of itself (OCF 1.1, `meta-data`).
+//! Queries and parses the meta-data of a resource agent (OCF 1.1, `meta-data`).
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -15,30 +15,34 @@ use nix::unistd::Pid;
 use super::init_script::is_init_script;
 use crate::resources::shortage;
 
-/// Time for an agent to say what it is: a host that boots is busy.
-const PATIENCE: Duration = Duration::from_secs(20);
-/// Longest description that is read.
+/// Timeout for an agent to print its meta-data. It is generous because a booting host is busy.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum number of bytes read from an agent's meta-data or source text.
+//=> MAX_BYTES
 const MOST: u64 = 1 << 20;
-/// Programs by which agents ask Pacemaker, or tell it something.
+/// Pacemaker's command-line tools. An agent that calls one of them may depend on Pacemaker.
+//=> PACEMAKER_TOOLS
 const OF_PACEMAKER: [&str; 7] =
     ["crm_attribute", "crm_resource", "crm_node", "crm_mon", "crm_master", "attrd_updater", "cibadmin"];
 
-/// What an agent advises and knows.
+/// The parameters, suggested timeouts and other properties of a resource agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+//=> AgentMetadata
 pub struct Advice {
-    /// Its parameters; `None` when it does not say.
+    /// Names of the agent's parameters. `None` if the agent provides no meta-data.
     pub params: Option<Vec<String>>,
-    /// Those that it cannot do without.
+    /// Names of the required parameters.
     pub required: Vec<String>,
-    /// Time to start.
+    /// Suggested timeout of the `start` action.
     pub start: Option<Duration>,
-    /// Time to stop.
+    /// Suggested timeout of the `stop` action.
     pub stop: Option<Duration>,
-    /// Time to say whether it runs.
+    /// Suggested timeout of the `monitor` action.
     pub monitor: Option<Duration>,
-    /// Time between two such questions.
+    /// Suggested interval of the `monitor` action.
     pub interval: Option<Duration>,
-    /// A program of Pacemaker that its text names.
+    /// A Pacemaker tool that the agent's source text calls.
+    //=> pacemaker_tool
     pub calls: Option<&'static str>,
     /// The agent has a `promote` action and shows no sign of a mode that works without it.
     pub needs_promotion: bool,
@@ -46,7 +50,8 @@ pub struct Advice {
     pub is_init_script: bool,
 }
 
-/// Asks an agent; what stands behind "an agent that" when it cannot be used.
+/// Runs the agent's `meta-data` action. An error is a phrase that completes "an agent that ...".
+//=> query
 pub(super) fn ask(program: &Path) -> Result<Advice, &'static str> {
     let mut command = Command::new(program);
     command.arg("meta-data").envs([("OCF_ROOT", "/usr/lib/ocf"), ("OCF_RA_VERSION_MAJOR", "1")]);
@@ -58,7 +63,7 @@ pub(super) fn ask(program: &Path) -> Result<Advice, &'static str> {
     Ok(Advice::new(&text, &source_of(program)))
 }
 
-/// The text of a program, up to [`MOST`] bytes; empty if it cannot be read.
+/// Returns the first [`MOST`] bytes of a program's file, or an empty string if it cannot be read.
 pub(super) fn source_of(program: &Path) -> String {
     let mut text = Vec::new();
     let _ = fs::File::open(program).and_then(|file| file.take(MOST).read_to_end(&mut text));
@@ -73,31 +78,34 @@ pub(super) fn code_lines(source: &str) -> impl Iterator<Item = &str> {
 impl Advice {
     /// Evaluates an OCF agent's meta-data and source text.
     fn new(meta_data: &str, source: &str) -> Self {
-        let advice = read(meta_data);
+        let metadata = read(meta_data);
         let uses = |name: &str| code_lines(source).any(|line| line.contains(name));
         if action(meta_data, "promote").is_some() {
             // Agents with a standalone mode, such as pgsql and mysql, select it with `ocf_is_ms`. They use Pacemaker's
             // tools for replication.
-            return Self { needs_promotion: !uses("ocf_is_ms"), ..advice };
+            return Self { needs_promotion: !uses("ocf_is_ms"), ..metadata };
         }
-        Self { calls: OF_PACEMAKER.into_iter().find(|tool| uses(tool)), ..advice }
+        Self { calls: OF_PACEMAKER.into_iter().find(|tool| uses(tool)), ..metadata }
     }
 }
 
-/// What a program says that reads this, if it ends in time; what stands behind "an agent that" when it cannot be executed.
+/// Runs `command` with `input` on stdin and returns its stdout, or `None` on timeout. An error is a phrase
+/// that completes "an agent that ...".
+//=> run_for_output
 pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String>, &'static str> {
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn().map_err(not_executed)?;
-    // It fits into the pipe, and who does not read it has no need of it.
+    // The input fits in the pipe buffer. A write error only means that the agent does not read it.
     let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
     let text = output(&mut child);
-    // What it has left behind must not go on.
+    // Kill any processes that the agent left running.
     let group = i32::try_from(child.id()).map(Pid::from_raw);
     let _ = group.map(|group| killpg(group, Signal::SIGKILL));
     let _ = child.wait();
     text.map_err(not_executed)
 }
 
+//=> spawn_error
 fn not_executed(error: io::Error) -> &'static str {
     shortage::record(&error);
     if shortage::is_shortage(&error) {
@@ -107,16 +115,16 @@ fn not_executed(error: io::Error) -> &'static str {
     }
 }
 
-/// Everything that it writes, if it ends that in time.
+/// Reads the child's stdout to the end. Returns `None` on timeout.
 fn output(child: &mut Child) -> io::Result<Option<String>> {
     let Some(pipe) = child.stdout.take() else { return Ok(None) };
-    let (told, hears) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     thread::Builder::new().spawn(move || {
         let mut text = Vec::new();
-        // Nobody hears it when it comes too late.
-        let _ = pipe.take(MOST).read_to_end(&mut text).map(|_| told.send(text));
+        // The receiver is gone after a timeout.
+        let _ = pipe.take(MOST).read_to_end(&mut text).map(|_| sender.send(text));
     })?;
-    Ok(hears.recv_timeout(PATIENCE).ok().map(|text| String::from_utf8_lossy(&text).into_owned()))
+    Ok(receiver.recv_timeout(METADATA_TIMEOUT).ok().map(|text| String::from_utf8_lossy(&text).into_owned()))
 }
 
 /// The `action` element that applies to a service that is never promoted: the one without a role, else the one for the
@@ -133,6 +141,7 @@ fn action<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
+//=> parse_metadata
 fn read(text: &str) -> Advice {
     let time = |name: &str, key| action(text, name).and_then(|action| attribute(action, key)).and_then(time);
     let names = |wanted: fn(&&str) -> bool| {
@@ -150,7 +159,7 @@ fn read(text: &str) -> Advice {
     }
 }
 
-/// The insides of all tags of this name.
+/// Returns the attribute text of every XML start tag called `name`.
 pub(super) fn elements<'t>(text: &'t str, name: &'t str) -> impl Iterator<Item = &'t str> {
     text.split('<').skip(1).filter_map(move |tag| {
         let rest = tag.strip_prefix(name)?;
@@ -167,7 +176,8 @@ pub(super) fn attribute<'t>(tag: &'t str, name: &str) -> Option<&'t str> {
     })
 }
 
-/// `20s`, `20`, `2min`, `500ms`; nothing for 0.
+/// Parses a duration such as `20s`, `20`, `2min` or `500ms`. Returns `None` for zero.
+//=> parse_duration
 fn time(text: &str) -> Option<Duration> {
     let text = text.trim();
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
@@ -183,9 +193,9 @@ fn time(text: &str) -> Option<Duration> {
     (!time.is_zero()).then_some(time)
 }
 
-/// The names in a folder; none when it cannot be read.
-pub(super) fn names_in(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+/// Lists the file names in a directory. Returns an empty list if it cannot be read.
+pub(super) fn names_in(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
@@ -210,9 +220,10 @@ mod tests {
 </resource-agent>"#;
 
     #[test]
+    //=> parses_parameters_and_timeouts
     fn an_agent_tells_its_parameters_and_times() {
         let seconds = |seconds| Some(Duration::from_secs(seconds));
-        let advice = Advice {
+        let metadata = Advice {
             params: Some(vec!["state".to_owned(), "device".to_owned()]),
             required: vec!["device".to_owned()],
             start: seconds(20),
@@ -221,7 +232,7 @@ mod tests {
             interval: seconds(10),
             ..Advice::default()
         };
-        assert_eq!(read(DUMMY), advice);
+        assert_eq!(read(DUMMY), metadata);
     }
 
     #[test]
@@ -235,8 +246,8 @@ mod tests {
             (&[promoted, unpromoted], [3, 4]),
             (&[promoted], [1, 2]),
         ] {
-            let advice = read(&actions.concat());
-            assert_eq!([advice.monitor, advice.interval], seconds.map(|s| Some(Duration::from_secs(s))));
+            let metadata = read(&actions.concat());
+            assert_eq!([metadata.monitor, metadata.interval], seconds.map(|s| Some(Duration::from_secs(s))));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Paths of the host between our processes: they need not be UTF-8, which serde asks of a `PathBuf`.
+//! Serde adapter for paths that may not be UTF-8, which the standard implementation for `PathBuf` rejects.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -1,29 +1,31 @@
-//! The lists in which iproute2 gives numbers names: `rt_tables`, `rt_protos` and their kin.
+//! Reads iproute2's name databases, such as `rt_tables` and `rt_protos`.
 
 use std::path::{Path, PathBuf};
 
 use rustc_hash::FxHashMap;
 
-/// The folders that hold the lists.
+/// The directories that contain iproute2's name databases.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> IprouteDirs
 pub struct IprouteFolders {
-    /// The administrator's (`iproute_etc_dir`).
+    /// The administrator's directory (`iproute_etc_dir`).
     pub etc: PathBuf,
-    /// The distribution's (`iproute_usr_dir`).
+    /// The distribution's directory (`iproute_usr_dir`).
     pub usr: PathBuf,
 }
 
 impl Default for IprouteFolders {
     fn default() -> Self {
+        //=> DISTRIBUTION_DIRS
         const OF_DISTRIBUTION: [&str; 3] = ["/usr/share/iproute2", "/usr/lib/iproute2", "/etc/iproute2"];
-        let usr = OF_DISTRIBUTION.into_iter().find(|folder| Path::new(folder).is_dir());
+        let usr = OF_DISTRIBUTION.into_iter().find(|directory| Path::new(directory).is_dir());
         Self { etc: "/etc/iproute2".into(), usr: usr.unwrap_or(OF_DISTRIBUTION[0]).into() }
     }
 }
 
 impl IprouteFolders {
-    /// The names in the list `file`: the administrator's or else the distribution's own, and what both folders of
-    /// additions (`file.d/*.conf`) hold; an addition of the administrator hides one of the same name.
+    /// Reads the database `file`, preferring the administrator's copy, and the drop-ins (`file.d/*.conf`) of
+    /// both directories. An administrator's drop-in hides the distribution's drop-in of the same name.
     pub(super) fn names(&self, file: &str) -> FxHashMap<String, u32> {
         let main = [self.etc.join(file), self.usr.join(file)].into_iter().find(|path| path.is_file());
         let mut names = main.map(|path| names_of(&path, numbered)).unwrap_or_default();
@@ -39,17 +41,19 @@ impl IprouteFolders {
     }
 }
 
-/// The files of a folder of additions.
-fn additions(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    let counts = |path: &PathBuf| {
+/// Lists the `*.conf` files in a drop-in directory.
+//=> drop_ins
+fn additions(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let is_drop_in = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         !name.starts_with('.') && path.extension().is_some_and(|extension| extension == "conf")
     };
-    entries.filter(counts).collect()
+    entries.filter(is_drop_in).collect()
 }
 
-/// The name in a line `NUMBER NAME`.
+/// Parses a line of the form `NUMBER NAME`.
+//=> parse_entry
 fn numbered(line: &str) -> Vec<(&str, u32)> {
     let mut words = line.split_ascii_whitespace();
     let number = words.next().and_then(|text| match text.strip_prefix("0x") {
@@ -59,7 +63,8 @@ fn numbered(line: &str) -> Vec<(&str, u32)> {
     number.and_then(|number| Some((words.next()?, number))).into_iter().collect()
 }
 
-/// The names of a file with one thing a line and comments after `#`; none when it cannot be read.
+/// Reads a name database with one entry per line and `#` comments. Returns an empty map if it cannot be read.
+//=> read_names
 pub(super) fn names_of(path: &Path, names: fn(&str) -> Vec<(&str, u32)>) -> FxHashMap<String, u32> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
@@ -71,28 +76,29 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> etc_takes_precedence_over_usr
     fn the_administrator_s_list_comes_before_the_distribution_s() {
-        let folder = tempfile::tempdir().unwrap();
-        let folders = IprouteFolders { etc: folder.path().join("etc"), usr: folder.path().join("usr") };
+        let directory = tempfile::tempdir().unwrap();
+        let dirs = IprouteFolders { etc: directory.path().join("etc"), usr: directory.path().join("usr") };
         let write = |path: &str, text: &str| {
-            let path = folder.path().join(path);
+            let path = directory.path().join(path);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
         };
-        let told = || {
-            let mut names: Vec<String> = folders.names("rt_tables").into_keys().collect();
+        let listed = || {
+            let mut names: Vec<String> = dirs.names("rt_tables").into_keys().collect();
             names.sort_unstable();
             names.join(" ")
         };
-        assert_eq!(told(), "");
+        assert_eq!(listed(), "");
         write("usr/rt_tables", "# tables\n77 blue # sky\n");
-        assert_eq!(told(), "blue");
+        assert_eq!(listed(), "blue");
         write("etc/rt_tables", "78 green\n");
-        assert_eq!(told(), "green");
+        assert_eq!(listed(), "green");
         write("usr/rt_tables.d/a.conf", "79 red\n");
         write("usr/rt_tables.d/b.conf", "80 black\n");
         write("etc/rt_tables.d/b.conf", "81 white\n");
         write("etc/rt_tables.d/c.txt", "82 grey\n");
-        assert_eq!(told(), "green red white");
+        assert_eq!(listed(), "green red white");
     }
 }

@@ -1,8 +1,6 @@
-//! Questions to the host we run on: its interfaces and addresses, accounts, programs, and the names it gives numbers.
+//! Read-only queries about the local host: interfaces, addresses, accounts, programs and name databases.
 //!
-//! In: names, as files and people write them. Out: whether there is such a thing and what it is like, and whom a program
-//! may run as.
-//! Never here: what a configuration says, changes of the host, waiting for them.
+//! This code does not depend on the configuration and never changes the host.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -39,38 +37,42 @@ pub use self::systemd::UnitWarning;
 pub use self::this_host::ThisHost;
 pub use crate::netlink::Kind;
 
-/// What somebody who only reads may ask of a host, be there one or not.
+/// The host queries that configuration validation needs. They can be answered by the real host or by a stub.
 pub trait Host {
-    /// `None` when there is no such interface.
+    /// Looks up an interface by name. Returns `None` if it does not exist.
     fn link(&self, name: &IfName) -> Option<Link>;
     /// Whether the running daemon has seen an interface of this name, which may have been deleted since.
     fn had_link(&self, _name: &IfName) -> bool {
         false
     }
-    /// Whether the account exists, by name; numbers are no names to keepalived either.
+    /// Whether the user and group exist. As in keepalived, numeric IDs are not accepted.
     fn account(&self, user: &str, group: Option<&str>) -> bool;
-    /// Whether there is a program that somebody could run. Who may change it (`secure`) depends on who runs it: see
-    /// [`Self::may_run`].
+    /// Checks that the program exists and is executable by root. The `secure` check depends on the user, so
+    /// [`Self::may_run`] performs it.
     fn program(&self, name: &str, secure: bool) -> Result<(), BadProgram>;
-    /// Whether this user and group, else whoever runs scripts without a user, may run the program; with `secure` also
-    /// whether only root can change what root runs.
+    /// Checks that the given user and group, or else the default script user, may run the program. With
+    /// `secure`, a program that runs as root must also be modifiable only by root.
     fn may_run(&self, _: Option<(&str, Option<&str>)>, _name: &str, _secure: bool) -> Result<(), BadProgram> {
         Ok(())
     }
-    /// Why keepalived leaves out a check that runs this program as this user, else as ourselves, and what to write instead;
-    /// `None` when it runs it.
+    /// Explains why keepalived would disable a script that runs this program as `user` (by default the
+    /// current user), and suggests a fix. Returns `None` if keepalived would run it.
+    //=> keepalived_rejection
     fn left_out(&self, _name: &str, _user: Option<&str>) -> Option<String> {
         None
     }
-    /// What a resource agent says of itself, else what is wrong with it; may take as long as that runs.
+    /// Queries a resource agent's meta-data, blocking while the agent runs. An error describes why the agent
+    /// is unusable.
+    //=> agent_metadata
     fn advice(&self, _program: &Path) -> Result<Advice, &'static str> {
         Ok(Advice::default())
     }
-    /// The same of an agent that switches machines off; `None` where nobody can be asked.
+    /// Queries a fence agent's metadata. Returns `None` if there is no real host to run the agent on.
+    //=> fence_metadata
     fn fence_advice(&self, _program: &Path) -> Result<Option<FenceAdvice>, &'static str> {
         Ok(None)
     }
-    /// The units and templates that systemd has; `None` when that cannot be known.
+    /// Lists systemd's units and templates. Returns `None` if they cannot be determined.
     fn units(&self) -> Option<Vec<String>> {
         None
     }
@@ -78,43 +80,46 @@ pub trait Host {
     fn unit_warnings(&self, _unit: &str) -> Vec<UnitWarning> {
         Vec::new()
     }
-    /// The names in a folder; none when it cannot be read.
-    fn names_in(&self, _folder: &Path) -> Vec<String> {
+    /// Lists the file names in a directory. Returns an empty list if it cannot be read.
+    fn names_in(&self, _directory: &Path) -> Vec<String> {
         Vec::new()
     }
-    /// Looks at the interfaces of this network namespace from now on; whether it can be entered.
+    /// Makes later interface queries refer to this network namespace. Returns whether it can be entered.
     fn enter(&self, namespace: &str) -> bool;
-    /// The number that a file of iproute2, in these folders, gives this name.
-    fn number_of(&self, folders: &IprouteFolders, file: &'static str, name: &str) -> Option<u32>;
-    /// Whether a name service knows this host; may take as long as that waits.
+    /// Looks up `name` in the iproute2 database `file`.
+    //=> iproute_number
+    fn number_of(&self, dirs: &IprouteFolders, file: &'static str, name: &str) -> Option<u32>;
+    /// Whether the host name resolves. Blocks until the resolver answers.
     fn resolves(&self, host: &str) -> bool;
-    /// The number of an IP protocol of this name.
+    /// Looks up an IP protocol number by name.
     fn ip_protocol(&self, name: &str) -> Option<u8>;
-    /// Whether this folder exists.
-    fn folder(&self, path: &Path) -> bool;
-    /// What a file with a secret is like.
+    /// Whether `path` is an existing directory.
+    fn is_directory(&self, path: &Path) -> bool;
+    /// Reads a file that contains a secret.
     fn secret(&self, path: &Path) -> Secret;
-    /// What is wrong with a file that should be in PEM, with a block of this kind, such as `CERTIFICATE`.
+    /// Checks that the file contains a PEM block of this kind, such as `CERTIFICATE`. Returns a description
+    /// of the problem, if any.
+    //=> pem_problem
     fn no_pem(&self, _path: &Path, _kind: &str) -> Option<String> {
         None
     }
-    /// Time since the host booted; `None` when it does not concern the check.
+    /// Time since boot. Returns `None` if there is no real host.
     fn uptime(&self) -> Option<Duration>;
-    /// The addresses of its interfaces; `None` when they cannot be known.
+    /// The addresses on the host's interfaces. Returns `None` if they cannot be determined.
     fn own_addresses(&self) -> Option<&OwnAddresses> {
         None
     }
-    /// Whether answers are about a host at all.
+    /// Whether the answers come from a real host rather than a stub.
     fn is_real(&self) -> bool {
         true
     }
 }
 
-/// A file with a secret.
+/// The content and permissions of a file that contains a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret {
-    /// What it holds without the line's end; `None` when it cannot be read.
+    /// The content without trailing line breaks. `None` if the file cannot be read.
     pub bytes: Option<Vec<u8>>,
-    /// Others than its owner may read it.
+    /// Users other than the owner have access to the file.
     pub exposed: bool,
 }

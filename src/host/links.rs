@@ -1,4 +1,4 @@
-//! The interfaces of a network namespace, by one question to the kernel.
+//! Lists the interfaces of a network namespace with one netlink dump.
 
 use std::fs::File;
 use std::io;
@@ -12,32 +12,35 @@ use vrrpd_model::units::IfName;
 use crate::netlink::{Kind, RequestSocket, RouteNetlinkMessage, name_of, parent_of, request_links};
 use crate::resources::shortage;
 
-/// An interface as far as a configuration must know it.
+/// The properties of an interface that configuration validation needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
     pub loopback: bool,
     pub multicast: bool,
-    /// Bytes.
+    /// MTU in bytes.
     pub mtu: u32,
     pub kind: Kind,
-    /// The interface that a macvlan or ipvlan stands on, when it is in the same network namespace.
+    /// The parent of a macvlan or ipvlan, if it is in the same network namespace.
     pub base: Option<IfName>,
 }
 
 /// All interfaces by name.
 pub(super) type Links = FxHashMap<String, Link>;
 
+//=> DEFAULT_MTU
 const USUAL_MTU: u32 = 1500;
 
 impl Link {
-    /// An interface of which nothing is known.
+    /// Returns the assumed properties of an interface that cannot be queried.
+    //=> assumed
     pub(super) fn unseen(name: &IfName) -> Self {
         let loopback = name.as_str() == "lo";
         Self { loopback, multicast: !loopback, mtu: USUAL_MTU, kind: Kind::Other, base: None }
     }
 }
 
-/// The interfaces of our own network namespace; none when the kernel does not answer.
+/// Lists the interfaces of the current network namespace. Returns an empty map if the netlink request fails.
+//=> in_current_namespace
 pub(super) fn here() -> Links {
     let found = RequestSocket::open()
         .and_then(|mut socket| all(&mut socket))
@@ -47,16 +50,18 @@ pub(super) fn here() -> Links {
     found.iter().filter_map(|message| Some((name_of(message)?.to_owned(), link(message, &names)))).collect()
 }
 
-/// The interfaces of the namespace that `ip netns` calls `name`; `None` when it cannot be entered.
+/// Lists the interfaces of the `ip netns` namespace `name`. Returns `None` if it cannot be entered.
+//=> in_namespace
 pub(super) fn inside(name: &str) -> Option<Links> {
     let file = File::open(Path::new("/run/netns").join(name)).ok()?;
-    // A thread of its own enters it and ends there; this one stays where it is.
+    // Enter the namespace on a temporary thread, so that the calling thread stays in its own.
     let thread = std::thread::Builder::new()
         .spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| here()));
     thread.inspect_err(shortage::record).ok()?.join().ok().flatten()
 }
 
-/// What the kernel says of each.
+/// Dumps all links.
+//=> dump
 pub(super) fn all(socket: &mut RequestSocket) -> io::Result<Vec<LinkMessage>> {
     let link = |message| match message {
         RouteNetlinkMessage::NewLink(link) => Some(link),
@@ -65,7 +70,7 @@ pub(super) fn all(socket: &mut RequestSocket) -> io::Result<Vec<LinkMessage>> {
     Ok(socket.dump(&request_links())?.into_iter().filter_map(link).collect())
 }
 
-/// Their names by index.
+/// Maps interface indexes to names.
 pub(super) fn names(found: &[LinkMessage]) -> FxHashMap<u32, &str> {
     found.iter().filter_map(|link| Some((link.header.index, name_of(link)?))).collect()
 }
@@ -91,6 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> recognizes_the_loopback_interface
     fn the_loopback_of_this_host_is_told_from_the_others() {
         let links = here();
         assert!(links["lo"].loopback && !links["lo"].multicast, "{links:?}");
@@ -101,6 +107,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_missing_namespace_yields_none
     fn a_namespace_that_does_not_exist_has_no_interfaces_to_tell() {
         assert_eq!(inside("vrrpd-names-no-namespace-so"), None);
     }

@@ -1,4 +1,4 @@
-//! No host: a check of files alone, for which everything that is named exists.
+//! A stub host for offline validation, on which everything that the configuration names exists.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,11 +7,12 @@ use vrrpd_model::units::IfName;
 
 use super::{BadProgram, Host, IprouteFolders, Link, Secret};
 
-/// Agrees to everything.
+/// A [`Host`] on which every lookup succeeds.
 #[derive(Debug)]
 pub struct Offline;
 
-/// What every name stands for: a number that is right everywhere. Nobody runs what comes of it.
+/// The result of every iproute2 name lookup. It is valid in all databases, and an offline result is never
+/// run.
 const ANY_NUMBER: u32 = 1;
 
 impl Host for Offline {
@@ -36,10 +37,11 @@ impl Host for Offline {
     fn ip_protocol(&self, _: &str) -> Option<u8> {
         Some(1)
     }
-    fn folder(&self, _: &Path) -> bool {
+    fn is_directory(&self, _: &Path) -> bool {
         true
     }
     fn secret(&self, _: &Path) -> Secret {
+        //=> KEY_LENGTH
         const USUAL: usize = 32;
         Secret { bytes: Some(vec![0; USUAL]), exposed: false }
     }

@@ -1,4 +1,5 @@
-//! Whether a program may be run: it exists, the account may execute it, and nobody else can exchange it.
+//! Checks that a program exists, that an account may execute it, and that unprivileged users cannot replace
+//! it.
 
 use std::collections::VecDeque;
 use std::env;
@@ -19,55 +20,56 @@ pub enum BadProgram {
     /// There is no such file.
     #[error("does not exist")]
     Missing,
-    /// A word without `/`.
+    /// The name contains no `/` and was not found in `PATH`.
     #[error("is no program that its user finds in PATH")]
     NotInPath,
-    /// The file system says no.
+    /// A file system operation on the path failed.
     #[error("cannot be accessed: {at}: {why}")]
     Inaccessible {
         /// The part of the path that failed.
         #[serde(with = "super::any_path")]
         at: PathBuf,
-        /// The system's words.
+        /// The operating system's error message.
         why: String,
     },
-    /// The account lacks the permission to search this folder.
+    /// The account lacks search permission on this directory.
     #[error("cannot be reached by its user: {0} denies it")]
     Closed(#[serde(with = "super::any_path")] PathBuf),
-    /// A folder, a device, a pipe.
+    /// The path is a directory, device, FIFO or other special file.
     #[error("is not a regular file")]
     NotAFile,
     /// The account lacks the permission to execute the file.
     #[error("is not executable by its user")]
     NotExecutable,
-    /// `enable_script_security`: someone other than root could exchange what root would run.
+    /// `enable_script_security`: a user other than root could replace a program that runs as root.
     #[error("runs as root under `enable_script_security`, but {0} can be changed by others")]
     Insecure(#[serde(with = "super::any_path")] PathBuf),
-    /// Its account is unknown.
+    /// The account to run the program as does not exist.
     #[error("cannot be run: {0}")]
     Account(#[from] super::AccountError),
 }
 
-/// A program that may be run.
+/// The paths of a program that passed the permission checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// Its path as it was written, or found in `PATH`.
+    /// The path as configured, or as found in `PATH`.
     pub written: PathBuf,
-    /// The file, without symbolic links on the way.
+    /// The path with all symbolic links resolved.
     pub real: PathBuf,
 }
 
-/// Most symbolic links in one path, as in the kernel.
+/// Maximum number of symbolic links in one path, as in the kernel.
 const MAX_LINKS: usize = 40;
 
-/// The file to execute for `word`, the first of a command line, when `identity` may run it.
+/// Resolves the program name `word` and checks that `identity` may run it.
 ///
-/// A word without `/` is searched in `PATH`. With `script_security` (keyword `enable_script_security`) a script of root
-/// must lie where only root can change it: every part of the path owned by root and not writable by others or by a
-/// group but root's; a sticky folder is accepted. Symbolic links are followed and judged like the rest.
+/// A name without `/` is searched in `PATH`. With `script_security` (`enable_script_security`), a script that
+/// runs as root must be modifiable only by root: every path component must be owned by root and must not be
+/// writable by others or by a group other than root's. Sticky directories are accepted. Symbolic links are
+/// followed and checked in the same way.
 ///
 /// # Errors
-/// Says why it may not.
+/// The reason why the program may not be run.
 pub fn find_program(word: &str, identity: &Identity, script_security: bool) -> Result<Program, BadProgram> {
     let strict = script_security && identity.uid == 0;
     if word.contains('/') {
@@ -75,25 +77,26 @@ pub fn find_program(word: &str, identity: &Identity, script_security: bool) -> R
         let path = std::path::absolute(&word).map_err(|error| inaccessible(&word, &error))?;
         return walk(&path, identity, strict).map(|real| Program { written: path, real });
     }
-    let folders = env::var_os("PATH").unwrap_or_default();
-    search(word, &folders, identity, strict)
+    let search_path = env::var_os("PATH").unwrap_or_default();
+    search(word, &search_path, identity, strict)
 }
 
-fn search(word: &str, folders: &OsStr, identity: &Identity, strict: bool) -> Result<Program, BadProgram> {
+fn search(word: &str, search_path: &OsStr, identity: &Identity, strict: bool) -> Result<Program, BadProgram> {
     let mut why = BadProgram::NotInPath;
-    for folder in env::split_paths(folders).filter(|folder| folder.is_absolute() && !word.is_empty()) {
-        let path = folder.join(path_of(word));
+    for directory in env::split_paths(search_path).filter(|directory| directory.is_absolute() && !word.is_empty()) {
+        let path = directory.join(path_of(word));
         match walk(&path, identity, strict) {
             Ok(real) => return Ok(Program { written: path, real }),
             Err(insecure @ BadProgram::Insecure(_)) => why = insecure,
-            // As if it were not there: another folder may have one that can run.
+            // Skip this candidate: a later directory may contain a usable one.
             Err(_) => {}
         }
     }
     Err(why)
 }
 
-/// Follows `path` part by part from the root, as the kernel does; answers where it leads.
+/// Resolves `path` component by component, as the kernel does, checking permissions on each. Returns the real
+/// path.
 fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadProgram> {
     let mut parts = parts_of(path);
     let mut here = PathBuf::from("/");
@@ -123,7 +126,8 @@ fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadPr
     Err(BadProgram::NotAFile)
 }
 
-/// The parts still to walk after a symbolic link; an absolute one begins with `/`.
+/// Returns the components that remain after expanding a symbolic link. They start with `/` if its target is
+/// absolute.
 fn follow(
     link: &Path,
     found: &Metadata,
@@ -162,6 +166,7 @@ fn inaccessible(at: &Path, error: &io::Error) -> BadProgram {
     }
 }
 
+//=> check_directory
 fn judge_folder(path: &Path, found: &Metadata, identity: &Identity, strict: bool) -> Result<(), BadProgram> {
     const STICKY: u32 = 0o1000;
     if !found.is_dir() {
@@ -173,6 +178,7 @@ fn judge_folder(path: &Path, found: &Metadata, identity: &Identity, strict: bool
     if may_execute(found, identity) { Ok(()) } else { Err(BadProgram::Closed(path.to_owned())) }
 }
 
+//=> check_file
 fn judge_file(path: &Path, found: &Metadata, identity: &Identity, strict: bool) -> Result<(), BadProgram> {
     if !found.is_file() {
         return Err(BadProgram::NotAFile);
@@ -188,7 +194,8 @@ fn writable_by_others(found: &Metadata) -> bool {
     mode & 0o002 != 0 || (mode & 0o020 != 0 && found.gid() != 0)
 }
 
-/// The kernel's rule: the class that fits first decides; root may search any folder and run what anyone may run.
+/// Applies the kernel's rule: the first matching class (owner, group, other) decides. Root may search any
+/// directory and execute any file that has an execute bit.
 fn may_execute(found: &Metadata, identity: &Identity) -> bool {
     let in_group = identity.gid == found.gid() || identity.groups.contains(&found.gid());
     let bit = match (identity.uid == 0, identity.uid == found.uid(), in_group) {
@@ -212,38 +219,40 @@ mod tests {
     const ROOT: Identity = Identity { uid: 0, gid: 0, groups: vec![] };
     const OTHER: Identity = Identity { uid: 4711, gid: 4711, groups: vec![] };
 
-    /// A folder of root in a sticky one, with a script that anyone may run.
-    fn folder() -> (TempDir, PathBuf) {
-        let folder = tempfile::Builder::new().permissions(mode(0o755)).tempdir_in("/tmp").unwrap();
-        let script = folder.path().join("check.sh");
+    /// Creates a root-owned directory in `/tmp`, which is sticky, with a world-executable script in it.
+    fn script_directory() -> (TempDir, PathBuf) {
+        let directory = tempfile::Builder::new().permissions(mode(0o755)).tempdir_in("/tmp").unwrap();
+        let script = directory.path().join("check.sh");
         fs::write(&script, "#!/bin/sh\n").unwrap();
         fs::set_permissions(&script, mode(0o755)).unwrap();
-        (folder, script)
+        (directory, script)
     }
 
     fn mode(bits: u32) -> fs::Permissions {
         fs::Permissions::from_mode(bits)
     }
 
+    //=> check
     fn verdict(path: &Path, identity: &Identity, script_security: bool) -> Result<PathBuf, BadProgram> {
         find_program(path.to_str().unwrap(), identity, script_security).map(|program| program.written)
     }
 
     #[test]
+    //=> reports_why_a_program_cannot_be_executed
     fn what_cannot_be_executed_is_named() {
-        let (folder, script) = folder();
+        let (directory, script) = script_directory();
         assert_eq!(verdict(&script, &ROOT, true), Ok(script.clone()));
-        let missing = folder.path().join("missing");
+        let missing = directory.path().join("missing");
         assert_eq!(verdict(&missing, &ROOT, false), Err(BadProgram::Missing));
         assert_eq!(verdict(&script.join("x"), &ROOT, false), Err(BadProgram::Missing));
-        assert_eq!(verdict(folder.path(), &ROOT, false), Err(BadProgram::NotAFile));
+        assert_eq!(verdict(directory.path(), &ROOT, false), Err(BadProgram::NotAFile));
         fs::set_permissions(&script, mode(0o644)).unwrap();
         assert_eq!(verdict(&script, &ROOT, false), Err(BadProgram::NotExecutable));
     }
 
     #[test]
     fn permissions_are_those_of_the_account() {
-        let (folder, script) = folder();
+        let (directory, script) = script_directory();
         let member = Identity { groups: vec![4712], ..OTHER };
         let cases = [
             (0o755, 0, 0, &OTHER, true),
@@ -261,15 +270,15 @@ mod tests {
         }
         chown(&script, Some(0), Some(0)).unwrap();
         fs::set_permissions(&script, mode(0o755)).unwrap();
-        fs::set_permissions(folder.path(), mode(0o700)).unwrap();
-        let closed = Err(BadProgram::Closed(folder.path().to_owned()));
+        fs::set_permissions(directory.path(), mode(0o700)).unwrap();
+        let closed = Err(BadProgram::Closed(directory.path().to_owned()));
         assert_eq!(verdict(&script, &OTHER, false), closed);
     }
 
     #[test]
     fn security_refuses_what_another_user_could_exchange() {
-        let (folder, script) = folder();
-        let dir = folder.path().to_owned();
+        let (directory, script) = script_directory();
+        let dir = directory.path().to_owned();
         let cases: [(&Path, u32, u32, u32, bool); 7] = [
             (&script, 0o757, 0, 0, false),
             (&script, 0o775, 0, 0, true),
@@ -292,9 +301,10 @@ mod tests {
     }
 
     #[test]
+    //=> root_owned_symlinks_are_followed_and_their_targets_checked
     fn links_of_root_are_followed_and_their_targets_judged() {
-        let (folder, script) = folder();
-        let within = |name: &str| folder.path().join(name);
+        let (directory, script) = script_directory();
+        let within = |name: &str| directory.path().join(name);
         fs::create_dir(within("real")).unwrap();
         fs::rename(&script, within("real/check.sh")).unwrap();
         symlink("real", within("dir")).unwrap();
@@ -313,17 +323,18 @@ mod tests {
     }
 
     #[test]
+    //=> a_bare_name_is_searched_in_path
     fn a_bare_word_is_searched_in_path() {
-        let (folder, script) = folder();
+        let (directory, script) = script_directory();
         let empty = tempfile::tempdir().unwrap();
-        let folders =
-            env::join_paths([Path::new("relative"), Path::new("/nonexistent"), empty.path(), folder.path()])
+        let search_path =
+            env::join_paths([Path::new("relative"), Path::new("/nonexistent"), empty.path(), directory.path()])
                 .unwrap();
-        let found = search("check.sh", &folders, &ROOT, false).unwrap();
+        let found = search("check.sh", &search_path, &ROOT, false).unwrap();
         assert_eq!(found.written, script);
-        assert_eq!(search("other.sh", &folders, &ROOT, false), Err(BadProgram::NotInPath));
-        assert_eq!(search("", &folders, &ROOT, false), Err(BadProgram::NotInPath));
+        assert_eq!(search("other.sh", &search_path, &ROOT, false), Err(BadProgram::NotInPath));
+        assert_eq!(search("", &search_path, &ROOT, false), Err(BadProgram::NotInPath));
         fs::set_permissions(&script, mode(0o644)).unwrap();
-        assert_eq!(search("check.sh", &folders, &ROOT, false), Err(BadProgram::NotInPath));
+        assert_eq!(search("check.sh", &search_path, &ROOT, false), Err(BadProgram::NotInPath));
     }
 }

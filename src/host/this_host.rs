@@ -18,25 +18,30 @@ use super::{
 };
 use super::{agent, fence_agent};
 
-/// What came of asking for an account.
+/// The result of an account lookup.
+//=> AccountLookup
 type Found = Result<Identity, AccountError>;
 
-/// In the network namespace of this process or another one.
+/// The real [`Host`]. It caches its answers and can inspect another network namespace.
 #[derive(Debug, Default)]
 pub struct ThisHost {
-    /// All interfaces, asked for once; `None` when their namespace cannot be entered, so that all may exist.
+    /// Cached interfaces. `None` if their namespace cannot be entered, in which case every interface is
+    /// assumed to exist.
     links: OnceCell<Option<Links>>,
     /// See [`Host::had_link`].
     known_links: FxHashSet<IfName>,
-    /// It is about another namespace than that of this process.
+    /// Interface queries refer to a namespace other than that of this process.
+    //=> in_other_namespace
     elsewhere: Cell<bool>,
     addresses: OnceCell<Option<OwnAddresses>>,
-    /// Accounts by user and group, asked for once: each answer may take seconds, and thousands of scripts may name the same.
+    /// Cached accounts by user and group. A lookup may take seconds, and thousands of scripts may use the
+    /// same account.
     accounts: RefCell<FxHashMap<(String, Option<String>), Found>>,
+    //=> default_identity
     nobody_named: OnceCell<Identity>,
-    /// What each agent said that switches machines off, which all nodes may have.
+    /// Cached fence agent metadata, because all nodes may use the same agent.
     fence_agents: RefCell<FxHashMap<PathBuf, Result<FenceAdvice, &'static str>>>,
-    /// The names of each list of iproute2, read once.
+    /// Cached iproute2 name databases, by file name.
     names: RefCell<FxHashMap<&'static str, FxHashMap<String, u32>>>,
 }
 
@@ -95,9 +100,9 @@ impl Host for ThisHost {
         if !bare && !name.starts_with('/') {
             return Some(format!("runs nothing by a relative path as root; write `{}`", path.display()));
         }
-        let folder = path.parent()?;
-        folder.ancestors().find(|part| part.is_symlink())?;
-        let real = std::fs::canonicalize(folder).ok()?.join(path.file_name()?);
+        let directory = path.parent()?;
+        directory.ancestors().find(|part| part.is_symlink())?;
+        let real = std::fs::canonicalize(directory).ok()?.join(path.file_name()?);
         Some(format!("runs nothing below a symbolic link as root; write `{}`", real.display()))
     }
 
@@ -118,12 +123,12 @@ impl Host for ThisHost {
         UnitFiles::below(Path::new("/")).warnings(unit)
     }
 
-    fn names_in(&self, folder: &Path) -> Vec<String> {
-        agent::names_in(folder)
+    fn names_in(&self, directory: &Path) -> Vec<String> {
+        agent::names_in(directory)
     }
 
-    fn number_of(&self, folders: &IprouteFolders, file: &'static str, name: &str) -> Option<u32> {
-        self.names.borrow_mut().entry(file).or_insert_with(|| folders.names(file)).get(name).copied()
+    fn number_of(&self, dirs: &IprouteFolders, file: &'static str, name: &str) -> Option<u32> {
+        self.names.borrow_mut().entry(file).or_insert_with(|| dirs.names(file)).get(name).copied()
     }
 
     fn resolves(&self, host: &str) -> bool {
@@ -136,7 +141,7 @@ impl Host for ThisHost {
         number.and_then(|number| u8::try_from(number).ok())
     }
 
-    fn folder(&self, path: &Path) -> bool {
+    fn is_directory(&self, path: &Path) -> bool {
         path.is_dir()
     }
 
@@ -185,7 +190,7 @@ impl ThisHost {
         Self { known_links: names.iter().cloned().collect(), ..Self::default() }
     }
 
-    /// That of this user and group, else of whoever runs scripts when nobody is named.
+    /// Resolves this user and group, or else the default script user.
     fn identity(&self, account: Option<(&str, Option<&str>)>) -> Found {
         let Some((user, group)) = account else {
             return Ok(self.nobody_named.get_or_init(Identity::of_nobody_named).clone());
@@ -195,10 +200,12 @@ impl ThisHost {
     }
 }
 
-/// Bytes of a secret's file that are read at most.
+/// Maximum size in bytes of a file that contains a secret.
+//=> MAX_SECRET_BYTES
 const LONGEST_SECRET: u64 = 256;
 
-/// Bytes of a file in PEM: all authorities of the world take a quarter of a megabyte.
+/// Maximum size in bytes of a PEM file. A full CA bundle is about 250 kB.
+//=> MAX_PEM_BYTES
 const LONGEST_PEM: u64 = 16 * 1024 * 1024;
 
 /// Whether OpenSSL would find a PEM block whose label ends in `kind`.
@@ -213,10 +220,11 @@ fn has_pem_block(text: &str, kind: &str) -> bool {
     })
 }
 
-/// The names in a line `NAME NUMBER ALIAS...`.
+/// Parses an `/etc/protocols` line of the form `NAME NUMBER ALIAS...`.
+//=> parse_protocol_entry
 fn named_protocol(line: &str) -> Vec<(&str, u32)> {
     let words: Vec<&str> = line.split_ascii_whitespace().collect();
     let Some(number) = words.get(1).and_then(|number| number.parse().ok()) else { return Vec::new() };
-    let names = words.iter().enumerate().filter(|(place, _)| *place != 1);
+    let names = words.iter().enumerate().filter(|(index, _)| *index != 1);
     names.map(|(_, name)| (*name, number)).collect()
 }

@@ -220,7 +220,7 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
     lab.holds(Duration::from_secs(1), "it serves on", || agents.serves(&node, 1));
     assert_eq!(agents.asked(1), "");
     reload(&good.replace("  app\n", "").replacen("vrrp_service app", "vrrp_service unused", 1));
-    lab.wait(LIMIT, "one that nobody starts is a mistake", || node.said("is started by nobody") > 0);
+    lab.wait(LIMIT, "one that nobody starts is a mistake", || node.said("is never started") > 0);
     assert!(agents.serves(&node, 1));
 }
 

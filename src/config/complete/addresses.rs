@@ -1,4 +1,4 @@
-//! The addresses of an instance: how many an advert has room for, and where they go.
+//! Validates the VIPs of an instance: how many fit in an advert, and whether each has an interface.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,8 @@ use super::instance::{Basics, Block};
 use crate::fault::Fault;
 
 impl Block<'_, '_> {
-    /// What an advert lists first, and at most.
+    /// Checks that IPv6 multicast adverts start with a link-local address, and moves VIPs that do not fit in
+    /// an advert to the excluded list.
     pub(super) fn addresses(
         &mut self,
         basics: Basics,
@@ -40,7 +41,7 @@ impl Block<'_, '_> {
         }
     }
 
-    /// Addresses that fit into an advert on this interface.
+    /// Returns the number of addresses that fit in an advert on the instance's interface.
     fn most_addresses(&self, basics: Basics, authentication: &Authentication) -> usize {
         const COUNT_BYTE: usize = 255;
         const ETHERNET_HEADER: usize = 14;
@@ -49,7 +50,7 @@ impl Block<'_, '_> {
         room.min(COUNT_BYTE)
     }
 
-    /// Drops addresses without an interface; whether what is left can run.
+    /// Drops VIPs that have no interface. Returns whether the instance can run with the remaining ones.
     pub(super) fn addresses_left(&mut self, version: Version) -> bool {
         if self.draft.interface.is_none() && self.draft.unicast.is_some() {
             let homeless = |address: &VirtualAddress| address.dev.is_none();

@@ -7,7 +7,8 @@ use vrrpd_model::config::AnnounceSchedule;
 
 use crate::draft::{GarpDefaults, GarpDraft};
 
-/// An instance's schedule; under strict mode nothing is announced after a losing advert.
+/// Builds an instance's announcement schedule. Strict mode disables announcements after a lower-priority
+/// advert.
 pub(super) fn schedule(draft: GarpDraft, global: &GarpDefaults, strict: bool) -> AnnounceSchedule {
     let seconds = |value: u32| Duration::from_secs(u64::from(value));
     let lower_repeat = if strict { 0 } else { global.lower_prio_repeat.unwrap_or(global.repeat) };
@@ -28,6 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> lower_priority_settings_default_to_the_global_values
     fn losing_adverts_take_the_global_values_and_not_the_instances() {
         let draft = GarpDraft { repeat: Some(2), delay: Some(1), ..GarpDraft::default() };
         let global = GarpDefaults { repeat: 7, delay: 9, ..GarpDefaults::default() };

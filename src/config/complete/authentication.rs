@@ -1,4 +1,4 @@
-//! `authentication` and `auth_hmac` of an instance: which of them counts, and with what.
+//! Resolves the `authentication` and `auth_hmac` blocks of an instance.
 
 use std::time::Duration;
 
@@ -81,7 +81,7 @@ impl Block<'_, '_> {
     }
 }
 
-/// Default of `time_window`: three intervals in whole seconds, 5 to 300.
+/// Default of `time_window`: three advert intervals in whole seconds, clamped to 5 to 300 s.
 fn time_window(interval: AdvertInterval) -> Duration {
     Duration::from_secs((interval.duration().as_secs() * 3).clamp(5, 300))
 }

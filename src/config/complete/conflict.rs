@@ -1,4 +1,4 @@
-//! Instances that would answer for the same VRID on the same link.
+//! Finds instances that would use the same VRID on the same link.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use vrrpd_model::units::{Family, IfName, Vrid};
 
 use crate::context::Context;
 
-/// Pairs of instances in conflict: the later one, and the earlier one it collides with. What stands on an interface
-/// is on the same link.
+/// Returns the indexes of conflicting instances as `(later, earlier)`. A macvlan or ipvlan is on the same
+/// link as its parent.
 pub(super) fn find(instances: &[Arc<VrrpInstance>], context: &Context<'_>) -> Vec<(usize, usize)> {
     let mut links: FxHashMap<(Vrid, Family, IfName, IpAddr), usize> = FxHashMap::default();
     let mut dialogs: FxHashMap<(Vrid, Family, IpAddr, IpAddr), Vec<usize>> = FxHashMap::default();
@@ -43,7 +43,7 @@ pub(super) fn find(instances: &[Arc<VrrpInstance>], context: &Context<'_>) -> Ve
     found
 }
 
-/// Equal, or missing in one of them.
+/// Whether both instances have the same interface, or at least one has none.
 fn same_interface(interface: Option<&IfName>, instances: &[Arc<VrrpInstance>], other: usize) -> bool {
     let other = instances.get(other).and_then(|other| other.interface.as_ref());
     match (interface, other) {

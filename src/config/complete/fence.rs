@@ -1,5 +1,5 @@
-//! `fence`: this node is among the nodes, and agents know what they are told. One that does not know an option would say that a
-//! node is off which is on.
+//! Validates `fence` blocks: the local node must be listed, and each agent must support its parameters. An
+//! agent that ignores a parameter could report a running node as fenced.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::takeover::{judge_agent, report, tell};
 use crate::context::Context;
 use crate::draft::{FenceDraft, Located};
 
-/// The blocks of one takeover.
+/// Validates the `fence` blocks of one takeover. Returns `None` if there are none.
 pub(super) fn complete(
     takeover: &Located<String>,
     drafts: Vec<FenceDraft>,
@@ -28,7 +28,7 @@ pub(super) fn complete(
         report(&here, "has a `fence` for one node alone, and needs one for each", None, context);
     }
     let own = context.config_id.to_owned();
-    // Elsewhere nobody knows which node it is for.
+    // Offline validation does not know which node the file is for.
     if context.host.is_real() && !drafts.iter().any(|draft| draft.name.value == own) {
         let near = nearest(&own, drafts.iter().map(|draft| draft.name.value.as_str())).map(str::to_owned);
         let what = format!(
@@ -40,7 +40,7 @@ pub(super) fn complete(
     for draft in drafts {
         let place = draft.name.place;
         let Some(node) = node(draft, context) else { continue };
-        // A copy that was not changed: this node would be switched off for the other one.
+        // Probably an unedited copy of another block. Fencing this node would power off the other one.
         if let Some(other) = nodes.iter().find(|other| other.is_same_machine(&node)) {
             let what = format!(
                 "switches off the machine of `{}`, whose agent and `params` are the same",
@@ -81,7 +81,7 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
     }
     let advice = match context.host.fence_advice(&program) {
         Ok(Some(advice)) => advice,
-        // Nobody asks where no node is.
+        // Offline validation cannot run the agent.
         Ok(None) => return Some(node),
         Err(why) => {
             tell("fence", &node.name, place, &format!("has an agent that {why}"), None, context);

@@ -1,4 +1,4 @@
-//! The FIFOs of `global_defs`: which of them there are, and who reads them.
+//! Resolves the notify FIFOs of `global_defs` and their reader scripts.
 
 use vrrpd_model::config::Fifo;
 
@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::draft::{FifoDraft, GlobalDraft};
 use crate::fault::Fault;
 
-/// The FIFOs in the order in which a line is written to them, no two with the same path.
+/// Returns the FIFOs in the order in which they are written, without duplicate paths.
 pub(super) fn complete(global: &mut GlobalDraft, context: &mut Context<'_>) -> Vec<Fifo> {
     let all = std::mem::take(&mut global.notify.fifo);
     let mut vrrp = std::mem::take(&mut global.notify.vrrp_fifo);

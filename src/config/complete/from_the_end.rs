@@ -1,10 +1,11 @@
-//! Taking a long list apart without holding it twice.
+//! Consumes a long `Vec` while releasing its memory.
 
-/// How many are taken before room is given back.
+/// Number of elements consumed between two shrinks.
 const STEP: usize = 512;
 
-/// A list that is taken from its end and becomes smaller meanwhile. What is made of it has room in what it gave back:
-/// the drafts of a large file and its Model beside each other would take half as much again.
+/// An iterator that pops from a `Vec` and shrinks it as it goes, so that the results can reuse the memory.
+/// Keeping all drafts next to the model would raise peak memory by half.
+//=> ShrinkingDrain
 pub(super) struct FromTheEnd<T>(pub(super) Vec<T>);
 
 impl<T> Iterator for FromTheEnd<T> {
@@ -24,6 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> yields_all_elements_and_releases_memory
     fn everything_is_taken_and_its_room_given_back() {
         let mut list = FromTheEnd((0..10 * STEP).collect());
         for want in (0..10 * STEP).rev() {

@@ -1,4 +1,4 @@
-//! One `vrrp_instance`: keepalived's defaults and the checks inside the block, in keepalived's order.
+//! Validates one `vrrp_instance` and applies its defaults, in the same order as keepalived.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::draft::{GlobalDraft, InstanceDraft};
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// The finished instance; `None` when it cannot run, which ends keepalived.
+/// Builds the instance. Returns `None` if it cannot run, which is a fatal error in keepalived.
 pub(super) fn complete(
     draft: InstanceDraft,
     global: &GlobalDraft,
@@ -24,7 +24,7 @@ pub(super) fn complete(
     Block { draft, global, context, strict }.run()
 }
 
-/// A block while it is completed.
+/// The state of validating one `vrrp_instance` block.
 pub(super) struct Block<'b, 'c> {
     pub(super) draft: InstanceDraft,
     pub(super) global: &'b GlobalDraft,
@@ -32,7 +32,7 @@ pub(super) struct Block<'b, 'c> {
     pub(super) strict: bool,
 }
 
-/// The values on which most checks depend.
+/// The instance settings on which most other checks depend.
 #[derive(Clone, Copy)]
 pub(super) struct Basics {
     pub(super) family: Family,
@@ -99,19 +99,19 @@ impl Block<'_, '_> {
         })
     }
 
-    /// Reports why the instance cannot run.
+    /// Reports why the instance cannot run. Always returns `false`.
     pub(super) fn unusable(&mut self, what: impl Into<String>) -> bool {
         let name = self.draft.name.value.clone();
         self.context.problems.add(self.draft.name.place, Fault::Unusable { name, what: what.into() });
         false
     }
 
-    /// Reports a keyword that is changed or left out.
+    /// Reports a keyword whose value is changed or ignored.
     pub(super) fn adjusted(&mut self, place: Position, keyword: &'static str, what: impl Into<String>) {
         self.context.problems.add(place, Fault::Adjusted { keyword, what: what.into() });
     }
 
-    /// What every instance must have.
+    /// Checks that the instance has a VRID, and an interface unless it uses unicast.
     fn minimum(&mut self) -> bool {
         let mut usable = true;
         if self.draft.vrid.is_none() {
@@ -186,12 +186,12 @@ impl Block<'_, '_> {
         Transport::Multicast { group: self.draft.mcast_dst_ip.as_ref().map_or(default, |group| group.value) }
     }
 
-    /// Whether interface and source go together with the transport.
+    /// Checks that the interface and source address suit the transport. Returns whether the instance can run.
     fn link(&mut self, transport: &Transport) -> bool {
         let unicast = matches!(transport, Transport::Unicast(_));
         let Some(interface) = self.draft.interface.as_ref() else {
             return match (unicast, self.draft.source.as_ref().map(|source| source.value)) {
-                // Told already.
+                // The missing interface has already been reported.
                 _ if self.draft.unicast.is_none() => false,
                 (false, _) => self.unusable("has no `interface`"),
                 (true, None) => self.unusable("has neither `interface` nor `unicast_src_ip`"),
@@ -245,7 +245,7 @@ impl Block<'_, '_> {
         adverts
     }
 
-    /// `lower_prio_no_advert` and `higher_prio_send_advert`.
+    /// Resolves `lower_prio_no_advert` and `higher_prio_send_advert`, in that order.
     fn losing(&mut self) -> (bool, bool) {
         if !self.strict {
             return (
@@ -269,8 +269,8 @@ impl Block<'_, '_> {
         (true, false)
     }
 
-    /// Without a word strict mode lets only an owner take packets to the addresses (RFC 9568 §6.4.3); in version 2 it
-    /// takes the word back (RFC 3768 §6.4.3).
+    /// Resolves accept mode. In strict mode only an address owner accepts packets to the VIPs by default (RFC
+    /// 9568 §6.4.3), and in strict VRRPv2 an explicit `accept` is ignored (RFC 3768 §6.4.3).
     fn accept(&mut self, basics: Basics) -> bool {
         let owner = basics.priority.is_owner();
         let asked = self.draft.accept.as_ref().map(|accept| (accept.place, accept.value));
@@ -314,7 +314,7 @@ impl Block<'_, '_> {
         interval
     }
 
-    /// Keywords that need another one.
+    /// Reports and drops keywords that depend on or conflict with another keyword.
     fn leftovers(&mut self) {
         if let Some(place) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
             self.adjusted(place, "vmac_xmit_base", "needs `use_vmac` and is left out");

@@ -1,20 +1,20 @@
-//! `advert_int` in the unit of a version.
+//! Rounds `advert_int` to the unit of each VRRP version.
 
 use std::time::Duration;
 
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Seconds};
 
-/// The nearest number of whole seconds, 1 to 255.
+/// Rounds to the nearest VRRPv2 interval: 1 to 255 whole seconds.
 pub(super) fn whole_seconds(wanted: Duration) -> AdvertInterval {
     let rounded = (wanted.as_millis() + 500) / 1000;
     let seconds = u8::try_from(rounded.clamp(1, 255)).unwrap_or(u8::MAX);
     AdvertInterval::V2(Seconds::new(seconds).unwrap_or(Seconds::ONE))
 }
 
-/// The nearest number of centiseconds, 1 to 4095.
+/// Rounds to the nearest VRRPv3 interval: 1 to 4095 centiseconds.
 pub(super) fn centiseconds(wanted: Duration) -> AdvertInterval {
-    let most = Duration::from_millis(u64::from(Centiseconds::MAX) * 10);
-    let limited = wanted.clamp(Duration::from_millis(10), most);
+    let max = Duration::from_millis(u64::from(Centiseconds::MAX) * 10);
+    let limited = wanted.clamp(Duration::from_millis(10), max);
     AdvertInterval::V3(Centiseconds::from_duration(limited).unwrap_or(Centiseconds::MIN))
 }
 

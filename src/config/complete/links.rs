@@ -1,4 +1,4 @@
-//! How the state of interfaces is found out: delays that must fit to the instances, and who is polled.
+//! Validates link up and down delays, and collects the interfaces whose link state is polled.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::draft::Located;
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// Cuts delays that are longer than an instance on that interface may be silent.
+/// Shortens link delays that exceed the time for which an instance on that interface may miss adverts.
 pub(super) fn delays(
     delays: Vec<Located<UpDownDelay>>,
     instances: &[Arc<VrrpInstance>],
@@ -29,7 +29,8 @@ pub(super) fn delays(
     cut
 }
 
-/// Whether the delay was too long: a backup elsewhere would have taken over before it has passed.
+/// Caps the delay so that it ends before a backup would take over. Returns whether it was shortened.
+//=> cap_delay
 fn fit(delay: &mut UpDownDelay, instance: &VrrpInstance) -> bool {
     let interval = instance.advert_interval.duration();
     let silent = interval * u32::from(instance.down_timer_adverts.saturating_sub(1));
@@ -49,7 +50,7 @@ fn remark(place: Position, instance: &str, context: &mut Context<'_>) {
     context.problems.add(place, Fault::Remark { keyword: "interface_up_down_delays", what });
 }
 
-/// Everybody whose state is asked for each second: those that are named, and the interfaces of instances.
+/// Returns the interfaces whose link state is polled: the `named` ones, followed by the other `polled` ones.
 pub(super) fn linkbeats(
     mut named: Vec<(IfName, Linkbeat)>,
     polled: impl Iterator<Item = IfName>,

@@ -1,4 +1,4 @@
-//! `nftables_ipvs`: which groups of virtual servers get a firewall mark, and which one.
+//! `nftables_ipvs`: assigns firewall marks to virtual server groups.
 
 use std::collections::HashSet;
 
@@ -7,7 +7,8 @@ use vrrpd_model::config::{Given, VirtualServer, VirtualServerGroup};
 
 use crate::draft::GlobalDraft;
 
-/// One for each group and protocol, in the order of the file; groups that have marks of their own get none.
+/// Assigns one mark per group and protocol, in file order. Groups with `fwmark` entries get none.
+//=> assign
 pub(super) fn give(global: &mut GlobalDraft, servers: &[VirtualServer], groups: &[VirtualServerGroup]) {
     let marks = &mut global.model.balancing.marks;
     if marks.table.is_none() {

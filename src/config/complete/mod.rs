@@ -1,7 +1,5 @@
-//! From drafts to a Model: defaults, and what must fit together over a block or the whole file.
-//!
-//! In: drafts whose values are right one by one. Out: the Model, and problems.
-//! Never here: words of the file.
+//! Turns drafts into a [`Model`]: applies defaults and checks consistency within and between blocks.
+//! Individual values have already been validated.
 
 mod addresses;
 mod announce;
@@ -41,14 +39,14 @@ use super::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
 use super::fault::Fault;
 use super::text::Position;
 
-/// Completes everything; what cannot run is reported and left out.
+/// Validates the whole configuration. Anything that cannot run is reported and omitted.
 pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> Model {
     let Draft { mut global, scripts, mut instances, sync_groups, track_groups, statics, .. } = draft;
     let (bfd_instances, virtual_server_groups, virtual_servers) =
         (draft.bfd_instances, draft.virtual_server_groups, draft.virtual_servers);
     let held = Held { instances: !instances.is_empty(), virtual_servers: !virtual_servers.is_empty() };
     global_scripts::judge(&mut global, held, context);
-    // First: nobody asks for the hooks of a group that is left out.
+    // Resolve groups first, so that the notify scripts of dropped groups are not checked.
     let mut sync_groups = sync_group::resolve(sync_groups, &mut instances, context);
     let hooks = instances.iter_mut().map(|instance| &mut instance.hooks);
     let hooks = hooks.chain(sync_groups.iter_mut().map(|group| &mut group.hooks));
@@ -108,8 +106,9 @@ pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> Model {
     }
 }
 
-/// Reports instances that collide with earlier ones. They end a daemon, but where interfaces may change under it: there
-/// keepalived holds them in FAULT, and they are left out.
+/// Reports instances whose VRID conflicts with an earlier one. This is fatal, except with `allow_if_changes`,
+/// where keepalived holds them in FAULT and vrrpd omits them.
+//=> remove_conflicts
 fn conflicts(
     instances: Vec<Arc<VrrpInstance>>,
     places: &[Position],
@@ -139,7 +138,8 @@ fn conflicts(
     numbered.filter(|(index, _)| !left_out.contains(index)).map(|(_, instance)| instance).collect()
 }
 
-/// Names in a `track_group` that are no instance's; keepalived only logs them.
+/// Warns about `track_group` members that are not instances. keepalived only logs them.
+//=> check_track_groups
 fn static_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], context: &mut Context<'_>) {
     if groups.is_empty() {
         return;

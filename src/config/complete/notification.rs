@@ -1,10 +1,10 @@
-//! What an instance or a sync group tells to whom, with what `global_defs` says for those that say nothing.
+//! Resolves the notification settings of an instance or sync group, using the defaults from `global_defs`.
 
 use vrrpd_model::config::NotifyScripts;
 
 use crate::draft::{GlobalDraft, Hook, HookDrafts};
 
-/// The hooks as the Model has them.
+/// Builds the notification settings from a draft and the global defaults.
 pub(super) fn complete(draft: HookDrafts, global: &GlobalDraft) -> NotifyScripts {
     let command = |placed: Hook| placed.map(|placed| Box::new(placed.value));
     NotifyScripts {

@@ -1,4 +1,4 @@
-//! `use_vmac` and `use_ipvlan` beside the other keywords of an instance, and the interfaces that come of them.
+//! Validates `use_vmac` and `use_ipvlan`, and determines the interfaces to create.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -11,19 +11,19 @@ use super::instance::Block;
 use crate::context::Context;
 use crate::draft::OwnWords;
 
-/// What an instance gets.
+/// The VMAC and ipvlan interfaces of one instance, and the settings that follow from them.
 #[derive(Default)]
 pub(super) struct Own {
     pub(super) of_instance: Option<OwnInterface>,
     pub(super) of_addresses: Vec<OwnInterface>,
     /// `vmac_xmit_base`, given or implied.
     pub(super) xmit_base: bool,
-    /// The address of an ipvlan, which adverts leave from when nothing else is said.
+    /// The ipvlan's address, which is the default source address of adverts.
     pub(super) source: Option<IpAddr>,
 }
 
 impl Block<'_, '_> {
-    /// Interfaces of our own, and those that cannot be as they are asked for.
+    /// Determines the instance's VMAC or ipvlan interfaces, and reports options that conflict with them.
     pub(super) fn own_interface(&mut self, family: Family) -> Own {
         if let Some(place) = self.draft.vmac_mac.filter(|_| self.strict) {
             self.adjusted(place, "use_vmac", "takes no Ethernet address in strict mode");
@@ -50,7 +50,7 @@ impl Block<'_, '_> {
         self.assemble(family).unwrap_or_default()
     }
 
-    /// Addresses that ask for what the instance has anyway.
+    /// Reports `use_vmac` on VIPs that the instance's VMAC already covers.
     fn address_vmacs(&mut self) {
         let own = self.draft.interface.as_ref().map(|interface| interface.value.clone());
         let vmacs = std::mem::take(&mut self.draft.address_vmacs);
@@ -62,7 +62,7 @@ impl Block<'_, '_> {
         }
     }
 
-    /// `None` without a VRID, which is a fault of its own.
+    /// Builds the interfaces. Returns `None` without a VRID, which is reported separately.
     fn assemble(&mut self, family: Family) -> Option<Own> {
         let vrid = self.draft.vrid.as_ref()?.value;
         let prefix = self.global.vmac_prefix.clone().unwrap_or_else(|| OwnInterface::PREFIX.to_owned());
@@ -79,7 +79,7 @@ impl Block<'_, '_> {
         })
     }
 
-    /// Strict mode sends from the virtual MAC address; unicast has no choice.
+    /// Whether adverts must use the virtual MAC address, as strict mode requires for multicast.
     fn multicasts_strictly(&self) -> bool {
         self.strict && self.draft.unicast.is_none()
     }
@@ -109,7 +109,7 @@ impl Block<'_, '_> {
         })
     }
 
-    /// What `use_vmac` or `use_ipvlan` says.
+    /// Returns the options of `use_vmac` or `use_ipvlan`.
     fn own_words(&self) -> OwnWords {
         self.draft.own.as_deref().cloned().unwrap_or_default()
     }
@@ -119,7 +119,8 @@ impl Block<'_, '_> {
         all.map(|placed| &placed.value).any(|address| address.prefix.family() == Family::V6 && here(address))
     }
 
-    /// One for each interface and family on which an address asks for it and the instance has none.
+    /// Returns one VMAC for each parent interface and family where a VIP requests one and the instance has
+    /// none.
     fn of_addresses(&self, own: Option<&OwnInterface>, vrid: Vrid, prefix: &str) -> Vec<OwnInterface> {
         let base = self.draft.interface.as_ref().map(|interface| interface.value.clone());
         let all = self.draft.addresses.iter().chain(&self.draft.excluded);
@@ -146,7 +147,8 @@ impl Block<'_, '_> {
     }
 }
 
-/// Gives each its name: the first one that is free in this file; the host has a say later.
+/// Gives each VMAC and ipvlan the first name that is unused in the configuration. Names are checked against
+/// the host later.
 pub(super) fn name_all(instances: &mut [Arc<VrrpInstance>], context: &Context<'_>) {
     let mut taken = context.defined.own_interfaces.clone();
     let mut named: Vec<OwnInterface> = Vec::new();
@@ -161,7 +163,8 @@ pub(super) fn name_all(instances: &mut [Arc<VrrpInstance>], context: &Context<'_
     }
 }
 
-/// As given, with the VRID for a missing sixth byte; else the virtual router's (RFC 9568 §7.3).
+/// Returns the configured MAC address, with the VRID as a missing sixth byte, or else the virtual MAC address
+/// (RFC 9568 §7.3).
 fn mac_address(given: Option<Vec<u8>>, family: Family, vrid: Vrid) -> MacAddr {
     let given = given.map(|mut bytes| {
         bytes.resize(6, vrid.get());

@@ -1,4 +1,4 @@
-//! What `use_vmac` and its kin come to in the Model.
+//! Tests of `use_vmac`, `use_ipvlan` and related keywords.
 
 use vrrpd_model::config::{IpvlanMode, Model, OwnKind};
 
@@ -9,7 +9,7 @@ fn model(inner: &str) -> Model {
     reading.model.unwrap_or_else(|| panic!("{problems}"))
 }
 
-/// Names of the instance's own interface and of those of its addresses.
+/// Returns the names of the instance's VMAC or ipvlan and of the VMACs of its VIPs.
 fn names(model: &Model, instance: usize) -> (Option<&str>, Vec<&str>) {
     let instance = &model.instances[instance];
     let of_addresses = instance.address_interfaces.iter().map(|own| own.name.as_str());
@@ -92,6 +92,7 @@ fn a_name_is_given_once_in_a_file() {
 }
 
 #[test]
+//=> adverts_use_the_vmac_by_default
 fn adverts_leave_by_the_vmac_unless_told_otherwise() {
     let peers = "unicast_peer {\n192.0.2.9\n}";
     let cases = [
@@ -108,6 +109,7 @@ fn adverts_leave_by_the_vmac_unless_told_otherwise() {
 }
 
 #[test]
+//=> the_ipvlan_address_is_the_source_of_adverts
 fn an_ipvlan_s_address_is_the_source_of_its_adverts() {
     let model = model("use_ipvlan ip0 192.0.2.5/24 vepa");
     let instance = &model.instances[0];
@@ -117,6 +119,7 @@ fn an_ipvlan_s_address_is_the_source_of_its_adverts() {
 }
 
 #[test]
+//=> a_vmac_is_part_of_the_key_of_a_multicast_instance
 fn a_vmac_is_part_of_what_makes_a_multicast_instance_the_same() {
     let key = |lines| model(lines).instances[0].key();
     assert_ne!(key(""), key("use_vmac"));
@@ -125,6 +128,7 @@ fn a_vmac_is_part_of_what_makes_a_multicast_instance_the_same() {
 }
 
 #[test]
+//=> garp_extra_if_of_the_instance_overrides_the_global_one
 fn extra_announcements_come_from_the_instance_before_the_whole_file() {
     let extra = |text: &str| {
         let (reading, _) = reading(&[("k.conf", text)]);
@@ -139,6 +143,7 @@ fn extra_announcements_come_from_the_instance_before_the_whole_file() {
 }
 
 #[test]
+//=> a_vmac_inherits_the_link_delays_of_its_parent
 fn a_vmac_has_the_delays_of_the_interface_that_it_lies_over_unless_it_has_its_own() {
     let delays = |own: &str| {
         let delays = format!("interface_up_down_delays {{\neth0 1 2\n{own}}}\n");
@@ -153,6 +158,7 @@ fn a_vmac_has_the_delays_of_the_interface_that_it_lies_over_unless_it_has_its_ow
 }
 
 #[test]
+//=> promote_secondaries_is_not_set_on_the_parent_of_a_vmac
 fn promote_secondaries_is_the_vmac_s_and_leaves_the_interface_below_alone() {
     assert!(model("promote_secondaries").instances[0].promote_secondaries);
     assert!(!model("use_vmac\npromote_secondaries").instances[0].promote_secondaries);

@@ -1,4 +1,4 @@
-//! What goes round the addresses of an advert: sizes, old checksums, room to receive.
+//! Advert sizes, receive buffer sizes and checksum compatibility.
 
 use vrrpd_model::config::{Authentication, HmacMode, OldChecksum};
 use vrrpd_model::units::{Family, Priority, Version};
@@ -7,14 +7,14 @@ use super::instance::{Basics, Block};
 use crate::draft::ReceivePolicy;
 
 impl Block<'_, '_> {
-    /// Bytes of an advert without its addresses: IP header, VRRP header, authentication.
+    /// Size in bytes of an advert without its addresses: IP header, VRRP header and authentication.
     pub(super) fn overhead(basics: Basics, authentication: &Authentication) -> usize {
         const VRRP_HEADER: usize = 8;
         let ip_header = match basics.family {
             Family::V4 => 20,
             Family::V6 => 40,
         };
-        // VRRPv2 sends the data even when there is none.
+        // VRRPv2 always includes the authentication data field.
         let data = if basics.version == Version::V2 { 8 } else { 0 };
         let sealed = match authentication {
             Authentication::None | Authentication::Pass(_) => 0,
@@ -25,14 +25,14 @@ impl Block<'_, '_> {
         ip_header + VRRP_HEADER + data + sealed
     }
 
-    /// Bytes that a packet on the instance's interface may have.
+    /// Returns the MTU of the instance's interface, or 1500 if it is unknown.
     pub(super) fn mtu(&self) -> u32 {
         const DEFAULT: u32 = 1500;
         let link = self.draft.interface.as_ref().and_then(|name| self.context.host.link(&name.value));
         link.map_or(DEFAULT, |link| link.mtu)
     }
 
-    /// `kernel_rx_buf_size`, else what `vrrp_rx_bufs_policy` says.
+    /// Returns the receive buffer size from `kernel_rx_buf_size`, or else from `vrrp_rx_bufs_policy`.
     pub(super) fn receive_buffer(&self, basics: Basics, authentication: &Authentication) -> Option<u32> {
         let own = self.draft.receive_buffer.filter(|bytes| *bytes > 0);
         if own.is_some() {
@@ -51,7 +51,7 @@ impl Block<'_, '_> {
         Some(packet.saturating_mul(buffers.packets))
     }
 
-    /// `old_unicast_checksum`, which concerns VRRPv3 over IPv4 alone.
+    /// Resolves `old_unicast_checksum`, which applies only to VRRPv3 over IPv4.
     pub(super) fn old_checksum(&self) -> OldChecksum {
         match self.draft.old_unicast_checksum {
             None => OldChecksum::Accepted(self.global.group4),
@@ -60,7 +60,8 @@ impl Block<'_, '_> {
         }
     }
 
-    /// `timer_expired_backup`: who preempts would take over again at once.
+    /// Resolves `timer_expired_backup`. It requires `nopreempt`, because a preempting instance would become
+    /// MASTER again immediately.
     pub(super) fn timer_expired_backup(&mut self) -> Option<Priority> {
         let best = self.draft.timer_expired_backup.take()?;
         if self.draft.nopreempt.is_none() {

@@ -1,4 +1,4 @@
-//! Scripts against the host: there, executable, and safe to run as root.
+//! Validates scripts against the host: they must exist, be executable and be safe to run as root.
 
 use vrrpd_host::BadProgram;
 use vrrpd_model::config::{Command, Test, VrrpScript};
@@ -8,10 +8,10 @@ use crate::draft::{GlobalDraft, Hook, HookDrafts, Located};
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// The account that keepalived takes by itself for scripts.
+/// keepalived's default account for scripts.
 pub(super) const DEFAULT_USER: &str = "keepalived_script";
 
-/// The scripts that can run; hooks that cannot are taken out of their instances and groups.
+/// Returns the track scripts that can run, and removes the notify scripts that cannot from `hooks`.
 pub(super) fn complete(
     scripts: Vec<Located<VrrpScript>>,
     hooks: Vec<&mut HookDrafts>,
@@ -19,37 +19,40 @@ pub(super) fn complete(
     context: &mut Context<'_>,
 ) -> Vec<VrrpScript> {
     let secure = global.model.script_security;
-    let (mut used, anybody) = (None, !hooks.is_empty());
+    let (mut used, has_instances) = (None, !hooks.is_empty());
     let mut kept = Vec::with_capacity(scripts.len());
     for Located { value: mut script, place } in scripts {
-        let verdict = runs(&script, place, global, context);
-        if matches!(script.test, Test::Run(_)) && verdict.as_ref().map_or_else(is_tried, |()| true) {
+        let result = runs(&script, place, global, context);
+        if matches!(script.test, Test::Run(_)) && result.as_ref().map_or_else(is_tried, |()| true) {
             used.get_or_insert(place);
         }
-        if verdict.is_err() {
+        if result.is_err() {
             continue;
         }
         script.unproven |= left_out_by_keepalived(&script, place, global, context);
         kept.push(script);
     }
-    let mut nobody_told = false;
+    let mut reported_no_user = false;
     for hook in hooks.into_iter().flat_map(HookDrafts::all) {
-        let kept = keep_hook(hook, global, &mut nobody_told, context);
+        let kept = keep_hook(hook, global, &mut reported_no_user, context);
         used = used.or(kept);
     }
-    let looked_at = context.host.is_real() && !context.interface_missing && anybody;
-    if let Some(place) = used.filter(|_| looked_at && !secure) {
+    let keepalived_checks = context.host.is_real() && !context.interface_missing && has_instances;
+    if let Some(place) = used.filter(|_| keepalived_checks && !secure) {
         context.problems.add(place, Fault::NoScriptSecurity);
     }
     kept
 }
 
-/// Whether keepalived counts a script that cannot run among those that do, and finds out when it should.
+/// Whether keepalived still tries to run a script with this problem and only fails at run time.
+//=> keepalived_tries
 pub(super) fn is_tried(why: &Option<BadProgram>) -> bool {
     matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
 }
 
-/// Whether a check can run; reports why not, and answers what is wrong with its program.
+/// Checks that a track script can run and reports why not. The error holds the problem with its program, if
+/// that is the cause.
+//=> check_script
 fn runs(
     script: &VrrpScript,
     place: Position,
@@ -74,8 +77,10 @@ fn runs(
     })
 }
 
-/// A check that has never run comes to life when vrrpd takes keepalived's place. Where it always fails no node would serve
-/// from that day on, so it counts from its first success on.
+/// Whether keepalived would disable this script; warns if so. Such a script runs for the first time after a
+/// migration, and if it always failed no node would become MASTER. Its failures are therefore ignored until
+/// its first success.
+//=> warn_if_disabled_by_keepalived
 fn left_out_by_keepalived(
     script: &VrrpScript,
     place: Position,
@@ -101,6 +106,7 @@ pub(super) fn disabled_by_keepalived(
     context.host.left_out(command.argv.first()?, user)
 }
 
+//=> check_program
 pub(super) fn program(
     command: &Command,
     secure: bool,
@@ -110,21 +116,22 @@ pub(super) fn program(
     context.host.program(name, secure).map_err(|why| (name.clone(), why))
 }
 
-/// Takes a hook out when it cannot run; answers where one stands that can, or that keepalived tries all the same.
+/// Removes a notify script that cannot run. Returns the script's position if it can run or keepalived would
+/// still try it.
 fn keep_hook(
     hook: &mut Hook,
     global: &GlobalDraft,
-    nobody_told: &mut bool,
+    reported_no_user: &mut bool,
     context: &mut Context<'_>,
 ) -> Option<Position> {
     let Located { value: command, place } = hook.as_deref()?;
     let (place, mut tried) = (*place, false);
     let fault = match program(command, global.model.script_security, context) {
-        // Whether it is there or not.
+        // A missing user takes precedence over a missing program.
         _ if nobody_runs(command, global, context) => {
             let what = "hooks have no user to run as and are left out: name one in `script_user`".to_owned();
-            // keepalived says it once.
-            (!std::mem::replace(nobody_told, true)).then_some(Fault::Adjusted { keyword: "notify", what })
+            // keepalived reports this only once.
+            (!std::mem::replace(reported_no_user, true)).then_some(Fault::Adjusted { keyword: "notify", what })
         }
         Ok(()) => return Some(place),
         Err((path, why)) => {
@@ -133,17 +140,18 @@ fn keep_hook(
             Some(fault)
         }
     };
-    fault.into_iter().for_each(|fault| context.problems.add(place, fault));
+    if let Some(fault) = fault { context.problems.add(place, fault); }
     *hook = None;
     tried.then_some(place)
 }
 
-/// Under `enable_script_security` nothing runs as root only because nobody else was named; and never because the one who
-/// was named is unknown.
+/// Whether the command has no account to run as. Scripts never fall back to root under
+/// `enable_script_security`, or when `script_user` does not exist.
+//=> lacks_user
 pub(super) fn nobody_runs(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> bool {
-    let nobody_named = || {
+    let no_default_user = || {
         let unnamed = global.model.script_security && global.model.script_user.is_none();
         unnamed && !context.host.account(DEFAULT_USER, None)
     };
-    command.account.is_none() && (global.unknown_script_user.is_some() || nobody_named())
+    command.account.is_none() && (global.unknown_script_user.is_some() || no_default_user())
 }

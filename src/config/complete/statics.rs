@@ -1,4 +1,4 @@
-//! Static addresses, routes and rules, and the instances that follow them.
+//! Resolves static addresses, routes and rules, and their track groups.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use vrrpd_model::units::{IfName, Weight};
 
 use crate::draft::{StaticsDraft, TrackGroupDraft};
 
-/// Static entries as they run; the members of a track group need the interfaces of what names the group.
+/// Builds the static entries. The members of an entry's `track_group` start tracking the entry's interface.
 pub(super) fn complete(
     draft: StaticsDraft,
     groups: &[TrackGroupDraft],
@@ -24,7 +24,8 @@ pub(super) fn complete(
     Statics { addresses: draft.addresses, routes: draft.routes, rules: draft.rules }
 }
 
-/// Its own interface counts anyway, unless it is not to.
+/// Makes the instance enter FAULT while `dev` is down, unless it already does.
+//=> require_interface
 fn need(instance: &mut VrrpInstance, dev: &IfName) {
     let needs =
         |tracked: &TrackInterface| tracked.name == *dev && tracked.weight.is_fault() && !tracked.reverse;

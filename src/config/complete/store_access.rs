@@ -1,4 +1,4 @@
-//! How the store of a `lease` and this node know each other: what belongs together is there, and so are the files.
+//! Validates the TLS and authentication settings of a `lease` block and the files that they name.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::decode_password;
 use crate::draft::{LeaseDraft, Located};
 use crate::fault::Fault;
 
-/// Whatever is wrong ends a start.
+/// Builds the etcd access settings. Any error prevents the daemon from starting.
 pub(super) fn complete(
     lease: &Located<String>,
     draft: &LeaseDraft,

@@ -1,4 +1,4 @@
-//! `lvs_sync_daemon`: which instance decides about it, and the old way to say so.
+//! Resolves `lvs_sync_daemon` and its deprecated form, `lvs_sync_daemon_interface`.
 
 use vrrpd_model::config::{SyncDaemon, VrrpInstance};
 use vrrpd_model::units::IfName;
@@ -7,7 +7,8 @@ use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft, Located};
 use crate::fault::Fault;
 
-/// `lvs_sync_daemon_interface` of instances, with their names.
+/// Takes the `lvs_sync_daemon_interface` settings out of the instances, each with its instance name.
+//=> take_from_instances
 pub(super) fn of_instances(instances: &mut [InstanceDraft]) -> Vec<(String, Located<IfName>)> {
     let of = |instance: &mut InstanceDraft| {
         let interface = *instance.sync_interface.take()?;
@@ -16,7 +17,8 @@ pub(super) fn of_instances(instances: &mut [InstanceDraft]) -> Vec<(String, Loca
     instances.iter_mut().filter_map(of).collect()
 }
 
-/// Finds the instance, whose VRID is the id when none is given. keepalived only logs an unknown one, and starts none.
+/// Resolves the sync daemon's instance, whose VRID is the default sync ID. Like keepalived, it logs an
+/// unknown instance and starts no sync daemon.
 pub(super) fn complete<'i>(
     global: &mut GlobalDraft,
     old: Vec<(String, Located<IfName>)>,
@@ -31,7 +33,7 @@ pub(super) fn complete<'i>(
             context.problems.add(place, Fault::Remark { keyword, what });
             continue;
         }
-        // keepalived gives it no VRID, and the other director may be one.
+        // keepalived uses sync ID 0 here, and the other director may run keepalived.
         *daemon = Some(SyncDaemon { instance: Some(name), id: Some(0), ..SyncDaemon::on(interface) });
         global.sync_daemon = Some(place);
     }
@@ -54,10 +56,11 @@ mod tests {
 
     use crate::{Request, read};
 
-    /// What comes of `lvs_sync_daemon` and of a line in the second of two instances, and how many remarks there are.
+    /// Returns the resulting sync daemon and the number of warnings. `line` goes into the second of two
+    /// instances.
     fn daemon(global: &str, line: &str) -> (Option<SyncDaemon>, usize) {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("k.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("k.conf");
         let instance = |name: &str, vrid: u8, line: &str| {
             format!(
                 "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\n{line}\n\
@@ -72,6 +75,7 @@ mod tests {
     }
 
     #[test]
+    //=> the_sync_id_defaults_to_the_vrid_of_the_instance
     fn an_instance_decides_about_the_synchronisation_and_gives_it_its_vrid() {
         let on = |interface: &str, instance: Option<&str>, id| SyncDaemon {
             instance: instance.map(str::to_owned),

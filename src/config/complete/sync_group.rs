@@ -1,4 +1,4 @@
-//! Sync groups: who is in them, and what they and their members may track.
+//! Validates sync groups: their members, and what groups and members track.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft};
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// Finds the members among the instances and tells them so; a group without members is left out.
+/// Resolves each group's members and marks those instances as grouped. Groups without members are dropped.
 pub(super) fn resolve(
     groups: Vec<SyncGroupDraft>,
     instances: &mut [InstanceDraft],
@@ -43,7 +43,8 @@ pub(super) fn resolve(
     kept
 }
 
-/// Takes out names of nobody, and of members of an earlier group; answers who is left.
+/// Removes members that do not exist or belong to an earlier group. Returns the indexes of the remaining
+/// instances.
 fn members(
     group: &mut SyncGroupDraft,
     instances: &mut [InstanceDraft],
@@ -71,7 +72,8 @@ fn members(
     members
 }
 
-/// Only what is spelt out counts, and only in this order, as with keepalived.
+/// Whether an address owner is followed by a BACKUP member. As in keepalived, only explicit `state` and
+/// `priority` values are considered, and only in this order.
 fn owners_mixed(first: usize, rest: &[usize], instances: &[InstanceDraft]) -> bool {
     let owns = |at: usize| {
         instances.get(at).is_some_and(|instance| {
@@ -97,8 +99,8 @@ fn report(group: &SyncGroupDraft, place: Position, what: &str, context: &mut Con
     context.problems.add(place, fault);
 }
 
-/// The finished groups; what they track is tracked by each of their members from here on. `scripts` names those that
-/// can run.
+/// Builds the sync groups and adds each group's tracking to its members. `scripts` names the track scripts
+/// that can run.
 pub(super) fn complete(
     groups: Vec<SyncGroupDraft>,
     instances: &mut [Arc<VrrpInstance>],
@@ -129,7 +131,8 @@ pub(super) fn complete(
     done
 }
 
-/// Weights are lost beside a member whose priority is 255.
+/// Resets all tracking weights of a group to 0, as required when a member has priority 255.
+//=> clear_weights
 fn weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
     let tracks = &mut group.tracks;
     let interfaces = tracks.interfaces.iter_mut().map(|t| (t.place, &mut t.value.weight));
@@ -147,7 +150,8 @@ fn weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
     }
 }
 
-/// An interface that group and member both track.
+/// Reports interfaces that both the group and the member track.
+//=> check_duplicate_interfaces
 fn interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Context<'_>) {
     for tracked in &group.tracks.interfaces {
         let name = &tracked.value.name;
@@ -159,8 +163,9 @@ fn interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Conte
     }
 }
 
-/// What the group tracks a member tracks too; what both track has the group's weight, except that an interface which
-/// the member cannot be without stays so.
+/// Adds the group's tracking to a member. If both track an object the group's weight applies, except that an
+/// interface whose failure puts the member in FAULT keeps that effect.
+//=> inherit_tracking
 fn share(group: &SyncGroup, member: &mut VrrpInstance) {
     for tracked in &group.track_interfaces {
         let own = member.interface.as_ref() == Some(&tracked.name) && !member.dont_track_primary;
@@ -180,7 +185,8 @@ fn share(group: &SyncGroup, member: &mut VrrpInstance) {
     replace(&mut member.track_bfds, &group.track_bfds, named);
 }
 
-/// Puts `ours` into the list, each in the place of what is the same.
+/// Merges `ours` into `list`, replacing the entries that match.
+//=> merge
 fn replace<T: Clone>(list: &mut Vec<T>, ours: &[T], is_same: impl Fn(&T, &T) -> bool) {
     for entry in ours {
         match list.iter().position(|known| is_same(known, entry)) {

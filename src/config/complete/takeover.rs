@@ -1,4 +1,5 @@
-//! Takeovers and their services: everything that they name is there, and agents know their parameters.
+//! Validates `vrrp_takeover` and `vrrp_service` blocks: references must resolve, and agents must support
+//! their parameters.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -15,13 +16,15 @@ use crate::draft::{LeaseDraft, Listed, Located, ServiceDraft, TakeoverDraft};
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// How long an agent may take, and pause between two looks, when neither file nor agent say so.
+/// Default timeout of an agent action and default monitor interval, if neither the configuration nor the
+/// agent sets one.
+//=> DEFAULT_DURATION
 const USUAL: Duration = Duration::from_secs(20);
 
 /// Parameters that every OCF agent accepts without listing them in its meta-data.
 const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
 
-/// All blocks. Whatever is wrong ends a start, so what is left out then is of no importance.
+/// Builds all takeovers. Any error prevents the daemon from starting, so invalid parts can simply be omitted.
 pub(super) fn complete(
     services: Vec<ServiceDraft>,
     takeovers: Vec<TakeoverDraft>,
@@ -32,7 +35,7 @@ pub(super) fn complete(
     if services.is_empty() && takeovers.is_empty() {
         return Vec::new();
     }
-    // A service runs once, so who lists it has it.
+    // A service belongs to at most one takeover: the first that lists it.
     let mut free = HashMap::new();
     for draft in services {
         let name = draft.name.clone();
@@ -46,7 +49,7 @@ pub(super) fn complete(
         let has = [lease.is_some(), services.iter().any(|listed| listed.value != Listed::Address)];
         if !fences.is_empty() && lease.as_ref().is_some_and(|lease| lease.on_loss == StoreLoss::Vrrp) {
             let what =
-                "has a `fence` with `on_store_loss vrrp`, by which nodes serve whom nobody has permitted to";
+                "has a `fence` with `on_store_loss vrrp`, which lets a node hold the VIPs without the lease";
             report(&name, what, None, context);
         }
         let fence = fence::complete(&name, fences, has, context);
@@ -88,13 +91,13 @@ pub(super) fn complete(
         });
     }
     for (name, (place, _)) in free {
-        let what = "is started by nobody: no vrrp_takeover lists it";
+        let what = "is never started: no vrrp_takeover lists it";
         tell("vrrp_service", &name, place, what, None, context);
     }
     done
 }
 
-/// The instances that a takeover is for.
+/// Returns the names of the instances that a takeover applies to.
 fn members(
     name: &Located<String>,
     instances: &[Arc<VrrpInstance>],
@@ -116,8 +119,9 @@ fn members(
     vec![name.value.clone()]
 }
 
-/// What has to be for two never to have the addresses.
+/// Validates a `lease` block, which prevents two nodes from holding the VIPs at once.
 fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Context<'_>) -> Arc<LeaseStore> {
+    //=> DEFAULT_TTL
     const USUAL_TTL: u32 = 6;
     let place = draft.place;
     let here = Located::new(name.value.clone(), place);
@@ -127,7 +131,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
         report(&here, "has a `lease` without `etcd`, which says where", None, context);
     }
     if !knows_loss {
-        let what = "has a `lease` without `on_store_loss`, which says who serves while the store is away: `release`, \
+        let what = "has a `lease` without `on_store_loss`, which selects the behaviour while etcd is down: `release`, \
                     `keep` or `vrrp`";
         report(&here, what, None, context);
     }
@@ -139,9 +143,9 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
         || hosts.iter().any(|host| host.name.trim_end_matches('.') != "localhost");
     if !access.is_encrypted && is_remote {
         let what = if access.user.is_some() {
-            "is not encrypted: who can listen in on the way has the password, and can take the addresses away"
+            "is not encrypted: an eavesdropper can read the password and take the VIPs away"
         } else {
-            "is not encrypted: whoever reaches the servers can take the addresses away"
+            "is not encrypted: any client that reaches etcd can take the VIPs away"
         };
         let what = what.to_owned();
         context.problems.add(place, Fault::Remark { keyword: "etcd", what });
@@ -220,8 +224,8 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     })
 }
 
-/// Whether root can run the program of an agent; else what is wrong with it, and what may have been meant: a file beside it,
-/// which the configuration would name as `named` says.
+/// Checks that root can safely run an agent's program. The error has a description and, if the directory has
+/// a file with a similar name, a suggestion formatted by `named`.
 pub(super) fn judge_agent(
     program: &Path,
     context: &Context<'_>,
@@ -231,14 +235,15 @@ pub(super) fn judge_agent(
     let judged = context.host.program(&path, true);
     let judged = judged.and_then(|()| context.host.may_run(Some(("root", None)), &path, true));
     judged.map_err(|why| {
-        let folder = program.parent().map(|folder| context.host.names_in(folder)).unwrap_or_default();
+        let directory = program.parent().map(|directory| context.host.names_in(directory)).unwrap_or_default();
         let file = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let near = nearest(file, folder.iter().map(String::as_str)).filter(|near| *near != file);
+        let near = nearest(file, directory.iter().map(String::as_str)).filter(|near| *near != file);
         (format!("has an agent that cannot run: `{path}` {why}"), near.map(named))
     })
 }
 
-/// What the agent says of itself; else what is wrong with it, and what may have been meant.
+/// Queries the agent's meta-data. The error has a description and an optional suggestion.
+//=> query_agent
 fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Option<String>)> {
     let program = agent.program();
     judge_agent(&program, context, |near| match agent {

@@ -1,4 +1,4 @@
-//! The files of `SSL` against the host.
+//! Validates the files of the `SSL` block against the host.
 
 use std::path::Path;
 
@@ -9,7 +9,8 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// Reports what no `SSL_GET` could begin with; without any nobody needs the files.
+/// Reports unusable TLS files. They are checked only if an `SSL_GET` needs them.
+//=> validate
 pub(super) fn judge(
     place: Option<Position>,
     tls: &TlsClient,
@@ -39,9 +40,10 @@ mod tests {
     use crate::{Level, Request, read};
 
     #[test]
+    //=> tls_files_are_checked_only_when_needed
     fn files_of_tls_are_looked_at_when_something_needs_them() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| folder.path().join(name).display().to_string();
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name).display().to_string();
         fs::write(path("cert"), "of a friend\n-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----\n")
             .unwrap();
         fs::write(path("key"), "-----BEGIN RSA PRIVATE KEY-----\nMII\n-----END RSA PRIVATE KEY-----\n")
@@ -79,7 +81,7 @@ mod tests {
         let wide: Vec<u8> = saved("CERTIFICATE").encode_utf16().flat_map(u16::to_le_bytes).collect();
         fs::write(path("wide"), wide).unwrap();
         assert!(problems(&files("wide", "cert", "key"), page).2.contains("is saved as UTF-16"));
-        let (statuses, starts, told) = problems(&files("none", "key", "cert"), page);
+        let (statuses, starts, reported) = problems(&files("none", "key", "cert"), page);
         assert_eq!((statuses, starts), ((0, 5), false));
         let rest = "no SSL_GET can begin without it, so no daemon starts";
         let want = [
@@ -87,9 +89,9 @@ mod tests {
             "`certificate` names `key`, which has no CERTIFICATE in PEM",
             "`key` names `cert`, which has no PRIVATE KEY in PEM",
         ];
-        for (told, want) in told.lines().zip(want) {
-            assert!(told.ends_with(&format!("{want}; {rest}")), "{told}");
+        for (reported, want) in reported.lines().zip(want) {
+            assert!(reported.ends_with(&format!("{want}; {rest}")), "{reported}");
         }
-        assert_eq!(told.lines().count(), want.len(), "{told}");
+        assert_eq!(reported.lines().count(), want.len(), "{reported}");
     }
 }

@@ -1,4 +1,4 @@
-//! What an instance tracks, where its priority or its sync group leave no room for weights.
+//! Validates tracking weights, which an address owner or a sync group member may not use.
 
 use vrrpd_model::units::{Priority, Weight};
 
@@ -6,12 +6,12 @@ use super::instance::Block;
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// Why weights cannot count.
+/// The reasons why a weight is not allowed.
 const OWNER: &str = "has no weight at priority 255";
 const MEMBER: &str = "has no weight in a sync group without `sync_group_tracking_weight`";
 
 impl Block<'_, '_> {
-    /// Tracking that cannot be.
+    /// Reports and removes tracking entries whose weights are not allowed.
     pub(super) fn tracked(&mut self, priority: Priority) {
         let why = match (priority.is_owner(), self.draft.grouped) {
             (true, _) => Some(OWNER),
@@ -34,7 +34,8 @@ impl Block<'_, '_> {
         }
     }
 
-    /// A member's weights stay in effect, whatever keepalived says of them.
+    /// Validates `track_interface`. As in keepalived, a sync group member's weights are reported but stay in
+    /// effect.
     fn tracked_interfaces(&mut self, why: Option<&'static str>) {
         let own = self.draft.interface.as_ref().map(|interface| interface.value.clone());
         for tracked in std::mem::take(&mut self.draft.tracks.interfaces) {

@@ -1,4 +1,5 @@
-//! Which address unicast peers know this host by: two nodes that take each other for strangers both serve.
+//! Checks the source address of unicast adverts. If peers reject each other's source address, both become
+//! MASTER.
 
 use std::net::IpAddr;
 
@@ -10,7 +11,8 @@ use crate::fault::Fault;
 use crate::text::Position;
 
 impl Block<'_, '_> {
-    /// Remarks on what keeps peers from hearing each other. That they name this host otherwise shows only in their files.
+    /// Warns about a source address that peers may not accept or reach. The peers' own configurations cannot
+    /// be checked here.
     pub(super) fn unicast_source(&mut self, family: Family, transport: &Transport) {
         let Transport::Unicast(unicast) = transport else { return };
         let known = self.context.host.own_addresses();
@@ -24,7 +26,7 @@ impl Block<'_, '_> {
         }
     }
 
-    /// Without `unicast_src_ip`.
+    /// Checks the automatically selected source address of an instance without `unicast_src_ip`.
     fn source_of_its_own(&mut self, family: Family, unicast: &UnicastPeers) {
         let place = self.draft.unicast.unwrap_or(self.draft.name.place);
         let is_global = |address: IpAddr| matches!(address, IpAddr::V6(one) if !one.is_unicast_link_local());

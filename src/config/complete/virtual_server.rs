@@ -1,4 +1,4 @@
-//! Virtual servers: what keepalived looks at when everything has been read, in its order.
+//! Validates virtual servers after the whole configuration has been read, in the same order as keepalived.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::draft::{GlobalDraft, Located, ServerDraft};
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// The finished servers; those that name no usable group are left out.
+/// Builds the virtual servers. Those that name no usable group are omitted.
 pub(super) fn complete(
     drafts: Vec<ServerDraft>,
     groups: &[Located<VirtualServerGroup>],
@@ -55,8 +55,9 @@ pub(super) fn complete(
     done
 }
 
-/// Takes checks out that would run one of these commands, so that their real servers are judged by the others. With `alpha`
-/// they stay: there keepalived gives a real server no traffic before a check has passed, and none ever will.
+/// Removes the health checks that would run one of `commands`, so that only the other checks apply. Checks
+/// with `alpha` stay: in keepalived such a real server never gets traffic, because the check never passes.
+//=> remove_checks
 fn leave_out(server: &mut VirtualServer, commands: &[(Command, Position)], context: &mut Context<'_>) {
     if commands.is_empty() {
         return;
@@ -104,7 +105,9 @@ fn mark_unproven(
     }
 }
 
-/// Reports what is wrong with a command; answers whether keepalived tries to run it, and whether we do.
+/// Reports why a command cannot run. Returns whether keepalived would try to run it, and whether vrrpd runs
+/// it.
+//=> check_command
 fn script(
     command: &Command,
     place: Position,
@@ -127,10 +130,11 @@ fn script(
     (is_tried(&Some(why)), false)
 }
 
-/// A block while it is completed.
+/// The state of validating one `virtual_server` block.
+//=> ServerValidator
 struct Block<'b, 'c> {
     draft: ServerDraft,
-    /// Of the group, when it is one.
+    /// The entries of the virtual server's group, if it has one.
     entries: &'b [GroupEntry],
     context: &'b mut Context<'c>,
 }
@@ -157,7 +161,8 @@ impl<'b> Block<'b, '_> {
         self.context.problems.add(place, Fault::Adjusted { keyword, what: what.into() });
     }
 
-    /// Finds the group; keepalived only logs that there is none, or none of the right family.
+    /// Resolves the virtual server's group. Returns `false` if it is undefined or of another family, which
+    /// keepalived only logs.
     fn group(&mut self, groups: &'b [Located<VirtualServerGroup>]) -> bool {
         let Service::Group(name) = &self.draft.server.service else { return true };
         let group = groups.iter().find(|group| group.value.name == *name);
@@ -184,7 +189,7 @@ impl<'b> Block<'b, '_> {
         matches!(self.draft.server.service, Service::Fwmark(_)) || self.entries.iter().any(mark)
     }
 
-    /// The ports that clients use; none with marks alone.
+    /// Returns the service's ports. Firewall marks have none.
     fn service_ports(&self) -> Vec<u16> {
         match self.draft.server.service {
             Service::Address { port, .. } => vec![port],
@@ -231,6 +236,7 @@ impl<'b> Block<'b, '_> {
         }
     }
 
+    //=> remove_duplicates
     fn unique(&mut self) {
         let mut known = FxHashSet::default();
         let again = |real: &mut Located<RealServer>| !known.insert((real.value.address, real.value.port));
@@ -241,6 +247,7 @@ impl<'b> Block<'b, '_> {
         }
     }
 
+    //=> resolve_forwarding
     fn methods(&mut self) {
         let sorry = self.draft.sorry.as_ref();
         let open = sorry.is_some_and(|sorry| sorry.value.forwarding.is_none())
@@ -259,7 +266,7 @@ impl<'b> Block<'b, '_> {
         }
     }
 
-    /// One server in both roles is inhibited in both or in neither.
+    /// Gives a sorry server that is also a real server the same inhibit setting as that real server.
     fn sorry_server(&mut self) {
         let own = self.draft.server.defaults.inhibit;
         let Some(sorry) = &mut self.draft.sorry else { return };
@@ -294,11 +301,12 @@ impl<'b> Block<'b, '_> {
         }
     }
 
-    /// Without NAT packets keep their port.
+    /// Reports real and sorry servers whose port differs from the service's. Only NAT can rewrite the port.
     fn ports(&mut self) {
         let (services, marks) = (self.service_ports(), self.has_marks());
         let differs = |port: u16| port != 0 && (marks || services.iter().any(|service| *service != port));
-        // Addresses of a group may have several ports, so a real server keeps its own for its name and its checks.
+        // Addresses of a group may have several ports, so a real server keeps its port for its name and its
+        // checks.
         let has_group = matches!(self.draft.server.service, Service::Group(_));
         let mut wrong = Vec::new();
         for real in &mut self.draft.real_servers {
@@ -309,7 +317,7 @@ impl<'b> Block<'b, '_> {
                     continue;
                 }
                 let written = std::mem::take(port);
-                // Checks still look there.
+                // Health checks still use the configured port.
                 for connection in checkers.iter_mut().filter_map(Checker::connection_mut) {
                     connection.port.get_or_insert(written);
                 }
@@ -331,7 +339,8 @@ impl<'b> Block<'b, '_> {
         }
     }
 
-    /// Names real servers whose checks never pass: there is no port 0 to ask.
+    /// Warns about real servers whose health checks have no port and can therefore never pass.
+    //=> check_missing_ports
     fn aimless(&mut self) {
         let service = match self.draft.server.service {
             Service::Address { port, .. } => port,

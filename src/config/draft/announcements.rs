@@ -1,4 +1,4 @@
-//! What was said of gratuitous ARP and neighbour advertisements: by `global_defs`, and by an instance.
+//! The gratuitous ARP and neighbour advertisement settings of `global_defs` and of an instance, as parsed.
 
 use vrrpd_model::config::ExtraAnnouncements;
 

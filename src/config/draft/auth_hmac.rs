@@ -1,4 +1,4 @@
-//! What `auth_hmac` said.
+//! The parsed `auth_hmac` block.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use vrrpd_model::config::{HmacKey, HmacMode};
 
 use crate::text::Position;
 
-/// A block on its way.
+/// An `auth_hmac` block before validation.
 #[derive(Debug)]
 pub(crate) struct HmacDraft {
     pub(crate) place: Position,
@@ -32,12 +32,12 @@ impl HmacDraft {
         }
     }
 
-    /// The number of the key to sign with, if there is that key.
+    /// Returns the ID of the signing key, if a key with that ID exists.
     pub(crate) fn signing_key(&self) -> Option<u8> {
         self.active.filter(|id| self.has_key(*id))
     }
 
-    /// Whether a key has this number.
+    /// Whether a key with this ID exists.
     pub(crate) fn has_key(&self, id: u8) -> bool {
         self.keys.iter().any(|key| key.id == id)
     }

@@ -1,4 +1,4 @@
-//! What `global_defs` said, with the defaults of instances.
+//! The parsed `global_defs` blocks.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::notification::NotifyDefaults;
 use crate::fault::Fault;
 use crate::text::Position;
 
-/// `global_defs`, with the defaults of instances.
+/// The global settings before validation, including the defaults for instances.
 #[derive(Debug)]
 pub(crate) struct GlobalDraft {
     pub(crate) model: GlobalDefs,
@@ -37,19 +37,21 @@ pub(crate) struct GlobalDraft {
     pub(crate) notify: NotifyDefaults,
     /// `vrrp_rx_bufs_policy` and `vrrp_rx_bufs_multiplier`.
     pub(crate) receive_buffers: ReceiveBuffers,
-    /// `reload_check_config`: any reported fault ends the daemon.
+    /// `reload_check_config`: every reported problem is fatal.
+    //=> all_problems_fatal
     pub(crate) every_fault_ends: bool,
-    /// Where `script_user` stands.
+    /// Position of `script_user`.
     pub(crate) script_user: Option<Position>,
-    /// Where `lvs_sync_daemon` stands.
+    /// Position of `lvs_sync_daemon`.
     pub(crate) sync_daemon: Option<Position>,
-    /// `script_user` names nobody whom this host knows: scripts without a user of their own must not run as root instead.
+    /// Set if `script_user` does not exist on this host. Scripts without their own user must then not fall
+    /// back to root.
     pub(crate) unknown_script_user: Option<Located<Fault>>,
     /// `startup_script_timeout`.
     pub(crate) startup_timeout: Duration,
     /// `shutdown_script_timeout`.
     pub(crate) shutdown_timeout: Duration,
-    /// Scripts of the daemon and readers of FIFOs.
+    /// The startup and shutdown scripts and the FIFO readers.
     pub(crate) scripts: Vec<GlobalScript>,
 }
 
@@ -85,20 +87,22 @@ impl Default for GlobalDraft {
     }
 }
 
-/// A script of the whole daemon.
+/// A startup script, shutdown script or FIFO reader from `global_defs`.
 #[derive(Clone, Debug)]
 pub(crate) struct GlobalScript {
     pub(crate) keyword: &'static str,
     pub(crate) command: Located<Command>,
-    /// `enable_script_security` stood before it and no user did: keepalived decides when it reads the line.
-    pub(crate) nobody: bool,
+    /// `enable_script_security` preceded this script and no user did. keepalived decides this when it reads
+    /// the line.
+    pub(crate) lacks_user: bool,
 }
 
-/// How large the receive buffer of an instance is that does not say it itself.
+/// The default size of an instance's receive buffer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReceiveBuffers {
     pub(crate) policy: ReceivePolicy,
-    /// `vrrp_rx_bufs_multiplier`: packets of which there is room, by a policy that speaks of packets.
+    /// `vrrp_rx_bufs_multiplier`: number of packets that the buffer holds under the `ADVERT` and `MTU`
+    /// policies.
     pub(crate) packets: u32,
 }
 
@@ -108,15 +112,15 @@ impl Default for ReceiveBuffers {
     }
 }
 
-/// The word of `vrrp_rx_bufs_policy`; of several, the last of this list counts.
+/// An argument of `vrrp_rx_bufs_policy`. If several are given, the last variant in this list applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ReceivePolicy {
     /// The kernel's default.
     Kernel,
-    /// `ADVERT`: our own adverts.
+    /// `ADVERT`: size the buffer by the instance's advert size.
     Advert,
-    /// `MTU`: packets as large as the interface takes.
+    /// `MTU`: size the buffer by the interface's MTU.
     Mtu,
-    /// Bytes.
+    /// A fixed size in bytes.
     Bytes(u32),
 }

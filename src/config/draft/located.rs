@@ -1,8 +1,8 @@
-//! A value and where it stands.
+//! A value paired with its source position.
 
 use crate::text::Position;
 
-/// A value and where it stands.
+/// A value and its position in the configuration.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Located<T> {
     pub(crate) value: T,
@@ -15,7 +15,7 @@ impl<T> Located<T> {
     }
 }
 
-/// The values of a list, without their places.
+/// Strips the positions from a list of values.
 pub(super) fn values<T>(list: Vec<Located<T>>) -> Vec<T> {
     list.into_iter().map(|placed| placed.value).collect()
 }

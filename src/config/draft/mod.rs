@@ -1,7 +1,7 @@
-//! What the blocks of a configuration said: plain data with its defaults, one file per block.
+//! The parsed but not yet validated configuration, with one file per block. The keyword tables fill these
+//! drafts, and validation turns them into a model.
 //!
-//! In: nothing of its own accord; the tables of `keyword` fill it. Out: what `complete` makes a Model of.
-//! Never here: how a word is read, what follows from it. A draft that ends with its block stands beside its table.
+//! A draft that is finished at the end of its block is defined next to its keyword table instead.
 
 mod announcements;
 mod auth_hmac;

@@ -1,17 +1,17 @@
-//! Who is to be told: by `global_defs`, and by an instance or a sync group.
+//! The parsed notification settings of `global_defs`, instances and sync groups.
 
 use vrrpd_model::config::{Account, Command};
 
 use super::located::Located;
 
-/// Where notices go besides scripts, and what instances and groups may override of it.
+/// The global FIFO settings, and the notification defaults for instances and sync groups.
 #[derive(Debug, Default)]
 pub(crate) struct NotifyDefaults {
     /// `vrrp_notify_priority_changes`.
     pub(crate) priority_changes: bool,
     /// `smtp_alert`.
     pub(crate) smtp_alert: bool,
-    /// The same, as far as it was said.
+    /// The global `smtp_alert`, or `None` if it is not configured.
     pub(crate) smtp_alert_given: Option<bool>,
     /// `smtp_alert_vrrp`.
     pub(crate) smtp_alert_vrrp: Option<bool>,
@@ -25,7 +25,7 @@ pub(crate) struct NotifyDefaults {
     pub(crate) lvs_fifo: FifoDraft,
 }
 
-/// A path, and who its FIFO is made for.
+/// The path of a FIFO and its owner.
 pub(crate) type FifoPath = (String, Option<Account>);
 
 /// A FIFO and its reader, which may be given in either order.
@@ -35,10 +35,10 @@ pub(crate) struct FifoDraft {
     pub(crate) reader: Hook,
 }
 
-/// A hook with its place. Most instances have none, so it stands elsewhere.
+/// An optional notify script with its position. It is boxed because most instances have none.
 pub(crate) type Hook = Option<Box<Located<Command>>>;
 
-/// The `notify*` keywords with their places.
+/// The `notify*` keywords of an instance or sync group, with their positions.
 #[derive(Debug, Default)]
 pub(crate) struct HookDrafts {
     pub(crate) master: Hook,
@@ -55,7 +55,7 @@ pub(crate) struct HookDrafts {
 }
 
 impl HookDrafts {
-    /// Each hook, whether given or not.
+    /// Returns all notify script slots, whether set or not.
     pub(crate) fn all(&mut self) -> [&mut Hook; 8] {
         [
             &mut self.master,

@@ -1,4 +1,4 @@
-//! What may stand only once.
+//! Duplicate detection for list entries and keywords.
 
 use std::hash::Hash;
 
@@ -6,11 +6,12 @@ use rustc_hash::FxHashSet;
 
 use crate::text::Position;
 
-/// So many values are compared one by one, which takes less time and room than to hash them.
+/// Up to this many values are searched linearly, which is faster and smaller than hashing.
 const FEW: usize = 16;
 
-/// Values of which each may be listed once.
+/// A set for detecting duplicate list entries, optimized for few values.
 #[derive(Debug)]
+//=> SmallSet
 pub(crate) enum Once<T> {
     Few(Vec<T>),
     Many(FxHashSet<T>),
@@ -30,7 +31,7 @@ impl<T: Eq + Hash> Once<T> {
         }
     }
 
-    /// Whether the value is new.
+    /// Inserts a value. Returns whether it is new.
     pub(crate) fn insert(&mut self, value: T) -> bool {
         match self {
             Self::Few(values) if values.contains(&value) => false,
@@ -47,7 +48,7 @@ impl<T: Eq + Hash> Once<T> {
     }
 }
 
-/// Keywords of a draft that count once and have been seen, with their places.
+/// The non-repeatable keywords seen so far in a block, with their positions.
 #[derive(Debug, Default)]
 pub(crate) struct Seen(Vec<(&'static str, Position)>);
 
@@ -56,7 +57,7 @@ impl Seen {
         Self::default()
     }
 
-    /// Where the keyword stood first: here, if it was not seen before.
+    /// Returns the position of the keyword's first occurrence, recording `here` if this is the first.
     pub(crate) fn first(&mut self, keyword: &'static str, here: Position) -> Position {
         match self.0.iter().find(|(known, _)| *known == keyword) {
             Some((_, place)) => *place,
@@ -73,6 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> detects_duplicates_among_few_and_many_values
     fn few_and_many_values_are_new_once() {
         let mut once = Once::default();
         for value in 0..4 * FEW {

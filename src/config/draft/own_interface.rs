@@ -1,16 +1,17 @@
-//! What `use_vmac` or `use_ipvlan` said.
+//! The parsed options of `use_vmac` and `use_ipvlan`.
 
 use vrrpd_model::config::{IpvlanMode, Prefix};
 use vrrpd_model::units::IfName;
 
-/// What `use_vmac` or `use_ipvlan` asks for.
+/// The options of `use_vmac` or `use_ipvlan`.
 #[derive(Clone, Debug, Default)]
+//=> OwnInterfaceOptions
 pub(crate) struct OwnWords {
     pub(crate) name: Option<IfName>,
-    /// Five or six bytes.
+    /// The configured MAC address: five or six bytes.
     pub(crate) mac: Option<Vec<u8>>,
     pub(crate) group: Option<u32>,
     pub(crate) mode: IpvlanMode,
-    /// Of an ipvlan.
+    /// The address of an ipvlan.
     pub(crate) address: Option<Prefix>,
 }

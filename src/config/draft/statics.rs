@@ -1,4 +1,4 @@
-//! What the `static_*` blocks said.
+//! The parsed `static_*` blocks.
 
 use vrrpd_model::config::{Route, Rule, VirtualAddress};
 use vrrpd_model::units::IfName;
@@ -11,12 +11,14 @@ pub(crate) struct StaticsDraft {
     pub(crate) addresses: Vec<VirtualAddress>,
     pub(crate) routes: Vec<Route>,
     pub(crate) rules: Vec<Rule>,
-    /// Names of track groups, each with an interface that its members need.
+    /// Pairs of a track group name and an interface that the group's members must track.
+    //=> tracked_interfaces
     pub(crate) followed: Vec<(String, IfName)>,
 }
 
 impl StaticsDraft {
-    /// An entry on `dev` has a `track_group`.
+    /// Records that a static entry on `dev` belongs to a `track_group`.
+    //=> add_to_track_group
     pub(crate) fn follow(&mut self, group: Option<Located<String>>, dev: Option<&IfName>) {
         self.followed.extend(group.map(|group| group.value).zip(dev.cloned()));
     }

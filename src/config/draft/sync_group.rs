@@ -1,4 +1,4 @@
-//! What a `vrrp_sync_group` said.
+//! The parsed `vrrp_sync_group` block.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(crate) struct SyncGroupDraft {
     pub(crate) members: MembersDraft,
     pub(crate) tracks: TrackDrafts,
     pub(crate) hooks: HookDrafts,
-    /// `sync_group_tracking_weight`: what members track may have weights.
+    /// `sync_group_tracking_weight`: members may track objects with weights.
     pub(crate) tracking_weight: bool,
 }
 
@@ -26,7 +26,9 @@ impl SyncGroupDraft {
         Self { name, ..Self::default() }
     }
 
-    /// The Model's group; `notify` depends on `global_defs` too.
+    /// Moves the draft's values into a [`SyncGroup`]. The caller resolves `notify`, which also depends on
+    /// `global_defs`.
+    //=> take_group
     pub(crate) fn as_said(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
         SyncGroup {
             name: take(&mut self.name.value),

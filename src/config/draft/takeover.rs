@@ -1,4 +1,4 @@
-//! What a `vrrp_service` and a `vrrp_takeover` said.
+//! The parsed `vrrp_service` and `vrrp_takeover` blocks.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::located::Located;
 pub(crate) struct ServiceDraft {
     pub(crate) name: Located<String>,
     pub(crate) agent: Option<Located<Agent>>,
-    /// Names and values.
+    /// The agent's parameters as names and values.
     pub(crate) params: Vec<Located<(String, String)>>,
     pub(crate) start_timeout: Option<Duration>,
     pub(crate) stop_timeout: Option<Duration>,
@@ -23,13 +23,14 @@ pub(crate) struct ServiceDraft {
 
 /// A line of `services`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> ServiceEntry
 pub(crate) enum Listed {
-    /// The virtual addresses, routes and rules.
+    /// The `address` entry, which stands for the VIPs, routes and rules.
     Address,
     Service(String),
 }
 
-/// A `vrrp_takeover` block; what it names may stand after it.
+/// A `vrrp_takeover` block. The blocks that it names may be defined after it.
 #[derive(Debug)]
 pub(crate) struct TakeoverDraft {
     pub(crate) name: Located<String>,
@@ -39,22 +40,23 @@ pub(crate) struct TakeoverDraft {
     pub(crate) fences: Vec<FenceDraft>,
 }
 
-/// One of its `fence` blocks.
+/// A `fence` block of a takeover.
 #[derive(Debug)]
 pub(crate) struct FenceDraft {
-    /// Of the node.
+    /// Name of the node to fence.
     pub(crate) name: Located<String>,
     pub(crate) agent: Option<Located<String>>,
     pub(crate) action: FenceAction,
-    /// Names and values.
+    /// The agent's parameters as names and values.
     pub(crate) params: Vec<Located<(String, String)>>,
     pub(crate) timeout: Duration,
 }
 
-/// Its `lease` block.
+/// The `lease` block of a takeover.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseDraft {
-    /// Somebody has said where it is.
+    /// The `etcd` keyword is present, valid or not.
+    //=> has_etcd
     pub(crate) knows_store: bool,
     /// `etcd` endpoints given as IP addresses.
     pub(crate) servers: Vec<SocketAddr>,
@@ -68,11 +70,12 @@ pub(crate) struct LeaseDraft {
     pub(crate) user: Option<String>,
     /// `password_file`.
     pub(crate) password_file: Option<Located<String>>,
-    /// Somebody has said who serves without the store.
+    /// The `on_store_loss` keyword is present, valid or not.
+    //=> has_on_store_loss
     pub(crate) knows_loss: bool,
     /// `on_store_loss`.
     pub(crate) on_loss: StoreLoss,
-    /// In seconds.
+    /// `ttl` in seconds.
     pub(crate) ttl: Option<Located<u32>>,
 }
 

@@ -1,4 +1,4 @@
-//! What an instance or a sync group tracks.
+//! The parsed `track_*` blocks.
 
 use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
 

@@ -1,14 +1,14 @@
-//! What a `track_group` said, and the list of instances that a sync group has too.
+//! The parsed `track_group` block, and the member list that it shares with sync groups.
 
 use super::located::Located;
 
-/// A list of instances, for either kind of group.
+/// The instance names in a sync group or track group.
 #[derive(Debug, Default)]
 pub(crate) struct MembersDraft {
     pub(crate) names: Vec<Located<String>>,
 }
 
-/// A `track_group` block; its members may stand after it.
+/// A `track_group` block. Its members may be defined after it.
 #[derive(Debug)]
 pub(crate) struct TrackGroupDraft {
     pub(crate) name: String,

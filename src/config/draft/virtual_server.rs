@@ -1,4 +1,4 @@
-//! What a `virtual_server` said.
+//! The parsed `virtual_server` block.
 
 use vrrpd_model::config::VirtualServer;
 use vrrpd_model::config::virtual_server::{Forwarding, RealServer, Service, SorryServer};
@@ -7,17 +7,19 @@ use vrrpd_model::units::Family;
 use super::located::Located;
 use crate::text::Position;
 
-/// A block on its way.
+/// A `virtual_server` block before validation.
 #[derive(Debug)]
 pub(crate) struct ServerDraft {
-    /// What stands in the block, but for what has a place of its own below.
+    /// The block's settings, except for the sorry server and the real servers, which are kept with their
+    /// positions.
     pub(crate) server: VirtualServer,
-    /// The place that the block had at the last reading, since when it is the same; then the rest is not known.
+    /// The block's index in the previous configuration, if its text is unchanged. Its body is then not
+    /// parsed.
     pub(crate) unchanged: Option<u32>,
     pub(crate) place: Position,
-    /// Where its commands stand.
+    /// Positions of the block's commands.
     pub(crate) commands: Commands,
-    /// Where some keywords stand.
+    /// Positions of the keywords that validation may report.
     places: Vec<(&'static str, Position)>,
     pub(crate) sorry: Option<Located<SorryServer>>,
     pub(crate) real_servers: Vec<Located<RealServer>>,
@@ -36,28 +38,29 @@ impl ServerDraft {
         }
     }
 
-    /// A keyword stands here.
+    /// Records the position of a keyword.
     pub(crate) fn remember(&mut self, keyword: &'static str, place: Position) {
         self.places.push((keyword, place));
     }
 
-    /// Where a keyword stands, or the block.
+    /// Returns the position of the keyword's last occurrence, or else that of the block.
     pub(crate) fn place_of(&self, keyword: &str) -> Position {
         self.places.iter().rev().find(|(known, _)| *known == keyword).map_or(self.place, |(_, place)| *place)
     }
 
-    /// Whether a server with this method and family fits; one without a tunnel fixes the family.
+    /// Whether a real server with this forwarding method and family is allowed. The first one without a
+    /// tunnel determines the family.
     pub(crate) fn accepts(&mut self, method: Option<Forwarding>, family: Family) -> bool {
         matches!(method, Some(Forwarding::Tunnel(_))) || *self.server.family.get_or_insert(family) == family
     }
 }
 
-/// The words of each command of a block and the blocks in it, with their places.
+/// The arguments and position of each command in a block and its nested blocks.
 #[derive(Debug, Default)]
 pub(crate) struct Commands(pub(crate) Vec<Located<Vec<String>>>);
 
 impl Commands {
-    /// Where a command with these words stands; the next one the next time.
+    /// Removes the first command with these arguments and returns its position.
     pub(crate) fn next(&mut self, argv: &[String]) -> Option<Position> {
         let at = self.0.iter().position(|known| known.value == argv)?;
         Some(self.0.remove(at).place)

@@ -1,4 +1,4 @@
-//! What a `vrrp_instance` said.
+//! The parsed `vrrp_instance` block.
 
 use std::mem::take;
 use std::net::IpAddr;
@@ -19,20 +19,21 @@ use crate::text::Position;
 /// `mcast_src_ip` or `unicast_src_ip`.
 pub(crate) type Source = Located<IpAddr>;
 
-/// The `auth_type` word.
+/// The value of `auth_type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AuthType {
     Pass,
     Ah,
 }
 
-/// What the lists of an instance hold, to find what is listed twice; needed only while its block is read.
+/// The addresses listed so far in an instance, for detecting duplicates while its block is parsed.
 #[derive(Debug, Default)]
+//=> SeenAddresses
 pub(crate) struct Listed {
     pub(crate) peers: Once<IpAddr>,
     /// Addresses of `virtual_ipaddress`, which may not be listed twice even on two interfaces.
     pub(crate) addresses: Once<IpAddr>,
-    /// The same addresses with their interfaces.
+    /// Addresses of `virtual_ipaddress` with their interfaces.
     pub(crate) on_interfaces: Once<(IpAddr, Option<IfName>)>,
     /// Addresses of `virtual_ipaddress_excluded`.
     pub(crate) excluded: Once<(IpAddr, Option<IfName>)>,
@@ -43,7 +44,7 @@ pub(crate) struct Listed {
 pub(crate) struct InstanceDraft {
     pub(crate) name: Located<String>,
     pub(crate) vrid: Option<Located<Vrid>>,
-    /// `virtual_router_id` was given, right or wrong.
+    /// `virtual_router_id` is present, valid or not.
     pub(crate) vrid_given: bool,
     pub(crate) family: Option<Family>,
     pub(crate) interface: Option<Located<IfName>>,
@@ -54,7 +55,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) down_timer_adverts: Option<u8>,
     pub(crate) nopreempt: Option<Position>,
     pub(crate) preempt_delay: Option<Located<Duration>>,
-    /// The first keyword that asks for unicast.
+    /// Position of the first unicast keyword.
     pub(crate) unicast: Option<Position>,
     pub(crate) peers: Vec<UnicastPeer>,
     pub(crate) unicast_ttl: Option<Located<u8>>,
@@ -88,26 +89,26 @@ pub(crate) struct InstanceDraft {
     pub(crate) strict: Option<Located<bool>>,
     /// `accept` or `no_accept`, whichever came last.
     pub(crate) accept: Option<Located<bool>>,
-    /// `use_vmac` or `use_ipvlan`.
+    /// Position of `use_vmac` or `use_ipvlan`.
     pub(crate) vmac: Option<Position>,
-    /// The Ethernet address that `use_vmac` gives.
+    /// Position of the MAC address argument of `use_vmac`.
     pub(crate) vmac_mac: Option<Position>,
-    /// `use_ipvlan`, and whether it gives an address.
+    /// Position of `use_ipvlan`, and whether it has an address argument.
     pub(crate) ipvlan: Option<Located<bool>>,
-    /// What they say. Most instances have neither, so it stands elsewhere.
+    /// The options of `use_vmac` or `use_ipvlan`. They are boxed because most instances have neither.
     pub(crate) own: Option<Box<OwnWords>>,
     pub(crate) use_vmac_addr: bool,
-    /// In a sync group, and whether that lets its members weigh what they track.
+    /// `Some` if the instance is in a sync group, with the group's `sync_group_tracking_weight`.
     pub(crate) grouped: Option<bool>,
-    /// Addresses with a `use_vmac` of their own.
+    /// The `dev` of each VIP that has its own `use_vmac`.
     pub(crate) address_vmacs: Vec<Located<Option<IfName>>>,
     pub(crate) hmac: Option<HmacDraft>,
     pub(crate) promote_secondaries: Option<Position>,
     pub(crate) vmac_xmit_base: Option<Position>,
-    /// `timer_expired_backup`: the priority of the best other router.
+    /// `timer_expired_backup`: the highest priority among the other routers.
     pub(crate) timer_expired_backup: Option<Located<Priority>>,
     pub(crate) vrf: Option<Located<IfName>>,
-    /// `lvs_sync_daemon_interface`, which hardly anybody has.
+    /// `lvs_sync_daemon_interface`. It is boxed because it is rare.
     pub(crate) sync_interface: Option<Box<Located<IfName>>>,
 }
 
@@ -116,8 +117,9 @@ impl InstanceDraft {
         Self { name, ..Self::default() }
     }
 
-    /// The Model's instance with all that goes into it as it was said; what depends on other words, on `global_defs` or
-    /// on strict mode has its default, which the steps that complete the instance replace.
+    /// Moves the values that need no validation into a [`VrrpInstance`]. Fields that depend on other
+    /// keywords, `global_defs` or strict mode get defaults, which the caller replaces.
+    //=> take_instance
     pub(crate) fn as_said(&mut self, vrid: Vrid, advert_interval: AdvertInterval) -> VrrpInstance {
         VrrpInstance {
             vmac_for_addresses: self.use_vmac_addr,
@@ -136,28 +138,30 @@ impl InstanceDraft {
         }
     }
 
-    /// What `use_vmac` or `use_ipvlan` says so far.
+    /// Returns the options of `use_vmac` or `use_ipvlan`, creating them if necessary.
+    //=> own_options
     pub(crate) fn own_words(&mut self) -> &mut OwnWords {
         self.own.get_or_insert_default()
     }
 
-    /// What the lists hold so far.
+    /// Returns the duplicate detection state, creating it if necessary.
     pub(crate) fn listed(&mut self) -> &mut Listed {
         self.listed.get_or_insert_default()
     }
 
-    /// Gives back the room that only the reading needed: a file may have thousands of instances.
+    /// Frees the memory that only parsing needed, because a file may have thousands of instances.
+    //=> finish_block
     pub(crate) fn block_ends(&mut self) {
         self.listed = None;
         for list in [&mut self.addresses, &mut self.excluded] {
-            // Not `shrink_to_fit`, which would leave a gap behind each list that the next one does not fit into.
+            // `shrink_to_fit` would fragment the heap with gaps too small for the next list.
             let grown = take(list);
             list.reserve_exact(grown.len());
             list.extend(grown);
         }
     }
 
-    /// Whether an address of this family fits, which it does if it is the first; remembers the family.
+    /// Whether an address of this family is allowed. The first address determines the instance's family.
     pub(crate) fn accepts(&mut self, family: Family) -> bool {
         *self.family.get_or_insert(family) == family
     }

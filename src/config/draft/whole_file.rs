@@ -1,4 +1,4 @@
-//! What all blocks of a configuration said.
+//! The parsed configuration as a whole.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use super::virtual_server::ServerDraft;
 use super::vrrp_instance::InstanceDraft;
 use crate::text::Position;
 
-/// The whole file.
+/// All blocks of a configuration before validation.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
     pub(crate) global: GlobalDraft,
@@ -32,7 +32,7 @@ pub(crate) struct Draft {
     pub(crate) track_processes: Vec<TrackProcess>,
     pub(crate) instances: Vec<InstanceDraft>,
     pub(crate) sync_groups: Vec<SyncGroupDraft>,
-    /// `track_group` blocks, whose members may stand after them.
+    /// `track_group` blocks. Their members may be defined after them.
     pub(crate) track_groups: Vec<TrackGroupDraft>,
     pub(crate) services: Vec<ServiceDraft>,
     pub(crate) takeovers: Vec<TakeoverDraft>,
@@ -42,9 +42,9 @@ pub(crate) struct Draft {
     pub(crate) bfd_interfaces: BTreeMap<String, IfName>,
     pub(crate) virtual_server_groups: Vec<Located<VirtualServerGroup>>,
     pub(crate) virtual_servers: Vec<ServerDraft>,
-    /// The last `SSL` block.
+    /// Position of the last `SSL` block.
     pub(crate) ssl: Option<Position>,
-    /// Names of the instances, with the places of their blocks.
+    /// The position of each instance, by name.
     pub(crate) instance_names: FxHashMap<String, Position>,
     pub(crate) seen_in_global: Seen,
 }

@@ -1,4 +1,4 @@
-//! One line of `virtual_ipaddress` and `virtual_ipaddress_excluded`.
+//! Parses the entries of `virtual_ipaddress`, `virtual_ipaddress_excluded` and `static_ipaddress`.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -12,9 +12,10 @@ use crate::fault::Fault;
 use crate::text::{Position, Word};
 
 /// Longest interface label in bytes (`IFNAMSIZ` without its NUL).
+//=> MAX_LABEL_LEN
 const LONGEST_LABEL: usize = 15;
 
-/// A line of `virtual_ipaddress`: of the instance's family, and no address twice.
+/// Parses an entry of `virtual_ipaddress`. It must have the instance's family and must not be a duplicate.
 pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let parsed = of_instance(draft, line)?;
     let address = parsed.prefix.address();
@@ -34,7 +35,8 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set 
     Ok(())
 }
 
-/// A line of `virtual_ipaddress_excluded`: of either family, and not twice on one interface.
+/// Parses an entry of `virtual_ipaddress_excluded`. It may have either family, but must be unique on its
+/// interface.
 pub(super) fn excluded(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let parsed = of_instance(draft, line)?;
     let listed = draft.listed();
@@ -53,7 +55,7 @@ fn of_instance(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Result<Vir
     Ok(address)
 }
 
-/// A line of `static_ipaddress`: on an interface of its own or on `default_interface`.
+/// Parses an entry of `static_ipaddress`. Without `dev`, it goes on `default_interface`.
 pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     const DEFAULT: &str = "eth0";
     let Parsed { mut address, track_group, .. } = parse(line, Kind::Static)?;
@@ -76,7 +78,7 @@ pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set 
     Ok(())
 }
 
-/// Whose address a line gives.
+/// Whether an address entry belongs to an instance or to `static_ipaddress`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Virtual,
@@ -87,8 +89,11 @@ fn key(address: &VirtualAddress) -> (IpAddr, Option<IfName>) {
     (address.prefix.address(), address.dev.clone())
 }
 
-/// Reports an address that stands twice, with the place of the first one when it is among the first of its list.
+/// Reports a duplicate address. The first occurrence is shown too if it is among the first 1000 entries of
+/// its list.
+//=> report_duplicate
 fn stands_already(draft: &InstanceDraft, address: IpAddr, line: &mut Line<'_, '_>) -> Set {
+    //=> MAX_SEARCHED
     const LOOKED_AT: usize = 1_000;
     let lists = [&draft.addresses, &draft.excluded].into_iter();
     let mut known = lists.flat_map(|list| list.iter().take(LOOKED_AT));
@@ -99,12 +104,12 @@ fn stands_already(draft: &InstanceDraft, address: IpAddr, line: &mut Line<'_, '_
     Ok(())
 }
 
-/// An address, and what of its line is no matter of the address.
+/// A parsed address, with the options that are not stored in [`VirtualAddress`].
 struct Parsed<'l> {
     address: VirtualAddress,
-    /// The group that it follows.
+    /// The argument of `track_group`.
     track_group: Option<&'l Word>,
-    /// `use_vmac`.
+    /// Position of `use_vmac`.
     vmac: Option<Position>,
 }
 
@@ -158,11 +163,12 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
     Ok(Parsed { address, track_group, vmac })
 }
 
+//=> repeated
 fn again(keyword: &str) -> Fault {
     Fault::Repeated { keyword: keyword.to_owned() }
 }
 
-/// The address with its prefix length, and whether a length was given.
+/// Parses `ADDRESS[/LENGTH]`. The flag is whether a length was given.
 pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bool), Rejected> {
     let (text, length) = match word.split_once('/') {
         Some((text, length)) => (text, Some(length)),
@@ -185,7 +191,9 @@ pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bo
     Ok((prefix, true))
 }
 
-/// Of `24,` keepalived takes the 24. A length of 0, which nobody means for an address, is none.
+/// Parses a prefix length with trailing garbage, such as `24,`, as keepalived does. A length of 0 is rejected
+/// as unintended.
+//=> leading_length
 fn begun_length(address: IpAddr, text: &str) -> Option<Prefix> {
     let length = super::number::begun(text).filter(|length| *length > 0)?;
     Prefix::new(address, u8::try_from(length).ok()?)

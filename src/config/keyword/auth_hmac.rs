@@ -1,4 +1,4 @@
-//! `auth_hmac` of an instance: adverts with a keyed hash.
+//! The `auth_hmac` block, which authenticates adverts with an HMAC.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::text::Position;
 
 type Row = Keyword<InstanceDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `auth_hmac` block.
 pub(super) static AUTH_HMAC: Table<InstanceDraft> = Table::new(
     "vrrp_instance/auth_hmac",
     &[
@@ -55,7 +55,7 @@ fn one_of<'l>(line: &Line<'l, '_>, words: &[&str]) -> Result<&'l str, Rejected> 
     if words.contains(&&**word) { Ok(word) } else { Err(expected(word, words.join(", "))) }
 }
 
-/// The text of a secret must not show up in a problem.
+/// Parses a `key` line. The secret must never appear in a problem.
 fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let [id, word, ..] = line.arguments() else { return Err(line.missing("an id and a secret")) };
     let id_place = id.place;

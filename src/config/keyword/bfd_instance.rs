@@ -1,4 +1,4 @@
-//! `bfd_instance`: a session that watches a path to a neighbour.
+//! The `bfd_instance` block: a BFD session to one neighbour.
 
 use std::net::IpAddr;
 use std::num::NonZeroU8;
@@ -18,12 +18,12 @@ use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
 
-/// Longest name in bytes.
-const LONGEST_NAME: usize = 31;
-/// Default hop limit of keepalived's packets, with which no other router answers (RFC 5881 §5).
+/// Maximum length of a session name in bytes.
+const MAX_NAME_LEN: usize = 31;
+/// keepalived's default IPv6 hop limit. Routers that follow RFC 5881 §5 require 255.
 const KEEPALIVED_HOP_LIMIT: u8 = 64;
 
-/// The only list of this block's keywords.
+/// The keywords of the `bfd_instance` block.
 pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
     "bfd_instance",
     &[
@@ -65,11 +65,11 @@ pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// A `bfd_instance` block that is being parsed.
 #[derive(Debug, Default)]
 pub(super) struct BfdDraft {
     neighbor: Option<IpAddr>,
-    /// A neighbour was named, if only wrongly, which has been reported.
+    /// `neighbor_ip` is present. If it is invalid, that has been reported.
     neighbor_given: bool,
     /// The interface or VRF after the `%` in `neighbor_ip`.
     interface: Option<IfName>,
@@ -88,14 +88,14 @@ pub(super) struct BfdDraft {
     for_checkers: bool,
 }
 
-/// Reads a block; what cannot be is reported and left out.
+/// Parses a `bfd_instance` block. An invalid or duplicate session is reported and dropped.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else {
         let (keyword, what) = ("bfd_instance".to_owned(), "a name");
         return context.problems.add(statement.place(), Fault::Incomplete { keyword, what });
     };
-    if name.len() > LONGEST_NAME {
-        let want = format!("a name of at most {LONGEST_NAME} characters");
+    if name.len() > MAX_NAME_LEN {
+        let want = format!("a name of at most {MAX_NAME_LEN} characters");
         let rejected = expected(name, want);
         return context.problems.add(rejected.place, rejected.fault);
     }
@@ -120,14 +120,15 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
     draft.bfd_instances.push(made);
 }
 
-/// Whether packets could belong to both.
+/// Whether a received packet could match both sessions.
 fn same_session(one: &BfdInstance, two: &BfdInstance) -> bool {
     let sources = matches!((one.source, two.source), (Some(one), Some(two)) if one != two);
     one.neighbor == two.neighbor && one.multihop == two.multihop && !sources
 }
 
 impl BfdDraft {
-    /// What other blocks see of it: neither `vrrp` nor `checker` means both.
+    /// Returns the properties that other blocks need. A session with neither `vrrp` nor `checker` is
+    /// available to both.
     fn known(&self) -> KnownBfd {
         let both = self.for_vrrp == self.for_checkers;
         KnownBfd {
@@ -153,7 +154,7 @@ impl BfdDraft {
             return None;
         }
         let ttl = self.ttl.unwrap_or(NonZeroU8::MAX);
-        // keepalived sends that unless it is told otherwise, and takes it for the most that can be lost.
+        // A keepalived peer sends this hop limit by default, and keepalived counts hops down from it.
         let expected =
             if self.ttl.is_none() && neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { ttl.get() };
         let mut max_hops = self.max_hops.as_ref().map_or(0, |hops| hops.value);
@@ -210,7 +211,7 @@ fn ttl(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// Milliseconds with three decimal places.
+/// Parses the first argument as milliseconds with up to three decimal places.
 fn milliseconds(line: &mut Line<'_, '_>, low: i64) -> Result<Duration, Rejected> {
     const HIGH: i64 = 4_294_967;
     const MICROS: i64 = 1_000_000;

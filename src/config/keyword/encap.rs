@@ -12,13 +12,16 @@ use crate::fault::Fault;
 use crate::text::Word;
 
 /// Largest MPLS label.
+//=> MAX_LABEL
 const LABEL: i128 = 1_048_575;
-/// Labels that a route has room for.
+/// Maximum number of MPLS labels on a route.
+//=> MAX_LABELS
 const MOST_LABELS: usize = 16;
-/// Groups of an ILA locator.
+/// Number of 16-bit groups in an ILA locator.
+//=> LOCATOR_GROUPS
 const LOCATOR: usize = 4;
 
-/// `encap TYPE ...`, up to the first word that is none of its options.
+/// Parses `encap TYPE ...`, up to the first word that is not one of its options.
 pub(super) fn encap(words: &mut Words<'_>, line: &Line<'_, '_>) -> Result<Encap, Rejected> {
     let kind = words.needed("a type after `encap`", line)?;
     match &**kind {
@@ -30,7 +33,7 @@ pub(super) fn encap(words: &mut Words<'_>, line: &Line<'_, '_>) -> Result<Encap,
     }
 }
 
-/// The options of `encap ip` and `encap ip6`; one of them must say where the tunnel goes.
+/// Parses the options of `encap ip` or `encap ip6`. `id` or `dst` is required.
 fn tunnel(
     kind: &Word,
     family: Family,

@@ -1,4 +1,4 @@
-//! `fence`: how a node is switched off, a block for each.
+//! The `fence` block: how to fence one node.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<FenceDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `fence` block.
 pub(super) static FENCE: Table<FenceDraft> = Table::new(
     "vrrp_takeover/fence",
     &[
@@ -31,8 +31,10 @@ pub(super) static FENCE: Table<FenceDraft> = Table::new(
         .first(),
         Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).first(),
         Row::words("timeout", "<seconds>", |d, l| {
-            // An hour, and less than five seconds is enough for nobody.
+            // From five seconds, which is the least that an agent needs, to one hour, in microseconds.
+            //=> MIN_MICROS
             const LEAST: i64 = 5_000_000;
+            //=> MAX_MICROS
             const LONGEST: i64 = 3_600_000_000;
             l.at_most(1)?;
             d.timeout = l.seconds(3, LEAST, LONGEST)?;
@@ -43,10 +45,11 @@ pub(super) static FENCE: Table<FenceDraft> = Table::new(
     ],
 );
 
-/// How long a try may take unless the file says so.
+/// Default `timeout` of a fence attempt.
+//=> DEFAULT_TIMEOUT
 pub(super) const USUAL: Duration = Duration::from_secs(60);
 
-/// Reads a block.
+/// Parses a `fence` block.
 pub(super) fn open(takeover: &mut TakeoverDraft, statement: &Statement, context: &mut Context<'_>) {
     let new = |name| FenceDraft {
         name,

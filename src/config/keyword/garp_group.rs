@@ -1,4 +1,4 @@
-//! `garp_group`: interfaces that share a limit for gratuitous messages.
+//! The `garp_group` block: interfaces that share a rate limit for address announcements.
 
 use std::time::Duration;
 
@@ -15,10 +15,11 @@ use crate::tree::Statement;
 
 type Row = Keyword<GarpGroupDraft>;
 
-/// Longest gap in millionths of a second.
+/// Maximum `garp_interval` and `gna_interval` in microseconds.
+//=> MAX_MICROS
 const LONGEST: i64 = 4_294_967_295;
 
-/// The only list of this block's keywords.
+/// The keywords of the `garp_group` block.
 pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
     "garp_group",
     &[
@@ -38,12 +39,13 @@ pub(super) static GARP_GROUP: Table<GarpGroupDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// A `garp_group` block that is being parsed.
 #[derive(Debug, Default)]
 pub(super) struct GarpGroupDraft {
-    /// An interval was given.
+    /// `garp_interval` or `gna_interval` is present.
+    //=> has_interval
     pub(super) limits: bool,
-    /// What was given.
+    /// The settings parsed so far.
     pub(super) group: GarpGroup,
 }
 
@@ -65,6 +67,7 @@ fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -
     Ok(())
 }
 
+//=> warn_if_empty
 fn interfaces_wanted(_: &mut GarpGroupDraft, statement: &Statement, context: &mut Context<'_>) {
     if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
         let (keyword, what) = ("interfaces", "is empty".to_owned());

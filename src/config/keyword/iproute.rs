@@ -1,20 +1,22 @@
-//! Numbers that iproute2 gives names: tables, scopes, protocols, TOS values, realms, interface groups.
+//! Parses values that iproute2 allows as names or numbers: tables, scopes, protocols, TOS values, realms and
+//! interface groups.
 
 use vrrpd_model::config::{Realms, Route};
 
 use super::line::{Line, Rejected, expected};
 use crate::text::Word;
 
-/// A list of names, as iproute2 calls its file.
+/// One of iproute2's name databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NameList {
-    /// The file's name.
+    /// File name of the database.
     file: &'static str,
-    /// Names that need no file.
+    /// Names that are defined even without the file.
     builtin: &'static [(&'static str, u32)],
-    /// Largest number; greater ones are cut off without a word when it is that of 32 bits.
+    /// Largest valid number. If it is `u32::MAX`, larger numbers wrap silently.
+    //=> max
     most: i128,
-    /// What people are told to write.
+    /// Description of the valid values, for error messages.
     want: &'static str,
 }
 
@@ -67,17 +69,17 @@ pub(super) const GROUPS: NameList =
 
 const U32: i128 = u32::MAX as i128;
 
-/// A word of a list: its name, or a number as C writes it.
+/// Parses a name from `list`, or a number in C notation.
 pub(super) fn named(word: &Word, list: &NameList, line: &Line<'_, '_>) -> Result<u32, Rejected> {
     find(word, list, line).ok_or_else(|| expected(word, list.want))
 }
 
-/// As [`named`], for a list whose numbers have 8 bits.
+/// Like [`named`], for 8-bit values.
 pub(super) fn named_byte(word: &Word, list: &NameList, line: &Line<'_, '_>) -> Result<u8, Rejected> {
     u8::try_from(named(word, list, line)?).map_err(|_| expected(word, list.want))
 }
 
-/// `[FROM/]TO`.
+/// Parses realms: `[FROM/]TO`.
 pub(super) fn realms(word: &Word, line: &Line<'_, '_>) -> Result<Realms, Rejected> {
     let find = |text: &str| find(text, &REALMS, line).and_then(|number| u16::try_from(number).ok());
     let read = match word.split_once('/') {
@@ -100,13 +102,13 @@ fn find(text: &str, list: &NameList, line: &Line<'_, '_>) -> Option<u32> {
     }
 }
 
-/// As keepalived takes them: tables lose their upper bits and sign, groups only their upper bits.
+/// Wraps a number to 32 bits as keepalived does. Negative numbers are accepted for tables but not for groups.
 fn wrapped(number: i128, list: &NameList) -> Option<u32> {
     let low = number.rem_euclid(U32 + 1);
     if number < 0 && *list == GROUPS { None } else { u32::try_from(low).ok() }
 }
 
-/// A whole number with C's prefixes: `0x` for hexadecimal, `0` for octal.
+/// Parses an integer in C notation: `0x` is hexadecimal and a leading `0` is octal.
 pub(super) fn c_number(text: &str) -> Option<i128> {
     let (negative, digits) = match text.strip_prefix('-') {
         Some(digits) => (true, digits),
@@ -127,6 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> numbers_accept_c_prefixes
     fn numbers_take_c_s_prefixes() {
         let cases = [
             ("16", Some(16)),

@@ -1,4 +1,4 @@
-//! One line on its way into a draft: its words, checked reading of them, and where to report.
+//! Typed access to the arguments of one statement, with error reporting.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -15,23 +15,24 @@ use crate::fault::Fault;
 use crate::text::{Position, Word};
 use crate::tree::Statement;
 
-/// A line that does not count, and why.
+/// The problem for which a line is ignored.
 #[derive(Debug)]
 pub(super) struct Rejected {
     pub(super) place: Position,
     pub(super) fault: Fault,
 }
 
-/// What came of a line.
+/// The result of parsing one line into a draft.
+//=> LineResult
 pub(super) type Set = Result<(), Rejected>;
 
-/// A statement or an entry.
+/// A statement or block entry that is being parsed.
 pub(super) struct Line<'l, 'c> {
     statement: &'l Statement,
-    /// The keyword, also for entries of its block.
+    /// The statement's keyword. For an entry, this is the keyword of its block.
     pub(super) keyword: &'static str,
     pub(super) context: &'l mut Context<'c>,
-    /// The words change nothing, so it need not be said that they have no effect.
+    /// The line changes nothing, so an unimplemented keyword need not be reported.
     pub(super) idle: bool,
 }
 
@@ -40,17 +41,17 @@ impl<'l, 'c> Line<'l, 'c> {
         Self { statement, keyword, context, idle: false }
     }
 
-    /// All words, the keyword or the entry's first word included.
+    /// Returns all words of the line, including the keyword.
     pub(super) fn all(&self) -> &'l [Word] {
         &self.statement.words
     }
 
-    /// The words after the keyword.
+    /// Returns the words after the keyword.
     pub(super) fn arguments(&self) -> &'l [Word] {
         self.statement.words.get(1..).unwrap_or_default()
     }
 
-    /// The first word after the keyword.
+    /// Returns the first argument, or an error if there is none.
     pub(super) fn first(&self) -> Result<&'l Word, Rejected> {
         self.arguments().first().ok_or_else(|| self.missing("a value"))
     }
@@ -59,7 +60,7 @@ impl<'l, 'c> Line<'l, 'c> {
         self.statement.place()
     }
 
-    /// Reports and goes on.
+    /// Reports a problem without rejecting the line.
     pub(super) fn report(&mut self, place: Position, fault: Fault) {
         self.context.problems.add(place, fault);
     }
@@ -72,7 +73,7 @@ impl<'l, 'c> Line<'l, 'c> {
         Rejected { place: self.place(), fault: Fault::Incomplete { keyword: self.keyword.to_owned(), what } }
     }
 
-    /// The keyword's words changed or were dropped.
+    /// Reports that an argument is changed or ignored.
     pub(super) fn adjusted(&mut self, place: Position, what: impl Into<String>) {
         self.report(place, Fault::Adjusted { keyword: self.keyword, what: what.into() });
     }
@@ -87,7 +88,7 @@ impl<'l, 'c> Line<'l, 'c> {
         Rejected { place: word.place, fault }
     }
 
-    /// Refuses words beyond the first `count` arguments.
+    /// Rejects the line if it has more than `count` arguments.
     pub(super) fn at_most(&self, count: usize) -> Set {
         match self.arguments().get(count) {
             Some(word) => Err(self.surplus(word)),
@@ -100,11 +101,13 @@ impl<'l, 'c> Line<'l, 'c> {
         Rejected { place: word.place, fault }
     }
 
-    /// The first argument as a number in a range. Of `3;` the 3 counts, as in keepalived, and the rest is a problem.
+    /// Parses the first argument as an integer in `low..=high`. As in keepalived, `3;` yields 3 and the
+    /// trailing text is reported.
     pub(super) fn number<T: TryFrom<i64>>(&mut self, low: i64, high: i64) -> Result<T, Rejected> {
         self.begun(self.first()?, low, high)
     }
 
+    //=> leading_number
     fn begun<T: TryFrom<i64>>(&mut self, word: &Word, low: i64, high: i64) -> Result<T, Rejected> {
         let value = begun(word).filter(|value| (low..=high).contains(value));
         let Some(value) = value.and_then(|value| T::try_from(value).ok()) else {
@@ -117,7 +120,7 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(value)
     }
 
-    /// As [`Self::number`], where 0 is an error that keepalived mends to 1.
+    /// Like [`Self::number`], but reports 0 and replaces it with 1, as keepalived does.
     pub(super) fn number_from_one(&mut self, high: i64) -> Result<u32, Rejected> {
         let word = self.first()?;
         let value: u32 = self.begun(word, 0, high)?;
@@ -127,7 +130,8 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(value.max(1))
     }
 
-    /// The first argument in seconds, given in millionths of them for the range.
+    /// Parses the first argument as seconds with up to `places` decimals. `low` and `high` are in
+    /// microseconds.
     pub(super) fn seconds(&mut self, places: u32, low: i64, high: i64) -> Result<Duration, Rejected> {
         let word = self.first()?;
         self.seconds_of(word, places, low, high)
@@ -151,7 +155,7 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(Duration::from_micros(read.micros.unsigned_abs()))
     }
 
-    /// `true on yes false off no`; none means true.
+    /// Parses `true`, `on`, `yes`, `false`, `off` or `no`. A missing argument means true.
     pub(super) fn boolean(&self) -> Result<bool, Rejected> {
         match self.arguments().first() {
             None => Ok(true),
@@ -163,7 +167,7 @@ impl<'l, 'c> Line<'l, 'c> {
         }
     }
 
-    /// An interface name, looked up on the host.
+    /// Parses an interface name and reports it if the host does not have it.
     pub(super) fn interface(&mut self, word: &Word) -> Result<IfName, Rejected> {
         let name =
             IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
@@ -171,13 +175,14 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(name)
     }
 
-    /// The rest of the line as command, user and group; `None` when the user is unknown, which drops the script.
+    /// Parses the rest of the line as command, user and group. Returns `None` if it is empty or the user does
+    /// not exist.
     pub(super) fn script(&mut self) -> Result<Option<Located<Command>>, Rejected> {
         let rest = &self.statement.rest;
         if rest.is_empty() {
             return Ok(None);
         }
-        // Words end at double quotes whatever stands before them, here as anywhere.
+        // As everywhere else, a double quote is significant even after a backslash.
         if rest.matches('"').count() % 2 == 1 {
             return Err(Rejected { place: rest.place, fault: Fault::UnclosedQuote });
         }
@@ -198,7 +203,8 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(Some(Located::new(made, rest.place)))
     }
 
-    /// Tells what in a command line no shell will read; whether it can mean nothing else.
+    /// Warns about shell syntax in the command line, which no shell interprets. Returns whether it is
+    /// unambiguously shell syntax.
     pub(super) fn warn_of_shell_syntax(&mut self, keyword: &'static str) -> bool {
         let rest = &self.statement.rest;
         let Some(syntax) = for_a_shell(rest) else { return false };
@@ -215,7 +221,7 @@ impl<'l, 'c> Line<'l, 'c> {
         }
     }
 
-    /// `<user> [<group>]`; an unknown one is a problem, for which `what` is left out.
+    /// Parses `<user> [<group>]`. If the account does not exist, the error says that `what` is disabled.
     pub(super) fn account(&self, what: &'static str) -> Result<Account, Rejected> {
         let user = self.first()?;
         let group = self.arguments().get(1).map(|word| word.to_string());
@@ -233,7 +239,7 @@ impl<'l, 'c> Line<'l, 'c> {
     }
 }
 
-/// How people name an account.
+/// Describes an account for error messages.
 pub(super) fn account_name(account: &Account) -> String {
     match &account.group {
         Some(group) => format!("user `{}` and group `{group}`, one", account.user),
@@ -241,25 +247,25 @@ pub(super) fn account_name(account: &Account) -> String {
     }
 }
 
-/// A word that is not what its keyword takes.
+/// Creates the error for an invalid argument. `want` describes the valid values.
 pub(super) fn expected(word: &Word, want: impl Into<String>) -> Rejected {
     let fault = Fault::Expected { want: want.into(), found: word.to_string(), instead: "" };
     Rejected { place: word.place, fault }
 }
 
-/// A whole number in a range.
+/// Parses an integer in `low..=high`.
 pub(super) fn number<T: TryFrom<i64>>(word: &Word, low: i64, high: i64) -> Result<T, Rejected> {
     let value =
         whole(word).filter(|value| (low..=high).contains(value)).and_then(|value| T::try_from(value).ok());
     value.ok_or_else(|| expected(word, format!("{low} to {high}")))
 }
 
-/// An address.
+/// Parses an IP address.
 pub(super) fn address(word: &Word) -> Result<IpAddr, Rejected> {
     IpAddr::from_str(word).map_err(|_| expected(word, "an IP address"))
 }
 
-/// An address where keepalived passes over a prefix length or the end of a range.
+/// Parses an IP address, ignoring a prefix length or range end as keepalived does.
 pub(super) fn plain_address(word: &Word) -> Result<IpAddr, Rejected> {
     if let Ok(address) = IpAddr::from_str(word) {
         return Ok(address);

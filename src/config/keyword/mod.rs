@@ -1,7 +1,7 @@
-//! The keyword tables: one file per block, each the only list of that block's keywords.
+//! The keyword tables, with one file per block. They parse statements into drafts and validate each value on
+//! its own.
 //!
-//! In: statements of the tree. Out: drafts filled with values that are right one by one, and problems.
-//! Never here: whether values fit together (see `complete`).
+//! A table is the only list of its block's keywords: the parser, the manual and "did you mean" all use it.
 
 mod address;
 mod auth_hmac;
@@ -41,7 +41,7 @@ mod words;
 pub(super) use self::root::{apply, home, shapes};
 pub use self::table::{Listed, Status};
 
-/// Every keyword of every block that has a table, for documents and tests.
+/// Lists all keywords of all blocks, for documentation and tests.
 pub fn keywords() -> Vec<Listed> {
     [
         root::ROOT.listed(),

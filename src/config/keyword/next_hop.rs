@@ -1,4 +1,4 @@
-//! `nexthop`: one way of a route that has several.
+//! Parses the `nexthop` options of a multipath route.
 
 use vrrpd_model::config::NextHop;
 use vrrpd_model::units::Family;
@@ -10,7 +10,8 @@ use super::route_family::RouteFamily;
 use super::words::Words;
 use crate::text::Word;
 
-/// `nexthop ...` to the end of the line; what is wrong in there costs the next hops after it, not the route.
+/// Parses `nexthop ...` to the end of the line. An error drops that next hop and the following ones, but not
+/// the route.
 pub(super) fn next_hops(
     hops: &mut Vec<NextHop>,
     family: &mut RouteFamily,
@@ -23,7 +24,7 @@ pub(super) fn next_hops(
         match next_hop(family, words, line) {
             Ok(hop) => hops.push(hop),
             Err(rejected) => {
-                // A missing word ends keepalived; anything else only ends the line.
+                // A missing argument is fatal in keepalived. Any other error only ends the line.
                 line.reject(rejected);
                 return Ok(());
             }

@@ -1,8 +1,10 @@
-//! Numbers as keepalived reads them: decimal, an optional `+`, leading white space when quoted, nothing behind.
+//! Parses numbers as keepalived does: decimal, with an optional sign and leading whitespace, and no trailing
+//! text.
 
 use crate::text::is_blank;
 
-/// A whole number; `None` when the word is none or does not fit.
+/// Parses an integer. Returns `None` if the word is not one or overflows.
+//=> integer
 pub(super) fn whole(word: &str) -> Option<i64> {
     let word = word.trim_start_matches(is_blank);
     let digits = word.strip_prefix(['+', '-']).unwrap_or(word);
@@ -10,7 +12,8 @@ pub(super) fn whole(word: &str) -> Option<i64> {
     plain.then(|| word.parse().ok()).flatten()
 }
 
-/// The whole number that a word begins with, when something else stands behind it.
+/// Parses the integer at the start of a word. Returns `None` unless other text follows it.
+//=> leading_integer
 pub(super) fn begun(word: &str) -> Option<i64> {
     let start = word.len() - word.trim_start_matches(is_blank).trim_start_matches(['+', '-']).len();
     let digits = word.get(start..)?.bytes().take_while(u8::is_ascii_digit).count();
@@ -18,16 +21,16 @@ pub(super) fn begun(word: &str) -> Option<i64> {
     (digits > 0 && !rest.is_empty()).then(|| whole(number)).flatten()
 }
 
-/// A decimal fraction.
+/// A parsed decimal fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Decimal {
-    /// Millionths.
+    /// The value in millionths.
     pub(super) micros: i64,
-    /// It had more places than allowed and was rounded.
+    /// The text had more decimal places than allowed and was rounded.
     pub(super) rounded: bool,
 }
 
-/// A decimal fraction with at most `places` places, 6 at most; further ones are rounded away.
+/// Parses a non-negative decimal number, rounding it to `places` decimal places (at most 6).
 pub(super) fn decimal(word: &str, places: u32) -> Option<Decimal> {
     let word = word.trim_start_matches(is_blank);
     let word = word.strip_prefix('+').unwrap_or(word);

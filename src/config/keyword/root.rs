@@ -1,4 +1,4 @@
-//! The root level: blocks and the few keywords outside of them.
+//! The top level of the configuration: the blocks, and a few keywords outside them.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ use crate::tree::{Shapes, Statement, Tree};
 
 type Row = Keyword<Draft>;
 
-/// The only list of the keywords at root level.
+/// The top-level keywords.
 pub(super) static ROOT: Table<Draft> = Table::new(
     "/",
     &[
@@ -54,7 +54,7 @@ pub(super) static ROOT: Table<Draft> = Table::new(
         })
         .bare_is_fine()
         .first(),
-        // For kernels before 3.13, and for ipsets, which nftables makes needless.
+        // Only needed for ipsets on kernels before 3.13. vrrpd uses nftables.
         Row::flag("namespace_with_ipsets", |_| {}),
         Row::flag("linkbeat_use_polling", |d| d.linkbeat_polling = true),
         Row::entries("linkbeat_interfaces", "{ <interface> [MII|ETHTOOL|IOCTL] ... }", linkbeat),
@@ -97,12 +97,13 @@ pub(super) static ROOT: Table<Draft> = Table::new(
     ],
 );
 
-/// The root level as the tree must know it.
+/// Returns the top-level keywords for the parser.
 pub(crate) fn shapes() -> &'static dyn Shapes {
     &ROOT
 }
 
-/// The block in which a keyword belongs, for one that stands elsewhere.
+/// Returns the block in which a keyword is valid, for reporting a misplaced keyword.
+//=> block_of_keyword
 pub(crate) fn home(word: &str) -> Option<&'static str> {
     let tables: [(bool, &str); 5] = [
         (VRRP_INSTANCE.knows(word), "vrrp_instance"),
@@ -115,10 +116,10 @@ pub(crate) fn home(word: &str) -> Option<&'static str> {
     found.or_else(|| virtual_server::home(word))
 }
 
-/// Fills a draft from the tree: first what concerns everything, then the blocks in file order.
+/// Fills a draft from the tree: first `global_defs` and `net_namespace`, then the other blocks in file order.
 ///
-/// `last_global` is the last line in which a `global_defs` or a `net_namespace` may begin; only what stands before it must wait, and from
-/// there on each block is read and forgotten.
+/// `last_global` is the last line on which one of those two may start. Only the statements up to it are
+/// buffered, and later blocks are processed one at a time.
 pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut Context<'_>) -> Draft {
     let mut draft = Draft::default();
     let mut seen = Seen::new();
@@ -150,12 +151,12 @@ fn block(statement: &Statement, draft: &mut Draft, seen: &mut Seen, context: &mu
     }
 }
 
-/// Interfaces are those of the namespace, wherever in the file it is named.
+/// Parses `net_namespace`. All interfaces are looked up in that namespace, wherever the keyword appears.
 fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     let name = line.first()?;
     draft.global.model.place.net_namespace = Some(name.to_string());
     let usable = !name.is_empty() && !name.contains('/');
-    // That of `-s` counts more, and was told of already.
+    // `-s` takes precedence, and a failure to enter its namespace has been reported.
     let elsewhere = line.context.elsewhere;
     if !elsewhere && (!usable || !line.context.host.enter(name)) {
         line.context.elsewhere = true;
@@ -285,7 +286,7 @@ fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     }
 }
 
-/// The name of a block that has exactly one.
+/// Returns the name of a block, or reports that it does not have exactly one.
 pub(super) fn only_name(
     keyword: &'static str,
     statement: &Statement,
@@ -309,7 +310,7 @@ fn redefined(kind: &'static str, name: Located<String>, first: Position, context
     context.problems.add_related(name.place, fault, Some((first, "this one counts")));
 }
 
-/// `IF [MII|ETHTOOL|IOCTL]`.
+/// Parses an entry of `linkbeat_interfaces`: `IF [MII|ETHTOOL|IOCTL]`.
 fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     let name = link_that_exists(line)?;
     let method = match line.arguments().first() {
@@ -327,7 +328,7 @@ fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// `IF DOWN [UP]`.
+/// Parses an entry of `interface_up_down_delays`: `IF DOWN [UP]`.
 fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     let name = link_that_exists(line)?;
     if line.arguments().is_empty() {
@@ -345,7 +346,8 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// An interface that is missing here ends nothing.
+/// Parses the interface name that starts an entry. A missing interface drops the entry but is not fatal.
+//=> existing_interface
 fn link_that_exists(line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
     let there = |name: &IfName| line.context.accepts_interface(name, first.place);

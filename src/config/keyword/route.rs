@@ -1,4 +1,4 @@
-//! One line of `virtual_routes` and `static_routes`, in the words of `ip route`.
+//! Parses the entries of `virtual_routes` and `static_routes`, which use the syntax of `ip route`.
 
 use std::net::IpAddr;
 
@@ -17,32 +17,33 @@ use crate::draft::{Draft, InstanceDraft, Located};
 use crate::fault::Fault;
 use crate::text::{Position, Word};
 
-/// Where `default` leads for each family.
+/// The destination prefix of `default` in each family.
 const DEFAULT4: Prefix = Prefix::whole(Family::V4.unspecified());
 const DEFAULT6: Prefix = Prefix::whole(Family::V6.unspecified());
 
-/// A line on its way.
+/// A route that is being parsed.
 struct RouteLine {
     model: Route,
     family: RouteFamily,
     destination: bool,
-    /// The destination was a word for all addresses, of whichever family.
+    /// The destination is `default` or a synonym, whose family depends on the other options.
+    //=> is_default
     everywhere: bool,
-    /// `or`, the old way to write a second gateway.
+    /// The gateway after `or`, the deprecated syntax for a second next hop.
     second_gateway: Option<IpAddr>,
-    /// `protocol`, when it is not keepalived's own.
+    /// Position of a `protocol` value other than keepalived's.
     foreign_protocol: Option<Position>,
     track_group: Option<Located<String>>,
 }
 
-/// A line of `virtual_routes`.
+/// Parses an entry of `virtual_routes`.
 pub(super) fn virtual_route(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let (route, _) = route(line, false)?;
     draft.routes.push(route);
     Ok(())
 }
 
-/// A line of `static_routes`, which may follow a `track_group`.
+/// Parses an entry of `static_routes`, which may name a `track_group`.
 pub(super) fn static_route(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     let (route, group) = route(line, true)?;
     draft.statics.follow(group, route.dev.as_ref());
@@ -90,7 +91,7 @@ impl RouteLine {
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(second) = self.second_gateway {
-            // As keepalived sends it: both are next hops.
+            // Like keepalived, turn both gateways into next hops.
             let first = NextHop { gateway: self.model.gateway.take(), ..NextHop::default() };
             self.model.next_hops = vec![first, NextHop { gateway: Some(second), ..NextHop::default() }];
         }
@@ -106,7 +107,7 @@ impl RouteLine {
         match &**word {
             "inet" | "inet6" => {
                 self.family.is_of(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
-                // keepalived passes over the word after it.
+                // keepalived skips the following word.
                 words.next();
             }
             "to" => {
@@ -170,7 +171,7 @@ impl RouteLine {
         Ok(())
     }
 
-    /// A metric, a type before the destination, or the destination.
+    /// Parses a metric, a route type with its destination, or a plain destination.
     fn other(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> Set {
         if let Some(set) = metric(&mut self.model, word, words, line) {
             return set;
@@ -181,7 +182,7 @@ impl RouteLine {
         self.destination(destination, line)
     }
 
-    /// An address, or a word for all of them; those come before anything that has a family.
+    /// Parses the destination. `default` and its synonyms must precede any option that has a family.
     fn destination(&mut self, word: &Word, line: &mut Line<'_, '_>) -> Set {
         match (&**word, self.family.known()) {
             ("default" | "any" | "all", Some(_)) => return Err(mixed(word)),
@@ -195,7 +196,7 @@ impl RouteLine {
             _ => {
                 let (prefix, _) = super::address::prefix(word, line)?;
                 self.family.is_of(prefix.family(), word)?;
-                (self.model.destination, self.everywhere) = (prefix, false);
+                self.model.destination = prefix; self.everywhere = false;
             }
         }
         self.destination = true;
@@ -213,7 +214,7 @@ impl RouteLine {
         self.family.is_of(Family::of(address(value)?), value)
     }
 
-    /// `from`, which IPv4 does not have.
+    /// Parses the source prefix of `from`, which only IPv6 supports.
     fn source(&mut self, word: &Word, line: &mut Line<'_, '_>) -> Set {
         let (prefix, _) = super::address::prefix(word, line)?;
         if prefix.family() == Family::V4 {
@@ -232,7 +233,7 @@ impl RouteLine {
     }
 }
 
-/// A route type, by name or number.
+/// Parses a route type, by name or number.
 fn kind(word: &str) -> Option<RouteKind> {
     Some(RouteKind(match word {
         "unicast" => 1,
@@ -250,7 +251,7 @@ fn kind(word: &str) -> Option<RouteKind> {
     }))
 }
 
-/// Router preference as RFC 4191 numbers it.
+/// Parses a router preference into its RFC 4191 encoding.
 fn preference(word: &Word) -> Result<u8, Rejected> {
     match &**word {
         "low" => Ok(3),
@@ -260,7 +261,7 @@ fn preference(word: &Word) -> Result<u8, Rejected> {
     }
 }
 
-/// A VRF that does not exist, or something else of its name, costs the line only.
+/// Parses a VRF name. A missing VRF, or an interface of another type, only drops the route.
 fn vrf(word: &Word, line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let name = IfName::new(word).ok_or_else(|| expected(word, "the name of a VRF"))?;
     let host = line.context.host;
@@ -271,7 +272,7 @@ fn vrf(word: &Word, line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     }
 }
 
-/// `track_group NAME` of a static entry; the group must stand before its use.
+/// Parses `track_group NAME` in a static entry. The group must already be defined.
 pub(super) fn track_group(
     known: &mut Option<Located<String>>,
     word: &Word,
@@ -287,7 +288,7 @@ pub(super) fn track_group(
     super::track_group::defined(name, line)
 }
 
-/// What needs an interface and has none.
+/// Creates the error for a `track_group` on an entry without an interface.
 pub(super) fn without_interface(place: Position, what: &'static str) -> Rejected {
     Rejected { place, fault: Fault::Incomplete { keyword: "track_group".to_owned(), what } }
 }

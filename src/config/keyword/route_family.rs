@@ -1,4 +1,4 @@
-//! The family of a route, which all its addresses and options must be of.
+//! Checks that all addresses and options of a route have the same family.
 
 use std::net::IpAddr;
 
@@ -8,7 +8,7 @@ use super::line::{Rejected, Set, address, expected};
 use super::words::Words;
 use crate::text::Word;
 
-/// That of the first word that has one.
+/// The address family of a route, set by the first word that implies one.
 #[derive(Default)]
 pub(super) struct RouteFamily(Option<Family>);
 
@@ -17,12 +17,13 @@ impl RouteFamily {
         self.0
     }
 
-    /// All addresses of a route are of one family, that of the first.
+    /// Sets the route's family, or rejects `word` if the route already has the other one.
+    //=> require
     pub(super) fn is_of(&mut self, family: Family, word: &Word) -> Set {
         if *self.0.get_or_insert(family) == family { Ok(()) } else { Err(mixed(word)) }
     }
 
-    /// `[inet|inet6] ADDRESS`.
+    /// Parses a gateway: `[inet|inet6] ADDRESS`.
     pub(super) fn gateway(&mut self, word: &Word, words: &mut Words<'_>) -> Result<IpAddr, Rejected> {
         let mut value = words.value(word)?;
         let family = match &**value {
@@ -40,7 +41,7 @@ impl RouteFamily {
     }
 }
 
-/// A word that is of the other family.
+/// Creates the error for a word of the other address family.
 pub(super) fn mixed(word: &Word) -> Rejected {
     expected(word, "what is of one family with the words before it")
 }

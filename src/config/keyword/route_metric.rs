@@ -1,4 +1,4 @@
-//! What the kernel keeps as metrics of a route: `mtu`, `rtt`, `congctl` and their kin.
+//! Parses route metrics such as `mtu`, `rtt` and `congctl`.
 
 use vrrpd_model::config::{CongestionControl, MetricValue, Route, RouteMetric};
 
@@ -9,7 +9,7 @@ use crate::text::Word;
 
 const U32: i64 = 4_294_967_295;
 
-/// Reads a metric into `route`; `None` when the word is none.
+/// Parses a metric into `route`. Returns `None` if `word` is not the name of a metric.
 pub(super) fn metric(
     route: &mut Route,
     word: &Word,
@@ -32,11 +32,12 @@ pub(super) fn metric(
             route.congestion_control = Some(CongestionControl { name: name.to_string(), locked });
         }));
     }
-    let (kind, most) = plain_kind(word)?;
-    Some(words.value(word).and_then(|value| plain(route, kind, value, most, line)))
+    let (kind, max) = plain_kind(word)?;
+    Some(words.value(word).and_then(|value| plain(route, kind, value, max, line)))
 }
 
-/// Metrics with `lock` that are whole numbers.
+/// Looks up the integer metrics that support `lock`.
+//=> integer_kind
 fn whole_kind(word: &str) -> Option<RouteMetric> {
     Some(match word {
         "mtu" => RouteMetric::Mtu,
@@ -48,7 +49,7 @@ fn whole_kind(word: &str) -> Option<RouteMetric> {
     })
 }
 
-/// Metrics with `lock` that are times, with the kernel's units to a millisecond.
+/// Looks up the time metrics, which support `lock`. The number is the kernel's units per millisecond.
 fn time_kind(word: &str) -> Option<(RouteMetric, u32)> {
     Some(match word {
         "rtt" => (RouteMetric::Rtt, 8),
@@ -58,7 +59,7 @@ fn time_kind(word: &str) -> Option<(RouteMetric, u32)> {
     })
 }
 
-/// Metrics without `lock`, with their largest value.
+/// Looks up the metrics that do not support `lock`. The number is the maximum value.
 fn plain_kind(word: &str) -> Option<(RouteMetric, i64)> {
     Some(match word {
         "window" => (RouteMetric::Window, U32),
@@ -72,38 +73,42 @@ fn plain_kind(word: &str) -> Option<(RouteMetric, i64)> {
     })
 }
 
-fn plain(route: &mut Route, kind: RouteMetric, word: &Word, most: i64, line: &mut Line<'_, '_>) -> Set {
+fn plain(route: &mut Route, kind: RouteMetric, word: &Word, max: i64, line: &mut Line<'_, '_>) -> Set {
     match kind {
         RouteMetric::Features if &**word == "ecn" => keep(route, kind, RouteMetric::ECN, false),
         RouteMetric::Features => {
             line.reject(expected(word, "ecn"));
             Ok(())
         }
-        _ => keep(route, kind, number(word, 0, most)?, false),
+        _ => keep(route, kind, number(word, 0, max)?, false),
     }
 }
 
-/// The last value counts; a lock, once said, stays.
+/// Stores a metric. The last value applies, but a `lock` on any occurrence is kept.
 fn keep(route: &mut Route, kind: RouteMetric, value: u32, locked: bool) -> Set {
     let before = route.metrics.get(&kind).is_some_and(|before| before.locked);
     route.metrics.insert(kind, MetricValue { value, locked: locked || before });
     Ok(())
 }
 
-/// A whole number of 32 bits.
+/// Parses a `u32`.
+//=> parse_u32
 pub(super) fn whole(word: &Word) -> Result<u32, Rejected> {
     number(word, 0, U32)
 }
 
-/// `[lock] VALUE`.
+/// Parses `[lock] VALUE`.
 fn lockable<'l>(word: &Word, words: &mut Words<'l>) -> Result<(&'l Word, bool), Rejected> {
     let value = words.value(word)?;
     if &**value == "lock" { Ok((words.value(value)?, true)) } else { Ok((value, false)) }
 }
 
-/// A time with a unit, or a whole number of the kernel's units, `per_ms` to a millisecond; in the kernel's units.
+/// Parses a time into the kernel's units, `per_ms` of which make a millisecond. A number without a suffix is
+/// already in those units.
 fn time(word: &Word, per_ms: u32, line: &mut Line<'_, '_>) -> Result<u32, Rejected> {
+    //=> MIN_MICROS
     const SHORTEST: i64 = 200_000;
+    //=> MAX_MICROS
     const LONGEST: i64 = 120_000_000;
     let want = "0.2 to 120 seconds";
     let lower = word.to_ascii_lowercase();

@@ -1,4 +1,4 @@
-//! One line of `virtual_rules` and `static_rules`, in the words of `ip rule`.
+//! Parses the entries of `virtual_rules` and `static_rules`, which use the syntax of `ip rule`.
 
 use vrrpd_model::config::{Prefix, Realms, Route, Rule, RuleAction};
 use vrrpd_model::units::{Family, IfName};
@@ -13,7 +13,7 @@ use crate::text::{Position, Word};
 
 const U32: i64 = 4_294_967_295;
 
-/// A line on its way.
+/// A routing rule that is being parsed.
 #[derive(Default)]
 struct RuleLine {
     family: Option<Family>,
@@ -34,24 +34,25 @@ struct RuleLine {
     realms: Option<Realms>,
     suppress_prefix_length: Option<u32>,
     suppress_group: Option<u32>,
-    /// `suppress_*` or `realms`, which only a look-up in a table has.
+    /// Position of a `suppress_*` or `realms` option, which requires a table lookup.
+    //=> table_option
     of_table: Option<Position>,
     protocol: Option<Located<u8>>,
     no_track: bool,
     track_group: Option<Located<String>>,
 }
 
-/// `fwmark`: mark and mask.
+/// The mark and the mask of `fwmark`.
 type Mark = (Option<u32>, Option<u32>);
 
-/// A line of `virtual_rules`.
+/// Parses an entry of `virtual_rules`.
 pub(super) fn virtual_rule(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let (rule, _) = rule(line, false)?;
     draft.rules.push(rule);
     Ok(())
 }
 
-/// A line of `static_rules`, which may follow a `track_group`.
+/// Parses an entry of `static_rules`, which may name a `track_group`.
 pub(super) fn static_rule(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     let (rule, group) = rule(line, true)?;
     draft.statics.follow(group, rule.incoming.as_ref());
@@ -76,7 +77,7 @@ impl RuleLine {
         match &**word {
             "inet" | "inet6" => {
                 self.is_of(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
-                // keepalived passes over the word after it.
+                // keepalived skips the following word.
                 words.next();
             }
             "from" => self.from = self.selector(words.value(word)?, line)?,
@@ -127,7 +128,7 @@ impl RuleLine {
         Ok(())
     }
 
-    /// What a packet meets that the rule selects.
+    /// Parses the rule's action.
     fn action(&mut self, word: &Word, words: &mut Words<'_>, line: &Line<'_, '_>) -> Set {
         let action = match &**word {
             "table" | "lookup" => {
@@ -158,7 +159,7 @@ impl RuleLine {
 
     fn selector(&mut self, word: &Word, line: &mut Line<'_, '_>) -> Result<Option<Prefix>, Rejected> {
         if matches!(&**word, "all" | "any" | "default") {
-            // To keepalived it is an IPv4 word once the family is known.
+            // keepalived treats these words as IPv4 once the family is known.
             return match self.family {
                 Some(Family::V6) => Err(mixed(word)),
                 Some(Family::V4) | None => Ok(None),
@@ -169,6 +170,7 @@ impl RuleLine {
         Ok(Some(prefix))
     }
 
+    //=> require_family
     fn is_of(&mut self, family: Family, word: &Word) -> Set {
         if *self.family.get_or_insert(family) == family {
             return Ok(());
@@ -253,7 +255,7 @@ fn preference(word: &Word) -> Result<u32, Rejected> {
     value.ok_or_else(|| expected(word, "0 to 4294967295"))
 }
 
-/// `MARK[/MASK]`; either may be empty.
+/// Parses `MARK[/MASK]`. Either part may be empty.
 fn fwmark(word: &Word) -> Result<Mark, Rejected> {
     let read = |text: &str| match text {
         "" => Some(0),
@@ -268,7 +270,7 @@ fn fwmark(word: &Word) -> Result<Mark, Rejected> {
     Ok((Some(read(mark).ok_or_else(wrong)?), mask))
 }
 
-/// `A-B`; keepalived looks no further than that both are numbers.
+/// Parses `A-B`. Like keepalived, it only checks that both are numbers.
 fn range(word: &Word) -> Result<(u32, u32), Rejected> {
     let digits = |text: &str| {
         let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
@@ -281,7 +283,7 @@ fn range(word: &Word) -> Result<(u32, u32), Rejected> {
     read.ok_or_else(|| expected(word, "a range, as 1000-2000"))
 }
 
-/// The lower 16 bits, as keepalived takes them.
+/// Truncates a number to 16 bits, as keepalived does.
 fn port(number: u32) -> u16 {
     u16::try_from(number & 0xffff).unwrap_or(u16::MAX)
 }

@@ -1,4 +1,4 @@
-//! Command lines: the raw rest of a line, cut into command, user and group, and the command into its words.
+//! Splits the raw rest of a line into command, user and group, and the command into its arguments.
 
 use vrrpd_model::config::{Account, Command};
 use vrrpd_model::units::any_bytes::character_of;
@@ -6,14 +6,14 @@ use vrrpd_model::units::any_bytes::character_of;
 use super::shell_syntax::{ShellSyntax, shell_syntax};
 use crate::text::is_blank;
 
-/// A text cut into words, unless a quote stays open.
+/// The result of splitting text into words, which fails on an unclosed quote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Lexed<T> {
     Words(T),
     OpenQuote,
 }
 
-/// `SCRIPT [USER [GROUP]]`; `None` when there is no script.
+/// Parses `SCRIPT [USER [GROUP]]`. Yields `None` if there is no script.
 pub(super) fn command(rest: &str) -> Lexed<Option<Command>> {
     let Lexed::Words(words) = cut(rest, false) else { return Lexed::OpenQuote };
     let mut words = words.into_iter();
@@ -24,7 +24,8 @@ pub(super) fn command(rest: &str) -> Lexed<Option<Command>> {
     Lexed::Words(some.then_some(Command { argv, account }))
 }
 
-/// What only a shell would understand in the command line of `SCRIPT [USER [GROUP]]`; no shell reads it.
+/// Finds shell syntax in the command of `SCRIPT [USER [GROUP]]`, which no shell interprets.
+//=> find_shell_syntax
 pub(super) fn for_a_shell(rest: &str) -> Option<ShellSyntax> {
     match cut(rest, false) {
         Lexed::Words(words) => shell_syntax(words.first()?),
@@ -32,12 +33,14 @@ pub(super) fn for_a_shell(rest: &str) -> Option<ShellSyntax> {
     }
 }
 
-/// The words of a text, with escapes as in C.
+/// Splits text into words, interpreting C escape sequences.
 pub(super) fn words(text: &str) -> Lexed<Vec<String>> {
     cut(text, true)
 }
 
-/// Cuts at white space; both quotes protect it. With `escapes`, backslashes are read as in C.
+/// Splits text at whitespace outside single or double quotes. With `escapes`, C escape sequences are
+/// interpreted.
+//=> split
 fn cut(text: &str, escapes: bool) -> Lexed<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
@@ -49,7 +52,7 @@ fn cut(text: &str, escapes: bool) -> Lexed<Vec<String>> {
                 let escaped = escape(&mut rest);
                 word.get_or_insert_default().extend(escaped);
             }
-            // The first time a backslash only keeps the next character from being looked at.
+            // In the first pass a backslash only protects the next character, and both are kept.
             ('\\', _) => word.get_or_insert_default().extend(std::iter::once('\\').chain(rest.next())),
             (c, Some(open)) if c == open => quote = None,
             ('"' | '\'', None) => {
@@ -64,7 +67,7 @@ fn cut(text: &str, escapes: bool) -> Lexed<Vec<String>> {
     if quote.is_some() { Lexed::OpenQuote } else { Lexed::Words(words) }
 }
 
-/// The character after a backslash.
+/// Parses the escape sequence after a backslash.
 fn escape(rest: &mut std::str::Chars<'_>) -> Option<char> {
     let c = rest.next()?;
     Some(match c {
@@ -96,14 +99,14 @@ fn escape(rest: &mut std::str::Chars<'_>) -> Option<char> {
     })
 }
 
-/// A byte that was written as a number.
+/// Converts a numeric escape to the character that represents that byte.
 fn byte(value: u32) -> Option<char> {
     u8::try_from(value).ok().map(character_of)
 }
 
-fn digits(rest: &mut std::str::Chars<'_>, radix: u32, most: usize) -> Option<u32> {
+fn digits(rest: &mut std::str::Chars<'_>, radix: u32, max_digits: usize) -> Option<u32> {
     let mut value = None;
-    for _ in 0..most {
+    for _ in 0..max_digits {
         let mut ahead = rest.clone();
         let Some(digit) = ahead.next().and_then(|c| c.to_digit(radix)) else { break };
         value = Some(value.unwrap_or(0) * radix + digit);
@@ -132,7 +135,7 @@ mod tests {
             ("\"cmd 'a b' c\"", &["cmd", "a b", "c"], None, None),
             (r#""cmd a\x41\101\tb""#, &["cmd", "aAA\tb"], None, None),
             ("\"cmd ''\"", &["cmd", ""], None, None),
-            // As keepalived 2.4.3 was seen to run them.
+            // As observed with keepalived 2.4.3.
             (r#""cmd \"c d\" e""#, &["cmd", "\"c", "d\"", "e"], None, None),
             (r#""cmd a\"b""#, &["cmd", "a\"b"], None, None),
             (r#""cmd 'c d' \x41\\ e" user"#, &["cmd", "c d", "A\\", "e"], Some("user"), None),

@@ -1,16 +1,16 @@
-//! What only a shell understands in a command line that no shell reads.
+//! Detects shell syntax in command lines, which are executed without a shell.
 
-/// Something that a shell would act on and a program gets as a word.
+/// Characters that a shell would interpret, but that the program receives literally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ShellSyntax {
-    /// The characters.
+    /// The shell operator that was found.
     pub(super) found: String,
-    /// They mean nothing else; `a|b` may be a pattern as well.
+    /// Whether it can only be meant as shell syntax. `a|b`, for example, may also be a regular expression.
     pub(super) sure: bool,
 }
 
 impl ShellSyntax {
-    /// What a person is told.
+    /// Returns the warning text.
     pub(super) fn remark(&self) -> String {
         let found = if self.found == "`" { "a backquote".to_owned() } else { format!("`{}`", self.found) };
         let instead = "run a script, or `/bin/sh -c '...'`";
@@ -18,7 +18,7 @@ impl ShellSyntax {
     }
 }
 
-/// The first of these in the command line, whose quotes protect as in a shell; a sure one counts before others.
+/// Finds the first shell operator outside protective quotes, preferring an unambiguous one.
 pub(super) fn shell_syntax(line: &str) -> Option<ShellSyntax> {
     let words = protected(line);
     let mut found = words.split(|c| matches!(c, Piece::Blank)).filter_map(in_word);
@@ -29,11 +29,11 @@ pub(super) fn shell_syntax(line: &str) -> Option<ShellSyntax> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Piece {
     Blank,
-    /// Outside of quotes.
+    /// A character outside quotes.
     Bare(char),
-    /// Within double quotes, where a shell puts in values.
+    /// A character in double quotes, where a shell still expands `$` and backquotes.
     Quoted(char),
-    /// No shell looks at it.
+    /// A character that a shell would not interpret.
     Kept,
 }
 
@@ -87,11 +87,11 @@ fn in_word(word: &[Piece]) -> Option<ShellSyntax> {
         }
         let Some(c @ ('|' | '&' | ';' | '<' | '>')) = bare(Some(piece)) else { continue };
         let doubled = bare(next) == Some(c);
-        // A word that begins with one, a path behind it, or nothing at all: that is no pattern and no address.
+        // An operator at the start or end of a word, or before a path, is not part of a pattern or URL.
         let sure = at <= digits || next.is_none() || bare(next) == Some('/');
         match c {
             '|' | '&' if doubled => return syntax(&format!("{c}{c}"), true),
-            // As in an address, `?a=1&b=2`.
+            // Probably part of a URL, as in `?a=1&b=2`.
             '&' | ';' | '<' | '>' if !sure => {}
             _ => return syntax(&c.to_string(), sure),
         }
@@ -104,6 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> shell_operators_are_found_unless_quoted
     fn what_a_shell_would_act_on_is_found_and_what_quotes_protect_is_not() {
         let cases: &[(&str, Option<(&str, bool)>)] = &[
             ("/usr/sbin/ip addr |/usr/bin/grep 192.0.2.1", Some(("|", true))),

@@ -8,7 +8,7 @@ use crate::fault::Fault;
 
 type Row = Keyword<SyncGroupDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `vrrp_sync_group` block.
 pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
     "vrrp_sync_group",
     &[

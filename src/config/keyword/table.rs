@@ -1,4 +1,4 @@
-//! What a keyword table is, and how statements go through one.
+//! Keyword tables, and how statements are dispatched through them.
 
 use std::sync::OnceLock;
 
@@ -11,76 +11,79 @@ use crate::draft::{Located, Seen};
 use crate::fault::Fault;
 use crate::tree::{Shape, Shapes, Statement};
 
-/// Whether a keyword does what it says.
+/// Whether a keyword is implemented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// It does.
+    /// The keyword is implemented.
     #[serde(rename = "works")]
     Effective,
-    /// Understood and checked; using it gives a warning, once.
+    /// The keyword is parsed and validated but has no effect. Using it causes one warning.
     NoEffectYet,
-    /// Understood; a daemon does not start with it.
+    /// The keyword is recognized, but the daemon refuses to start with it.
     Refused,
 }
 
-/// A keyword as documents list it.
+/// A keyword as listed in the documentation.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Listed {
-    /// Path of the block, `/` for the root level.
+    /// Path of the enclosing block, or `/` for the top level.
     pub block: &'static str,
-    /// The keyword.
+    /// The keyword's name.
     #[serde(rename = "keyword")]
     pub name: &'static str,
-    /// What follows it.
+    /// Syntax of the keyword's arguments.
     pub usage: &'static str,
-    /// Whether it does what it says.
+    /// Whether the keyword is implemented.
     pub status: Status,
-    /// What would happen without it, for one that is refused.
+    /// For a refused keyword, why it cannot be ignored.
     pub refusal: Option<&'static str>,
 }
 
-/// The keyword alone on its line.
+/// How a keyword without arguments is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bare {
-    /// Means something.
+    /// The keyword is valid without arguments.
+    //=> Allowed
     Fine,
-    /// Is an error, and the line does not count.
+    /// The line is reported and ignored.
     Error,
-    /// Ends keepalived with status 2.
+    /// The error is fatal: keepalived exits with status 2.
+    //=> Fatal
     Ends,
 }
 
-/// What follows a keyword, and where it goes.
+/// The syntax of a keyword's arguments, with the function that stores them in the draft `D`.
+//=> Syntax
 pub(super) enum Takes<D: 'static> {
-    /// Nothing; further words are ignored.
+    /// No arguments. Any that are given are ignored.
     Flag(fn(&mut D)),
-    /// A boolean; none means true.
+    /// An optional boolean, which defaults to true.
     Bool(fn(&mut D, bool)),
-    /// Words.
+    /// Arguments that the function parses itself.
     Words(fn(&mut D, &mut Line<'_, '_>) -> Set),
     /// A command line with user and group.
     Script(fn(&mut D, Option<Box<Located<Command>>>)),
     /// A block whose lines are entries.
     Entries(fn(&mut D, &mut Line<'_, '_>) -> Set),
-    /// A block of keywords for the same draft.
+    /// A block of keywords that fill the same draft.
     Block(&'static Table<D>),
-    /// A block with a draft of its own: reads the whole statement.
+    /// A block of keywords with its own draft. The function parses the whole statement.
     Opens(&'static dyn Shapes, fn(&mut D, &Statement, &mut Context<'_>)),
-    /// A block whose lines are entries, with a name or a draft of its own: reads the whole statement.
+    /// A block of entries with a name or its own draft. The function parses the whole statement.
     OpensEntries(fn(&mut D, &Statement, &mut Context<'_>)),
 }
 
-/// One row.
+/// One row of a keyword table.
 pub(super) struct Keyword<D: 'static> {
     pub(super) name: &'static str,
     usage: &'static str,
     status: Status,
     takes: Takes<D>,
     bare: Bare,
-    /// A second use is an error and the first one counts.
+    /// The keyword must not be repeated. If it is, the first occurrence applies.
     once: bool,
-    /// What the block itself says, whatever is in it.
+    /// Called when the keyword's block is opened, before its content is parsed.
     opened: Option<fn(&mut D, &Statement, &mut Context<'_>)>,
 }
 
@@ -97,7 +100,7 @@ impl<D> Keyword<D> {
         Self::new(name, "[<bool>]", Takes::Bool(set), Bare::Fine)
     }
 
-    /// A keyword that ends keepalived when its words are missing.
+    /// Declares a keyword with arguments. By default, missing arguments are fatal.
     pub(super) const fn words(
         name: &'static str,
         usage: &'static str,
@@ -106,7 +109,7 @@ impl<D> Keyword<D> {
         Self::new(name, usage, Takes::Words(set), Bare::Ends)
     }
 
-    /// A script that ends keepalived when it is missing, and of which the first one counts.
+    /// Declares a non-repeatable keyword that takes a script. By default, a missing script is fatal.
     pub(super) const fn script(name: &'static str, set: fn(&mut D, Option<Box<Located<Command>>>)) -> Self {
         Self::new(name, "<script> [<user> [<group>]]", Takes::Script(set), Bare::Ends).first()
     }
@@ -140,45 +143,48 @@ impl<D> Keyword<D> {
         Self::new(name, usage, Takes::OpensEntries(open), Bare::Fine)
     }
 
-    /// Alone on its line the keyword is an error.
+    /// Makes missing arguments a non-fatal error.
     pub(super) const fn bare_is_error(mut self) -> Self {
         self.bare = Bare::Error;
         self
     }
 
-    /// Alone on its line the keyword means something.
+    /// Allows the keyword without arguments.
+    //=> bare_is_allowed
     pub(super) const fn bare_is_fine(mut self) -> Self {
         self.bare = Bare::Fine;
         self
     }
 
-    /// Alone on its line the keyword ends keepalived.
+    /// Makes missing arguments a fatal error.
+    //=> bare_is_fatal
     pub(super) const fn bare_ends(mut self) -> Self {
         self.bare = Bare::Ends;
         self
     }
 
-    /// A second use is an error.
+    /// Makes repeating the keyword an error.
+    //=> non_repeatable
     pub(super) const fn first(mut self) -> Self {
         self.once = true;
         self
     }
 
-    /// What the block itself says, whatever is in it.
+    /// Sets a function to call when the keyword's block is opened, before its content is parsed.
     pub(super) const fn when_opened(mut self, opened: fn(&mut D, &Statement, &mut Context<'_>)) -> Self {
         self.opened = Some(opened);
         self
     }
 
-    /// For one that is only read.
-    #[expect(dead_code, reason = "each keyword does what it says, and the next one may not yet")]
+    /// Marks a keyword that is parsed but has no effect.
+    #[expect(dead_code, reason = "all keywords are currently implemented")]
     pub(super) const fn no_effect(mut self) -> Self {
         self.status = Status::NoEffectYet;
         self
     }
 
-    /// For one without which a start would be wrong.
-    #[expect(dead_code, reason = "as above")]
+    /// Marks an unimplemented keyword that is unsafe to ignore.
+    #[expect(dead_code, reason = "all keywords are currently implemented")]
     pub(super) const fn refused(mut self) -> Self {
         self.status = Status::Refused;
         self
@@ -197,15 +203,16 @@ impl<D> Keyword<D> {
 
 /// The keywords of one block.
 pub(super) struct Table<D: 'static> {
-    /// Path of the block, `/` for the root level.
+    /// Path of the block, or `/` for the top level.
     pub(super) block: &'static str,
     keywords: &'static [Keyword<D>],
-    /// Keywords that other blocks have too.
+    /// Further keywords, shared with other blocks.
     shared: &'static [&'static [Keyword<D>]],
-    /// What becomes of the whole block, for blocks inside of one that is refused.
+    /// Whether the block as a whole is implemented.
     status: Status,
+    //=> reuse_test
     alike: Option<fn(&[Statement]) -> bool>,
-    /// All rows by the length of their names.
+    /// All rows, indexed by the length of their names.
     by_length: OnceLock<Vec<Vec<&'static Keyword<D>>>>,
 }
 
@@ -215,20 +222,22 @@ impl<D> Table<D> {
         Self { block, keywords, shared: &[], status: Status::Effective, alike: None, by_length }
     }
 
-    /// Who reads the block knows [`Alike`](crate::tree::Alike).
+    /// Enables caching of identical block bodies for which `are` returns true. The block's parser must handle
+    /// a [`SharedBody`](crate::tree::SharedBody).
+    //=> reuse_test
     pub(super) const fn alike(mut self, are: fn(&[Statement]) -> bool) -> Self {
         self.alike = Some(are);
         self
     }
 
-    /// Adds keywords that other blocks have too.
+    /// Adds keywords that are shared with other blocks.
     pub(super) const fn sharing(mut self, shared: &'static [&'static [Keyword<D>]]) -> Self {
         self.shared = shared;
         self
     }
 
-    /// The block that this one stands in, or itself, does not do what it says yet.
-    #[expect(dead_code, reason = "as for its keywords")]
+    /// Sets the status of a block that is unimplemented or is inside such a block.
+    #[expect(dead_code, reason = "all blocks are currently implemented")]
     pub(super) const fn part_of(mut self, status: Status) -> Self {
         self.status = status;
         self
@@ -239,17 +248,18 @@ impl<D> Table<D> {
     }
 
     fn find(&self, name: &str) -> Option<&'static Keyword<D>> {
-        // Hardly two have the same length, and a large file asks for each word.
+        // Few keywords have the same length, and a large file needs a lookup for every line.
         let by_length = self.by_length.get_or_init(|| {
             let longest = self.rows().map(|row| row.name.len()).max().unwrap_or_default();
             let of_length = |length| self.rows().filter(|row| row.name.len() == length).collect();
             (0..=longest).map(of_length).collect()
         });
         let first = name.as_bytes().first();
-        let is_it = |row: &&Keyword<D>| row.name.as_bytes().first() == first && row.name == name;
-        by_length.get(name.len())?.iter().copied().find(is_it)
+        let has_name = |row: &&Keyword<D>| row.name.as_bytes().first() == first && row.name == name;
+        by_length.get(name.len())?.iter().copied().find(has_name)
     }
 
+    //=> contains
     pub(super) fn knows(&self, name: &str) -> bool {
         self.find(name).is_some()
     }
@@ -266,17 +276,18 @@ impl<D> Table<D> {
         self.rows().map(row).collect()
     }
 
-    /// A keyword of a block that is refused is refused with it.
+    /// Returns a keyword's status, which it inherits from an unimplemented block.
     fn status_of(&self, row: &Keyword<D>) -> Status {
         if row.status == Status::Effective { self.status } else { row.status }
     }
 
-    /// The block as people call it.
+    /// Returns the block's name for messages.
+    //=> display_name
     fn called(&self) -> &'static str {
         if self.block == "/" { "the file's root level" } else { self.block }
     }
 
-    /// Takes every statement of a block into `draft`.
+    /// Parses all statements of a block into `draft`.
     pub(super) fn apply(
         &'static self,
         statements: &[Statement],
@@ -332,7 +343,7 @@ impl<D> Table<D> {
         seen: &mut Seen,
         context: &mut Context<'_>,
     ) {
-        // A command line whose quote stays open has no words, and its own problem.
+        // A command line with an unclosed quote has no words either, but is reported separately.
         let alone = statement.words.len() == 1 && statement.rest.is_empty();
         if alone && !self.bare(row, statement, context) {
             return;
@@ -370,7 +381,7 @@ impl<D> Table<D> {
         }
     }
 
-    /// Reports a keyword that stands alone; whether it counts all the same.
+    /// Handles a keyword without arguments. Returns whether it is valid, and reports it otherwise.
     fn bare(&self, row: &Keyword<D>, statement: &Statement, context: &mut Context<'_>) -> bool {
         let keyword = row.name.to_owned();
         let what = if row.usage.starts_with('<') { row.usage } else { "a value" };
@@ -385,6 +396,7 @@ impl<D> Table<D> {
         false
     }
 
+    //=> report_status
     fn tell_status(&self, row: &'static Keyword<D>, statement: &Statement, context: &mut Context<'_>) {
         let keyword = row.name;
         let fault = match row.status {
@@ -396,7 +408,7 @@ impl<D> Table<D> {
     }
 }
 
-/// Each line of a block is one entry; a bad one does not concern the others.
+/// Parses each line of a block as one entry. An invalid entry does not affect the others.
 fn entries<D>(
     set: fn(&mut D, &mut Line<'_, '_>) -> Set,
     statement: &Statement,

@@ -1,4 +1,4 @@
-//! A name for an interface of our own that an interface of this host bears already.
+//! Checks the name of a VMAC or ipvlan against the host's existing interfaces.
 
 use vrrpd_host::Kind;
 use vrrpd_model::units::IfName;
@@ -7,10 +7,10 @@ use super::line::{Line, Rejected};
 use crate::fault::Fault;
 use crate::text::Word;
 
-/// Refuses a name that belongs to an interface which is not of the kind that `use_vmac` or `use_ipvlan` makes: one of
-/// that kind is left over from an earlier run and taken over.
+/// Rejects the name of an existing interface, unless it has the type that `use_vmac` or `use_ipvlan` creates.
+/// Such an interface is left over from an earlier run and is reused.
 pub(super) fn refuse(word: &Word, name: &IfName, line: &Line<'_, '_>) -> Result<(), Rejected> {
-    let (ours, called) = match line.keyword {
+    let (ours, description) = match line.keyword {
         "use_ipvlan" => (Kind::L2Ipvlan, "an ipvlan of mode l2"),
         _ => (Kind::PrivateMacvlan, "a private macvlan"),
     };
@@ -18,7 +18,7 @@ pub(super) fn refuse(word: &Word, name: &IfName, line: &Line<'_, '_>) -> Result<
     match host.link(name).filter(|link| host.is_real() && link.kind != ours) {
         None => Ok(()),
         Some(_) => {
-            let what = format!("names `{name}`, which exists and is not {called}; the name is left out");
+            let what = format!("names `{name}`, which exists and is not {description}; the name is left out");
             Err(Rejected { place: word.place, fault: Fault::Adjusted { keyword: line.keyword, what } })
         }
     }

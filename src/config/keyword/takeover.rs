@@ -1,4 +1,4 @@
-//! `vrrp_takeover`: what runs before the addresses of an instance or a sync group come, and after.
+//! The `vrrp_takeover` block: the services, lease and fencing of an instance or sync group.
 
 use vrrpd_model::config::{HostPort, LeaseStore, StoreLoss};
 
@@ -14,7 +14,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<TakeoverDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `vrrp_takeover` block.
 pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
     "vrrp_takeover",
     &[
@@ -27,12 +27,12 @@ pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
     ],
 );
 
-/// The store that permits the addresses.
+/// The keywords of the `lease` block.
 pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
     "vrrp_takeover/lease",
     &[
         Row::words("etcd", "http[s]://<host>:<port> ...", |d, line| {
-            // A mistake is told here, and ends a start in any case.
+            // An invalid endpoint is reported here, so do not also report a missing `etcd`.
             lease(d).knows_store = true;
             line.arguments().iter().try_for_each(|word| add_endpoint(lease(d), word))
         })
@@ -79,6 +79,7 @@ fn lease(draft: &mut TakeoverDraft) -> &mut LeaseDraft {
     &mut draft.lease.get_or_insert_with(|| Located::new(LeaseDraft::default(), draft.name.place)).value
 }
 
+//=> single_argument
 fn one(place: &mut Option<String>, line: &Line<'_, '_>) -> Set {
     line.at_most(1)?;
     *place = Some(line.first()?.to_string());
@@ -116,12 +117,12 @@ fn host_port(authority: &str) -> Option<HostPort> {
     is_valid.then(|| HostPort { name: name.to_ascii_lowercase(), port })
 }
 
-/// Reads a block.
+/// Parses a `vrrp_takeover` block.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     read(&VRRP_TAKEOVER, &mut draft.takeovers, TakeoverDraft::new, |known| &known.name, statement, context);
 }
 
-/// Each word of a line is one.
+/// Parses a line of `services`, on which each word is one entry.
 fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
     for word in line.all() {
         let listed = if &**word == "address" { Listed::Address } else { Listed::Service(word.to_string()) };
@@ -135,7 +136,9 @@ fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 fn fail_limit(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
+    //=> MAX_MICROS
     const LONGEST: i64 = 86_400_000_000;
+    //=> MAX_FAILURES
     const MOST: i64 = 1_000;
     line.at_most(2)?;
     let [count, seconds] = line.arguments() else { return Err(line.missing("a number and seconds")) };

@@ -1,4 +1,4 @@
-//! The lines of the `track_*` blocks.
+//! Parses the entries of the `track_*` blocks.
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{TrackInterface, TrackScript, Tracked};
@@ -13,16 +13,17 @@ use crate::fault::Fault;
 use crate::text::{Position, Word};
 
 /// Largest weight that does not overflow a priority.
+//=> MAX_WEIGHT
 const MOST: i16 = 253;
 
-/// What follows the name of a tracked object.
+/// The options after the name of a tracked object.
 struct Options {
-    /// `None` when it is not given, or wrong.
+    /// The weight, or `None` if it is missing or invalid.
     weight: Option<Weight>,
     reverse: Option<bool>,
 }
 
-/// `IF [weight N [reverse]]`.
+/// Parses a `track_interface` entry: `IF [weight N [reverse]]`.
 pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Line<'_, '_>) -> Set {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
     let name =
@@ -39,7 +40,8 @@ pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Lin
     Ok(())
 }
 
-/// `SCRIPT [weight N [reverse|noreverse]]`; the script must stand before its use.
+/// Parses a `track_script` entry: `SCRIPT [weight N [reverse|noreverse]]`. The script must already be
+/// defined.
 pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, '_>) -> Set {
     let first = line.all().first().ok_or_else(|| line.missing("a script"))?;
     let script = defined("vrrp_script", first, &line.context.scripts)?;
@@ -55,21 +57,22 @@ pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, 
     Ok(())
 }
 
-/// `FILE [weight N [reverse|noreverse]]`; the file must stand before its use.
+/// Parses a `track_file` entry: `FILE [weight N [reverse|noreverse]]`. The file must already be defined.
 pub(super) fn file(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> Set {
     let first = line.all().first().ok_or_else(|| line.missing("a file"))?;
     let file = defined("track_file", first, &line.context.defined.files)?;
     other(known, "file", first, file, MOST + 1, line)
 }
 
-/// `PROCESS [weight N [reverse|noreverse]]`; the process must stand before its use.
+/// Parses a `track_process` entry: `PROCESS [weight N [reverse|noreverse]]`. The process must already be
+/// defined.
 pub(super) fn process(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> Set {
     let first = line.all().first().ok_or_else(|| line.missing("a process"))?;
     let process = defined("vrrp_track_process", first, &line.context.defined.processes)?;
     other(known, "process", first, process, MOST + 1, line)
 }
 
-/// `BFD [weight N [reverse|noreverse]]`; the session must stand before its use.
+/// Parses a `track_bfd` entry: `BFD [weight N [reverse|noreverse]]`. The session must already be defined.
 pub(super) fn bfd(known: &mut Vec<Located<Tracked>>, line: &mut Line<'_, '_>) -> Set {
     let first = line.all().first().ok_or_else(|| line.missing("a bfd_instance"))?;
     let all = &line.context.defined.bfd_instances;
@@ -85,21 +88,21 @@ fn other(
     kind: &'static str,
     first: &Word,
     defined: KnownScript,
-    most: i16,
+    max: i16,
     line: &mut Line<'_, '_>,
 ) -> Set {
     if let Some(known) = known.iter().find(|known| known.value.name == **first) {
         twice(kind, first, Some(known.place), line);
         return Ok(());
     }
-    let options = options(line, &["reverse", "noreverse"], most)?;
+    let options = options(line, &["reverse", "noreverse"], max)?;
     let weight = options.weight.unwrap_or(defined.weight);
     let reverse = options.reverse.unwrap_or(defined.reverse);
     known.push(Located::new(Tracked { name: first.to_string(), weight, reverse }, first.place));
     Ok(())
 }
 
-/// What the blocks before this line say of a name.
+/// Returns the default weight of the block `name`, which must already be defined.
 fn defined(
     kind: &'static str,
     name: &Word,
@@ -114,13 +117,14 @@ fn undefined<'n>(kind: &'static str, name: &Word, known: impl Iterator<Item = &'
     Rejected { place: name.place, fault }
 }
 
-/// Reports an entry that stands twice, with the place of the first one if it is known.
+/// Reports a duplicate entry, with the position of the first one if it is known.
+//=> report_listed_twice
 pub(super) fn twice(kind: &'static str, word: &Word, first: Option<Position>, line: &mut Line<'_, '_>) {
     let fault = Fault::ListedTwice { kind, name: word.to_string() };
     line.context.problems.add_related(word.place, fault, first.map(|first| (first, "this one counts")));
 }
 
-fn options(line: &mut Line<'_, '_>, senses: &[&str], most: i16) -> Result<Options, Rejected> {
+fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options, Rejected> {
     let mut options = Options { weight: None, reverse: None };
     let mut words = line.arguments().iter();
     let Some(keyword) = words.next() else { return Ok(options) };
@@ -128,7 +132,7 @@ fn options(line: &mut Line<'_, '_>, senses: &[&str], most: i16) -> Result<Option
         return Err(line.unknown_option(keyword));
     }
     let value = words.next().ok_or_else(|| line.missing("a number after `weight`"))?;
-    options.weight = weight(value, most, line);
+    options.weight = weight(value, max, line);
     if let Some(sense) = words.next() {
         if senses.contains(&&**sense) {
             options.reverse = Some(&**sense == "reverse");
@@ -140,21 +144,22 @@ fn options(line: &mut Line<'_, '_>, senses: &[&str], most: i16) -> Result<Option
     Ok(options)
 }
 
-/// A weight of at most 253; one more is mended for interfaces and scripts, and taken from `most` 254 without a word.
-fn weight(word: &Word, most: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
-    let mends = line.keyword != "track_bfd";
-    let highest = if mends { MOST + 1 } else { MOST };
+/// Parses a tracking weight. A magnitude of 254 is accepted if `max` allows it, rejected for BFD, and
+/// otherwise reduced to 253 with a warning.
+fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
+    let tolerates_254 = line.keyword != "track_bfd";
+    let highest = if tolerates_254 { MOST + 1 } else { MOST };
     let value =
         whole(word).and_then(|value| i16::try_from(value).ok()).filter(|value| value.abs() <= highest);
     let Some(value) = value else {
         line.reject(expected(word, "a weight of -253 to 253"));
         return None;
     };
-    let limited = value.clamp(-most, most);
-    if value.abs() > most {
+    let limited = value.clamp(-max, max);
+    if value.abs() > max {
         line.adjusted(
             word.place,
-            format!("has a weight of at most {most}; {limited} is used instead of {value}"),
+            format!("has a weight of at most {max}; {limited} is used instead of {value}"),
         );
     }
     Weight::new(limited)

@@ -1,4 +1,4 @@
-//! `track_file` and its old name `vrrp_track_file`: a number in a file that moves priorities.
+//! The `track_file` block (formerly `vrrp_track_file`): a file whose number adjusts priorities.
 
 use std::os::unix::ffi::OsStringExt;
 use std::path::Path;
@@ -16,10 +16,11 @@ use crate::text::{Position, Word};
 
 type Row = Keyword<FileDraft>;
 
-/// Largest weight and largest sensible number in a file.
+/// Maximum weight, and the largest useful number in a tracked file.
+//=> MAX_WEIGHT
 const MOST: i64 = 254;
 
-/// The only list of this block's keywords.
+/// The keywords of the `track_file` block.
 pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
     "track_file",
     &[
@@ -30,10 +31,11 @@ pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
     ],
 );
 
-/// Weight of a file for which none is given.
+/// Default weight of a tracked file.
+//=> DEFAULT_WEIGHT
 const DEFAULT: i64 = 1;
 
-/// A block on its way.
+/// A `track_file` block that is being parsed.
 #[derive(Debug, Default)]
 pub(super) struct FileDraft {
     path: Option<(String, Position)>,
@@ -41,7 +43,7 @@ pub(super) struct FileDraft {
     initial: Option<InitialContent>,
 }
 
-/// `weight`, as files and processes have it.
+/// The parsed `weight` keyword of a `track_file` or `vrrp_track_process` block.
 #[derive(Debug, Default)]
 pub(super) struct WeightDraft {
     value: Option<i64>,
@@ -57,7 +59,8 @@ impl WeightDraft {
 }
 
 impl FileDraft {
-    /// The block and what its uses take over; when there is nothing to watch, the reason.
+    /// Returns the block and the defaults for entries that track it, or the reason why the file cannot be
+    /// watched.
     pub(super) fn finish(
         self,
         name: &str,
@@ -67,15 +70,15 @@ impl FileDraft {
             return Err((None, "has no `file` and is left out".to_owned()));
         };
         let named = path_of(&path);
-        let folder = match named.parent() {
-            // keepalived cannot resolve what stands in the root folder itself.
+        let directory = match named.parent() {
+            // keepalived cannot resolve a file that is directly in `/`.
             Some(root) if root == Path::new("/") => None,
             Some(here) if here.as_os_str().is_empty() => Some(Path::new(".")),
             other => other,
         };
-        match folder {
-            Some(folder) if context.host.folder(folder) => {
-                // A daemon leaves the folder in which it was started.
+        match directory {
+            Some(directory) if context.host.is_directory(directory) => {
+                // Make the path absolute, because the daemon changes its working directory.
                 let whole = std::path::absolute(path_of(&path)).ok().filter(|_| context.host.is_real());
                 let whole = whole.map(|path| text_of(path.into_os_string().into_vec()));
                 let path = whole.unwrap_or_else(|| path.clone());
@@ -86,7 +89,7 @@ impl FileDraft {
             }
             _ => Err((
                 Some(place),
-                format!("`{path}` stands in no folder that can be watched; it is left out"),
+                format!("`{path}` is not in a directory that can be watched; it is left out"),
             )),
         }
     }
@@ -98,7 +101,7 @@ fn file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// `N [reverse]`; once it is not the default any more, a second one is an error.
+/// Parses `weight N [reverse]`. Repeating it is an error unless the earlier value was the default.
 pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_, '_>) -> Set {
     if weight.value.is_some_and(|value| value != default) {
         let fault = Fault::Repeated { keyword: "weight".to_owned() };
@@ -120,7 +123,7 @@ fn checked(word: &Word) -> Result<i64, super::line::Rejected> {
     super::line::number(word, -MOST, MOST)
 }
 
-/// Any number of words, each a number or `overwrite`.
+/// Parses `init_file`. Each argument is a number or `overwrite`.
 fn init_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
     let overwrite = line.arguments().iter().any(|word| &**word == "overwrite");
     let mut initial = InitialContent { value: 0, overwrite };

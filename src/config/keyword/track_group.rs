@@ -1,4 +1,4 @@
-//! `track_group`: instances that static addresses, routes and rules follow.
+//! The `track_group` block: instances that track the interfaces of static addresses, routes and rules.
 
 use vrrpd_model::text::nearest;
 
@@ -12,19 +12,20 @@ use crate::tree::Statement;
 
 type Row = Keyword<MembersDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `track_group` block.
 pub(super) static TRACK_GROUP: Table<MembersDraft> = Table::new(
     "track_group",
     &[Row::entries("group", "{ <vrrp_instance> ... }", members).first().when_opened(members_wanted)],
 );
 
-/// A line of `group`: any number of names.
+/// Parses a line of `group`, which may have any number of instance names.
 pub(super) fn members(draft: &mut MembersDraft, line: &mut Line<'_, '_>) -> Set {
     draft.names.extend(line.all().iter().map(|word| Located::new(word.to_string(), word.place)));
     Ok(())
 }
 
-/// Whether a `group` block names anybody.
+/// Warns about an empty `group` block.
+//=> warn_if_no_members
 pub(super) fn members_wanted<D>(_: &mut D, statement: &Statement, context: &mut Context<'_>) {
     if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
         let (keyword, what) = ("group", "is empty".to_owned());
@@ -32,7 +33,7 @@ pub(super) fn members_wanted<D>(_: &mut D, statement: &Statement, context: &mut 
     }
 }
 
-/// Refuses the name of a group that no line before this one defines.
+/// Rejects the name of a track group that is not yet defined.
 pub(super) fn defined(name: &Word, line: &Line<'_, '_>) -> Set {
     let known = &line.context.defined.track_groups;
     if known.contains_key(&**name) {

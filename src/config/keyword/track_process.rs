@@ -1,4 +1,4 @@
-//! `vrrp_track_process`: how many processes of a name run.
+//! The `vrrp_track_process` block, which tracks how many matching processes are running.
 
 use std::time::Duration;
 
@@ -12,12 +12,14 @@ use crate::text::Word;
 
 type Row = Keyword<ProcessDraft>;
 
-/// Largest number of processes.
+/// Maximum of `quorum` and `quorum_max`.
+//=> MAX_QUORUM
 const MOST: i64 = 65_535;
-/// Weight of a process for which none is given.
+/// Default weight of a tracked process.
+//=> DEFAULT_WEIGHT
 const DEFAULT: i64 = 0;
 
-/// The only list of this block's keywords.
+/// The keywords of the `vrrp_track_process` block.
 pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
     "vrrp_track_process",
     &[
@@ -44,10 +46,10 @@ pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// A `vrrp_track_process` block that is being parsed.
 #[derive(Debug, Default)]
 pub(super) struct ProcessDraft {
-    /// The words of `process`.
+    /// The arguments of `process`.
     command: Vec<String>,
     /// `param_match`.
     parameter_match: Option<ParameterMatch>,
@@ -56,13 +58,15 @@ pub(super) struct ProcessDraft {
     fork_delay: Duration,
     weight: WeightDraft,
     /// `quorum`; default 1.
+    //=> quorum
     least: Option<i64>,
     /// `quorum_max`; default no limit.
+    //=> quorum_max
     most: Option<i64>,
 }
 
 impl ProcessDraft {
-    /// The block and what its uses take over; `None` when no process is named.
+    /// Returns the block and the defaults for entries that track it, or `None` if `process` is missing.
     pub(super) fn finish(self, name: &str) -> Option<(TrackProcess, KnownScript)> {
         let known = self.weight.finish(DEFAULT);
         let mut words = self.command.into_iter();
@@ -121,7 +125,8 @@ fn quorum_max(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// No processes at all may be asked for, as `quorum_max 0` beside the quorum of 1.
+/// Checks that `quorum` does not exceed `quorum_max`. `quorum_max 0` with a quorum of 1 is allowed, and means
+/// that none may run.
 fn fits(least: i64, most: Option<i64>, word: &Word) -> Set {
     match most {
         Some(most) if least > most && (least, most) != (1, 0) => {

@@ -1,4 +1,4 @@
-//! One line of `unicast_peer`.
+//! Parses the entries of `unicast_peer`.
 
 use vrrpd_model::config::UnicastPeer;
 use vrrpd_model::units::Family;
@@ -7,7 +7,7 @@ use super::line::{Line, Rejected, Set, expected, number, plain_address};
 use crate::draft::InstanceDraft;
 use crate::fault::Fault;
 
-/// `ADDR [min_ttl N] [max_ttl N]`.
+/// Parses `ADDR [min_ttl N] [max_ttl N]`.
 pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let words = line.all();
     let first = words.first().ok_or_else(|| line.missing("an address"))?;

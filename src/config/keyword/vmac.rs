@@ -1,4 +1,4 @@
-//! The words after `use_vmac`, `use_ipvlan` and `garp_extra_if`.
+//! Parses the arguments of `use_vmac`, `use_ipvlan` and `garp_extra_if`.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use crate::draft::{InstanceDraft, Located};
 use crate::fault::Fault;
 use crate::text::Word;
 
-/// `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
+/// Parses `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
 pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     draft.vmac = Some(line.place());
     let (mut name, mut mac) = (false, false);
     let mut words = Words::new(line.arguments());
     while let Some(word) = words.next() {
         match &**word {
-            // The kernel tells of both interfaces whenever one of them changes.
+            // Not needed: the kernel sends notifications for both the VMAC and its parent.
             "netlink_notify_msg" => {}
             "group" => draft.own_words().group = Some(named(words.value(word)?, &GROUPS, line)?),
             "name" => draft.own_words().name = Some(interface(words.value(word)?, &mut name, line)?),
@@ -36,7 +36,7 @@ pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Se
     Ok(())
 }
 
-/// `use_ipvlan [[name] IFNAME] [ADDR[/MASK]] [group GROUP] [bridge|private|vepa]`.
+/// Parses `use_ipvlan [[name] IFNAME] [ADDR[/MASK]] [group GROUP] [bridge|private|vepa]`.
 pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     draft.vmac = Some(line.place());
     draft.ipvlan = Some(Located::new(false, line.place()));
@@ -69,17 +69,17 @@ pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> 
     Ok(())
 }
 
-/// `garp_extra_if [all] SECONDS`, at least `least` seconds; `None` for 0.
-pub(super) fn extra(line: &mut Line<'_, '_>, least: i64) -> Result<Option<ExtraAnnouncements>, Rejected> {
+/// Parses `garp_extra_if [all] SECONDS`, with a minimum of `min` seconds. Returns `None` for 0.
+pub(super) fn extra(line: &mut Line<'_, '_>, min: i64) -> Result<Option<ExtraAnnouncements>, Rejected> {
     const DAY: i64 = 86_400;
     let words = line.arguments();
     let word = words.iter().find(|word| &***word != "all").ok_or_else(|| line.missing("seconds"))?;
-    let every = Duration::from_secs(number(word, least, DAY)?);
+    let every = Duration::from_secs(number(word, min, DAY)?);
     let all = words.iter().any(|word| &**word == "all");
     Ok((!every.is_zero()).then_some(ExtraAnnouncements { every, all }))
 }
 
-/// `ADDR[/MASK]`; anything else is a name.
+/// Parses `ADDR[/MASK]`. Any other word is an interface name.
 fn prefix(word: &str) -> Option<Prefix> {
     let (address, length) = word.split_once('/').map_or((word, None), |(a, l)| (a, Some(l)));
     let address: IpAddr = address.parse().ok()?;
@@ -96,7 +96,7 @@ fn once(word: &Word, seen: &mut bool) -> Set {
     Ok(())
 }
 
-/// A name for the interface, which no other instance gives to its own.
+/// Parses the name of a VMAC or ipvlan, which must be unique in the configuration.
 fn interface(word: &Word, seen: &mut bool, line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     once(word, seen)?;
     let name = IfName::new(word).filter(|_| !matches!(&**word, "." | "..") && !word.contains(['/', ':']));
@@ -110,7 +110,8 @@ fn interface(word: &Word, seen: &mut bool, line: &mut Line<'_, '_>) -> Result<If
     Err(Rejected { place: word.place, fault })
 }
 
-/// Six bytes, or five when the last one is the VRID; not multicast, not of VRRP's own range.
+/// Parses a MAC address of six bytes, or five if the VRID is to be appended. Multicast and VRRP addresses are
+/// rejected.
 fn bytes(text: &str) -> Option<Vec<u8>> {
     let parts = text.trim_end_matches(':').split(':');
     let bytes: Vec<u8> = parts.map(|part| u8::from_str_radix(part, 16).ok()).collect::<Option<_>>()?;

@@ -1,4 +1,4 @@
-//! `vrrp_instance`: one virtual router.
+//! The `vrrp_instance` block.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -16,16 +16,17 @@ use crate::fault::Fault;
 type Row = Keyword<InstanceDraft>;
 
 const U32: i64 = 4_294_967_295;
-/// Longest delay in seconds.
+/// Maximum announcement delay in seconds.
+//=> MAX_DELAY_SECS
 const LONG: i64 = 4294;
 
-/// The only list of this block's keywords.
+/// The keywords of the `vrrp_instance` block.
 pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
     "vrrp_instance",
     &[
         // Identity and election.
         Row::words("virtual_router_id", "<1-255>", |d, l| {
-            (d.vrid, d.vrid_given) = (None, true);
+            d.vrid = None; d.vrid_given = true;
             let value = number(l.first()?, 1, 255)?;
             d.vrid = Vrid::new(value).map(|vrid| Located::new(vrid, l.place()));
             Ok(())
@@ -68,7 +69,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         })
         .bare_is_fine(),
-        // "no" sets it too: only the word's form is looked at.
+        // Even "no" enables this, because keepalived only checks the argument's syntax.
         Row::words("skip_check_adv_addr", "[<bool>]", |d, l| {
             l.boolean()?;
             d.skip_check_adv_addr = true;
@@ -150,7 +151,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::entries("virtual_rules", "{ [from <prefix>] [table <table>] ... }", rule::virtual_rule),
         Row::words("accept", "", |d, l| accept(d, l, true)).bare_is_fine(),
         Row::words("no_accept", "", |d, l| accept(d, l, false)).bare_is_fine(),
-        // Interfaces of our own.
+        // VMAC, ipvlan and VRF.
         Row::words("use_vmac", "[[name] <interface>] [<mac>] ...", vmac::use_vmac).bare_is_fine(),
         Row::flag("use_vmac_addr", |d| d.use_vmac_addr = true),
         Row::words("vmac_xmit_base", "", |d, l| {
@@ -198,7 +199,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         })
         .bare_is_fine(),
         Row::script("notify_master_rx_lower_pri", |d, script| d.hooks.master_rx_lower_pri = script),
-        // Ours alone, as in `global_defs`.
+        // A vrrpd extension, as in `global_defs`.
         Row::script("notify_alert", |d, script| d.hooks.alert = script),
         Row::boolean("smtp_alert", |d, yes| d.hooks.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.hooks.priority_changes = Some(yes)),
@@ -235,8 +236,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             extra_interval(d, l)
         })
         .bare_is_error(),
-        // Left over from older versions.
-        // It means nothing to keepalived either.
+        // Obsolete keywords. `debug` has no effect in keepalived either.
         Row::words("debug", "<0-4>", |_, l| l.number::<u8>(0, 4).map(drop)),
         Row::words("lvs_sync_daemon_interface", "<interface>", |d, l| {
             let what = "write `lvs_sync_daemon` in `global_defs`";
@@ -249,7 +249,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
     ],
 );
 
-/// The only list of this block's keywords.
+/// The keywords of the `authentication` block.
 pub(super) static AUTHENTICATION: Table<InstanceDraft> = Table::new(
     "vrrp_instance/authentication",
     &[Row::words("auth_type", "PASS|AH", auth_type), Row::words("auth_pass", "<1-8 characters>", auth_pass)],
@@ -312,6 +312,7 @@ fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 fn timer_expired(draft: &mut InstanceDraft, line: &Line<'_, '_>) -> Set {
+    //=> MAX_BACKUP_PRIORITY
     const BEST_BUT_THE_OWNER: u8 = 254;
     let place = line.place();
     let best = match line.arguments().first() {
@@ -392,12 +393,12 @@ fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
-    const LONGEST: usize = 8;
+    const MAX_LEN: usize = 8;
     let word = line.first()?;
     let secret = bytes_of(word);
-    // The text of the secret must not show up in a problem.
-    if secret.len() > LONGEST {
-        line.redundant(word.place, format!("takes at most {LONGEST} characters; the others are left out"));
+    // The password must never appear in a problem.
+    if secret.len() > MAX_LEN {
+        line.redundant(word.place, format!("takes at most {MAX_LEN} characters; the others are left out"));
     }
     draft.auth_pass = Password::new(&secret).map(|password| Located::new(password, word.place));
     Ok(())

@@ -1,4 +1,4 @@
-//! `vrrp_script`: a periodic check.
+//! The `vrrp_script` block: a periodic health check that instances can track.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -11,17 +11,19 @@ use super::number::whole;
 use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
 use crate::fault::Fault;
-use crate::source::LONGEST_OF_KEEPALIVED;
+use crate::source::KEEPALIVED_MAX_LINE;
 use crate::text::{Position, Word};
 
 type Row = Keyword<ScriptDraft>;
 
 /// Largest weight that does not overflow a priority.
+//=> MAX_WEIGHT
 const MOST_WEIGHT: i64 = 253;
-/// Longest interval and timeout in millionths of a second.
+/// Maximum `interval` and `timeout` in microseconds.
+//=> MAX_MICROS
 const LONGEST: i64 = 4_294_000_000;
 
-/// The only list of this block's keywords.
+/// The keywords of the `vrrp_script` block.
 pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     "vrrp_script",
     &[
@@ -50,7 +52,7 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// A `vrrp_script` block that is being parsed.
 #[derive(Debug)]
 pub(super) struct ScriptDraft {
     test: Option<Test>,
@@ -61,10 +63,10 @@ pub(super) struct ScriptDraft {
     rise: NonZeroU32,
     fall: NonZeroU32,
     account: Option<Account>,
-    /// Where a user that does not exist is named.
+    /// Position of a `user` that does not exist.
     unknown_user: Option<Position>,
     init_fail: bool,
-    /// The command line means something else without a shell, or is too long for keepalived.
+    /// The command cannot have worked under keepalived: it needs a shell, or its line is too long.
     never_ran: bool,
 }
 
@@ -87,12 +89,12 @@ impl Default for ScriptDraft {
 }
 
 impl ScriptDraft {
-    /// Whether the block has something to run.
+    /// Whether the block has a valid `script`.
     pub(super) fn has_test(&self) -> bool {
         self.test.is_some()
     }
 
-    /// The finished script; `None` without a command, or when it should run as somebody who does not exist.
+    /// Builds the script. Returns `None` if it has no command or its user does not exist.
     pub(super) fn finish(self, name: String) -> Option<VrrpScript> {
         const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
         let test = match self.test? {
@@ -118,7 +120,7 @@ impl ScriptDraft {
     }
 }
 
-/// One word; what follows it without quotes is dropped.
+/// Parses `script`. The command is one word, so unquoted arguments are dropped.
 fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
@@ -135,8 +137,8 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
         line.report(word.place, Fault::Remark { keyword: "script", what });
     }
     let file = line.first()?.strip_prefix('<').map(str::trim);
-    let for_a_shell = file.is_none() && line.warn_of_shell_syntax("script");
-    draft.never_ran = for_a_shell || line.rest().len() > LONGEST_OF_KEEPALIVED;
+    let needs_shell = file.is_none() && line.warn_of_shell_syntax("script");
+    draft.never_ran = needs_shell || line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.test = Some(match file {
         Some(path) => Test::Readable(path.to_owned()),
         None => Test::Run(Command { account: None, ..made }),
@@ -145,6 +147,7 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
 }
 
 fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
+    //=> FALLBACK
     const LEAST: Duration = Duration::from_secs(1);
     let period = line.seconds(3, 0, LONGEST)?;
     if period.is_zero() {
@@ -168,7 +171,7 @@ fn weight(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// A weight that is a number but too large counts as the largest one (keepalived uses it as it is).
+/// Parses a weight and clamps it to the valid range. keepalived uses an out-of-range weight unchanged.
 fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Rejected> {
     let value = whole(word).ok_or_else(|| expected(word, "-253 to 253"))?;
     let limited = value.clamp(-MOST_WEIGHT, MOST_WEIGHT);

@@ -1,4 +1,4 @@
-//! `vrrp_service`: what somebody starts and stops for an address.
+//! The `vrrp_service` block: a service that is started and stopped together with VIPs.
 
 use std::time::Duration;
 
@@ -14,10 +14,11 @@ use crate::tree::Statement;
 
 type Row = Keyword<ServiceDraft>;
 
-/// Longest timeout and interval, in millionths of a second: a day.
+/// Maximum timeout and interval in microseconds: one day.
+//=> MAX_MICROS
 const LONGEST: i64 = 86_400_000_000;
 
-/// The only list of this block's keywords.
+/// The keywords of the `vrrp_service` block.
 pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
     "vrrp_service",
     &[
@@ -66,15 +67,17 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
     ],
 );
 
-/// Agents are programs that must be started: more often is of no use.
+/// Minimum monitor interval. Each monitor starts a process, so a shorter one is not useful.
+//=> MIN_INTERVAL
 const SHORTEST: Duration = Duration::from_millis(100);
 
-/// Reads a block.
+/// Parses a `vrrp_service` block.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     read(&VRRP_SERVICE, &mut draft.services, ServiceDraft::new, |known| &known.name, statement, context);
 }
 
-/// Reads a block with a name that no other one has. Whatever is wrong in it ends a start.
+/// Parses a uniquely named service, takeover or fence block. Any problem in it prevents the daemon from
+/// starting.
 pub(super) fn read<D>(
     table: &'static Table<D>,
     drafts: &mut Vec<D>,
@@ -98,14 +101,16 @@ pub(super) fn read<D>(
     drafts.push(block);
 }
 
-/// What is wrong in such a block is no trifle: it would run on two nodes, or on none.
+/// Reports a block as fatally invalid, because a service could otherwise run on two nodes or on none.
 fn refuse(kind: &'static str, statement: &Statement, context: &mut Context<'_>) {
     let name = statement.words.get(1).map(|word| word.to_string()).unwrap_or_default();
     let what = "is not right".to_owned();
     context.problems.add(statement.place(), Fault::Takeover { kind, name, what, suggestion: None });
 }
 
+//=> timeout
 fn limit(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
+    //=> MIN_MICROS
     const LEAST: i64 = 1_000_000;
     line.at_most(1)?;
     line.seconds(3, LEAST, LONGEST)
@@ -137,10 +142,11 @@ fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// Units that can be started and stopped.
+/// The systemd unit types that can be started and stopped.
+//=> UNIT_TYPES
 const KINDS: [&str; 7] = ["service", "mount", "target", "socket", "timer", "path", "swap"];
 
-/// A line of `params`, of which none has the name of another one.
+/// Parses an entry of `params`. Parameter names must be unique.
 pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line<'_, '_>) -> Set {
     let [name, rest @ ..] = line.all() else { return Err(line.missing("a name and a value")) };
     let [value] = rest else {

@@ -1,4 +1,4 @@
-//! A line of options, each with its own words: routes, rules, interfaces of our own.
+//! A cursor over the options of a line, as used for routes, rules, `use_vmac` and `use_ipvlan`.
 
 use super::line::{Line, Rejected};
 use crate::fault::Fault;
@@ -22,7 +22,7 @@ impl<'l> Words<'l> {
         self.rest.peek().copied()
     }
 
-    /// The word after an option; keepalived ends without it.
+    /// Returns the value after `option`. A missing value is fatal, as in keepalived.
     pub(super) fn value(&mut self, option: &Word) -> Result<&'l Word, Rejected> {
         self.rest.next().ok_or_else(|| {
             let (keyword, what) = (option.to_string(), "a value");
@@ -30,7 +30,7 @@ impl<'l> Words<'l> {
         })
     }
 
-    /// The word after an option; without it the line does not count.
+    /// Returns the next word. If it is missing, the line is rejected.
     pub(super) fn needed(&mut self, what: &'static str, line: &Line<'_, '_>) -> Result<&'l Word, Rejected> {
         self.rest.next().ok_or_else(|| line.missing(what))
     }

@@ -1,21 +1,21 @@
-//! The lints there are, with what people are told who ask for one.
+//! The catalog of lints, with the explanation that is shown for each.
 
-/// A habit that costs a site its address.
+/// The documentation of one lint or problem code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lint {
-    /// By which it is named, allowed and denied.
+    /// The name by which the lint is reported, allowed and denied.
     pub code: &'static str,
-    /// What it is about, in a few words.
+    /// A short summary of the problem.
     pub title: &'static str,
-    /// Why it matters.
+    /// Why the problem matters.
     pub why: &'static str,
-    /// Lines that it finds.
+    /// A configuration excerpt that triggers the lint.
     pub example: &'static str,
-    /// What to write.
+    /// How to fix the problem.
     pub remedy: &'static str,
 }
 
-/// All of them, by their codes.
+/// All lints, sorted by code.
 pub static ALL: &[Lint] = &[
     Lint {
         code: "address-twice",
@@ -34,14 +34,14 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "alone",
         title: "a node shares no virtual router with the others",
-        why: "Nobody takes over from it, and it takes over from nobody. Its file may belong to another cluster.",
+        why: "The node has no failover partner. Its file may belong to another cluster.",
         example: "a.conf: virtual_router_id 51\nb.conf: virtual_router_id 52",
         remedy: "Give the instances that belong together one `virtual_router_id` and the same addresses.",
     },
     Lint {
         code: "check-outlives-failover",
         title: "a check is slower than the failover that it guards",
-        why: "A node that dies is replaced after three intervals and a bit. A service that dies is only missed after `interval` times `fall`, and nobody serves for all that time.",
+        why: "A node that dies is replaced after three intervals and a bit. A service that dies is only missed after `interval` times `fall`, and the service is unavailable until then.",
         example: "vrrp_script chk { interval 60 fall 3 ... }     # three minutes, beside a takeover of 4 s",
         remedy: "Check more often, or let fewer failures decide.",
     },
@@ -83,14 +83,14 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "never-master",
         title: "a sync group that no node can serve",
-        why: "A node serves all of a group or nothing of it. Where each node has the higher priority for another member, each takes the group from the other, again and again, and nobody keeps it.",
+        why: "A node serves all of a group or nothing of it. Where each node has the higher priority for another member, each takes the group from the other, again and again, so the group flaps.",
         example: "a.conf: lan has priority 150, wan 100\nb.conf: lan has priority 100, wan 150      # and both have group { lan wan }",
         remedy: "Let one node have the highest priority for all members of the group, or take the group away.",
     },
     Lint {
         code: "nopreempt-with-weight",
         title: "a weight under nopreempt moves nothing",
-        why: "A check with a weight lowers the priority of the master, and waits for a better node to claim. With `nopreempt` no node claims from a master that lives, so the address stays where the service is dead.",
+        why: "A check with a weight lowers the priority of the master, and waits for a higher-priority node to preempt. With `nopreempt` no node claims from a master that lives, so the address stays where the service is dead.",
         example: "vrrp_instance web { nopreempt track_script { chk weight -60 } ... }",
         remedy: "Leave the weight out: then a failure is a fault, and the node gives the address up.",
     },
@@ -110,8 +110,8 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "readable-password",
-        title: "a file with a password can be read by everybody",
-        why: "Whoever knows `auth_pass` can take the address over.",
+        title: "a file with a password is world-readable",
+        why: "Anyone who knows `auth_pass` can take the address over.",
         example: "-rw-r--r-- 1 root root keepalived.conf      # with auth_pass",
         remedy: "chmod 600 keepalived.conf. The password travels in clear text all the same: `auth_hmac` does not.",
     },
@@ -146,7 +146,7 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "short-interval",
         title: "adverts come so often that a busy node misses them",
-        why: "Three adverts that a loaded machine sends or reads too late are a failover that nobody needed.",
+        why: "Three adverts that a loaded machine sends or reads too late cause a needless failover.",
         example: "advert_int 0.01                              # without vrrp_rt_priority",
         remedy: "Set `vrrp_rt_priority 50` in `global_defs`, or an interval of 0.05 and more.",
     },
@@ -167,7 +167,7 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "subnet-out-of-reach",
         title: "an address is in no network of the node",
-        why: "Neighbours ask their own network for an address. One that belongs to another network is found by nobody, however well it moves.",
+        why: "Neighbours ask their own network for an address. One that belongs to another network is unreachable, however well it fails over.",
         example: "unicast_src_ip 10.0.0.1\nvirtual_ipaddress { 10.0.1.100/24 }           # on the same interface",
         remedy: "Correct the address, or say by `dev` on which interface it is. It is no fault where a router sends the traffic to this node.",
     },

@@ -1,4 +1,4 @@
-//! Checks that notice too late.
+//! Lints for track scripts that detect a failure too slowly.
 
 use std::time::Duration;
 
@@ -7,9 +7,10 @@ use vrrpd_model::units::master_down;
 
 use super::Finding;
 
-/// So many times the length of a takeover are too long for a check.
+/// A script is too slow if detecting a failure takes more than this many failover times.
 const TOO_SLOW: u32 = 10;
-/// What nobody minds beside any takeover.
+/// Detection times up to this are always acceptable.
+//=> ACCEPTABLE_DETECTION
 const QUICK: Duration = Duration::from_secs(30);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
@@ -41,11 +42,12 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// The keyword that makes it slow.
+/// Returns the keyword that contributes most to the script's detection time.
 fn slowest_part(script: &VrrpScript) -> &'static str {
     if script.interval >= QUICK { "interval" } else { "fall" }
 }
 
+//=> failover_time
 fn takeover(instance: &VrrpInstance) -> Duration {
     master_down(instance.priority, instance.advert_interval, instance.down_timer_adverts)
 }

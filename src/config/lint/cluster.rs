@@ -1,4 +1,4 @@
-//! Configurations that are to work together: nodes of one LAN, paired by their virtual routers.
+//! Compares the configurations of several nodes on one LAN, matching their instances by virtual router.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -13,33 +13,36 @@ use super::Finding;
 use super::checks::seconds;
 use super::instances::{Reach, reach};
 
-/// A node by its name.
+/// One node of a cluster, with its configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct Member<'m> {
-    /// Its name.
+    /// Name of the node.
     pub name: &'m str,
-    /// Its configuration.
+    /// The node's configuration.
     pub model: &'m Model,
 }
 
-/// What comes of them together.
+/// The result of comparing the configurations of a cluster.
 #[derive(Debug, Default)]
 pub struct Cluster {
-    /// What does not fit, each with the number of the node whose file is to be looked at.
+    /// The inconsistencies, each with the index of the node to report it on.
     pub findings: Vec<(usize, Finding)>,
-    /// Who would serve what, and who follows: a line each.
+    /// One line per virtual router that names the expected MASTER and its backups.
     pub roles: Vec<String>,
 }
 
-/// One virtual router as the nodes have it.
+/// One virtual router: its instances, each with the index of its node.
 struct Router<'m> {
     members: Vec<(usize, &'m VrrpInstance)>,
 }
 
-/// Instances of groups that no node can serve, by node and name, with the name of the group.
+/// Maps the node and name of an instance to its sync group, for groups in which no node can be MASTER of all
+/// members.
+//=> SplitGroups
 type Torn<'m> = HashMap<(usize, &'m str), &'m str>;
 
-/// Judges them as nodes of one LAN.
+/// Checks that the nodes' configurations are consistent, assuming that they share one LAN.
+//=> lint_cluster
 pub fn judge(nodes: &[Member<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     let mut by_number: BTreeMap<(Vrid, bool), Vec<Router<'_>>> = BTreeMap::new();
@@ -49,23 +52,23 @@ pub fn judge(nodes: &[Member<'_>]) -> Cluster {
             join(by_number.entry(key).or_default(), node, instance);
         }
     }
-    let (mut sociable, mut best) = (BTreeSet::new(), HashMap::new());
+    let (mut paired, mut best) = (BTreeSet::new(), HashMap::new());
     for router in by_number.values().flatten() {
         if router.members.len() > 1 {
-            sociable.extend(router.members.iter().map(|(node, _)| *node));
+            paired.extend(router.members.iter().map(|(node, _)| *node));
         }
         let top = router.members.iter().map(|(_, one)| one.priority).max();
         let first = router.members.iter().filter(|(_, one)| Some(one.priority) == top);
         let first = set_of(first.map(|(node, _)| *node));
         best.extend(router.members.iter().map(|(node, one)| ((*node, one.name.as_str()), first.clone())));
     }
-    let torn = cluster.torn_groups(nodes, &best);
+    let split = cluster.torn_groups(nodes, &best);
     for routers in by_number.values() {
         cluster.shared_number(nodes, routers);
-        routers.iter().for_each(|router| cluster.router(nodes, router, &torn));
+        routers.iter().for_each(|router| cluster.router(nodes, router, &split));
     }
     for (node, member) in nodes.iter().enumerate() {
-        if !sociable.contains(&node) && nodes.len() > 1 {
+        if !paired.contains(&node) && nodes.len() > 1 {
             let instance = member.model.instances.first();
             let text = "no other node has a virtual router of this one".to_owned();
             cluster.add(node, instance.map(|one| &**one), "alone", "virtual_ipaddress", text);
@@ -76,7 +79,7 @@ pub fn judge(nodes: &[Member<'_>]) -> Cluster {
     cluster
 }
 
-/// To those that share an address with it, else it begins another one.
+/// Adds an instance to the virtual router that shares a VIP with it, or else to a new one.
 fn join<'m>(routers: &mut Vec<Router<'m>>, node: usize, instance: &'m VrrpInstance) {
     let ours = addresses(instance);
     let shares = |router: &&mut Router<'_>| {
@@ -109,14 +112,15 @@ impl Cluster {
         self.findings.push((node, Finding { code, block: "vrrp_instance", name, keyword, text }));
     }
 
-    /// Clusters that do not know of each other have one number.
+    /// Reports distinct multicast virtual routers that use the same VRID.
+    //=> shared_vrid
     fn shared_number(&mut self, nodes: &[Member<'_>], routers: &[Router<'_>]) {
         let multicast = |router: &&Router<'_>| {
             router.members.iter().any(|(_, one)| matches!(one.transport, Transport::Multicast { .. }))
         };
-        let mut heard = routers.iter().filter(multicast);
-        let Some((first, one)) = heard.next().and_then(|router| router.members.first()) else { return };
-        for (node, other) in heard.filter_map(|router| router.members.first()) {
+        let mut multicast_routers = routers.iter().filter(multicast);
+        let Some((first, one)) = multicast_routers.next().and_then(|router| router.members.first()) else { return };
+        for (node, other) in multicast_routers.filter_map(|router| router.members.first()) {
             let text = format!(
                 "{} serves {} as virtual router {}, this one {}: on one LAN they take each other for one router",
                 nodes[*first].name,
@@ -128,7 +132,7 @@ impl Cluster {
         }
     }
 
-    fn router(&mut self, nodes: &[Member<'_>], router: &Router<'_>, torn: &Torn<'_>) {
+    fn router(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &Torn<'_>) {
         let Some(((first, one), others)) = router.members.split_first() else { return };
         let named = nodes[*first].name;
         for (node, other) in others {
@@ -159,10 +163,10 @@ impl Cluster {
         }
         self.findings.extend(super::takeovers::compare_leases(nodes, &router.members));
         self.peers(nodes, router);
-        self.order(nodes, router, torn);
+        self.order(nodes, router, split);
     }
 
-    /// Each must know each other.
+    /// Checks that every node lists every other node as a unicast peer.
     fn peers(&mut self, nodes: &[Member<'_>], router: &Router<'_>) {
         for (node, one) in &router.members {
             let Transport::Unicast(unicast) = &one.transport else {
@@ -186,10 +190,10 @@ impl Cluster {
         }
     }
 
-    /// Who serves, and whether a check can change that.
-    fn order(&mut self, nodes: &[Member<'_>], router: &Router<'_>, torn: &Torn<'_>) {
+    /// Determines the expected MASTER and its backups, and checks that weights can cause a failover.
+    fn order(&mut self, nodes: &[Member<'_>], router: &Router<'_>, split: &Torn<'_>) {
         let mut ranks: Vec<&(usize, &VrrpInstance)> = router.members.iter().collect();
-        // Of equals the one with the higher address wins, where each file says which it has.
+        // On equal priority the higher address wins, if all source addresses are configured.
         let are_known = ranks.iter().all(|(_, one)| one.source.is_some());
         let address = |one: &VrrpInstance| one.source.filter(|_| are_known);
         ranks.sort_unstable_by_key(|(node, one)| (Reverse((one.priority, address(one))), *node));
@@ -198,7 +202,7 @@ impl Cluster {
             let ((one, before), (other, after)) = (pair[0], pair[1]);
             if before.priority == after.priority {
                 let text = format!(
-                    "{} has priority {} too: the higher of their addresses decides who serves",
+                    "{} has priority {} too: the node with the higher address becomes MASTER",
                     nodes[*one].name, after.priority
                 );
                 self.add(*other, Some(after), "equal-priority", "priority", text);
@@ -214,19 +218,19 @@ impl Cluster {
                 self.add(*first, Some(best), "weight-too-small", keyword, text);
             }
         }
-        let group = router.members.iter().find_map(|(node, one)| torn.get(&(*node, one.name.as_str())));
+        let group = router.members.iter().find_map(|(node, one)| split.get(&(*node, one.name.as_str())));
         if let Some(group) = group {
-            let text = format!("nobody can keep it, see never-master of its group `{group}`");
+            let text = format!("no node can keep it, see never-master of its group `{group}`");
             self.roles.push(format!("{} (virtual router {}): {text}", best.name, best.vrid));
             return;
         }
         let followers = others.iter().map(|(node, one)| {
-            let patience = master_down(one.priority, best.advert_interval, one.down_timer_adverts);
-            format!("{} ({}) after {}", nodes[*node].name, one.priority, seconds(patience))
+            let failover_time = master_down(one.priority, best.advert_interval, one.down_timer_adverts);
+            format!("{} ({}) after {}", nodes[*node].name, one.priority, seconds(failover_time))
         });
         let followers: Vec<String> = followers.collect();
         let next = if followers.is_empty() {
-            "nobody takes over".to_owned()
+            "no node takes over".to_owned()
         } else {
             format!("then {}", followers.join(", "))
         };
@@ -236,7 +240,7 @@ impl Cluster {
         ));
     }
 
-    /// Members that move together on one node must do so on each.
+    /// Checks that all nodes have the same sync groups.
     fn groups(&mut self, nodes: &[Member<'_>]) {
         let of = |model: &Model| -> BTreeSet<BTreeSet<(Vrid, bool)>> {
             let number = |name: &String| {
@@ -262,14 +266,15 @@ impl Cluster {
         }
     }
 
-    /// A node serves a whole group or nothing of it: one must be the best for all members. `best` has the nodes with the
-    /// highest priority for each instance of each node.
+    /// Finds sync groups in which no node has the highest priority for all members. `best` maps each instance
+    /// of each node to the nodes with the highest priority.
+    //=> split_groups
     fn torn_groups<'m>(
         &mut self,
         nodes: &[Member<'m>],
         best: &HashMap<(usize, &str), BTreeSet<usize>>,
     ) -> Torn<'m> {
-        let mut torn = Torn::new();
+        let mut split = Torn::new();
         for (node, member) in nodes.iter().enumerate() {
             for group in &member.model.sync_groups {
                 let claims = |name: &&String| {
@@ -291,18 +296,18 @@ impl Cluster {
                 }
                 let other = others.first().map_or("another one", |other| nodes[*other].name);
                 let text = format!(
-                    "this node has the highest priority for `{ours}`, {other} for `{theirs}`: nobody can keep both"
+                    "this node has the highest priority for `{ours}`, {other} for `{theirs}`: no node can keep both"
                 );
                 let (block, name) = ("vrrp_sync_group", group.name.clone());
                 self.findings
                     .push((node, Finding { code: "never-master", block, name, keyword: "group", text }));
-                torn.extend(group.members.iter().map(|name| ((node, name.as_str()), group.name.as_str())));
+                split.extend(group.members.iter().map(|name| ((node, name.as_str()), group.name.as_str())));
             }
         }
-        torn
+        split
     }
 
-    /// Clients find the same behind the address wherever it is.
+    /// Checks that all nodes have the same virtual servers and real servers.
     fn servers(&mut self, nodes: &[Member<'_>]) {
         let of = |model: &Model| -> BTreeMap<String, BTreeSet<(IpAddr, u16)>> {
             let real = |server: &vrrpd_model::config::virtual_server::VirtualServer| {

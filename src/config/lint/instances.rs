@@ -1,4 +1,4 @@
-//! Instances whose address does not move when it should, or moves when it should not.
+//! Lints for instances that fail over when they should not, or do not when they should.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use vrrpd_model::units::Priority;
 use super::Finding;
 use super::checks::seconds;
 
-/// Below this a machine must be prepared for its adverts.
+/// Advert intervals below this need real-time scheduling.
+//=> MIN_SAFE_INTERVAL
 const SHORT: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
@@ -53,7 +54,7 @@ fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static 
         let text = "with `nopreempt` no node claims because of a weight: the address stays where the service is dead";
         return add("nopreempt-with-weight", keyword, text.to_owned());
     }
-    // A backup with the same checks, of which none fails.
+    // Assume a backup with the default priority and the same checks, all passing.
     let bonus = i64::from(most) - i64::from(instance.priority.get());
     let usual = Priority::clamped(i64::from(Priority::DEFAULT.get()) + bonus).get();
     if least > usual && !instance.priority.is_owner() {
@@ -65,17 +66,21 @@ fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static 
     }
 }
 
-/// How far weights move the priority of an instance.
+/// The range of effective priorities that an instance's weights allow.
+//=> PriorityRange
 pub(super) struct Reach {
-    /// When everything fails.
+    /// The priority when every check fails.
+    //=> min
     pub(super) least: u8,
-    /// When nothing does.
+    /// The priority when every check passes.
+    //=> max
     pub(super) most: u8,
-    /// Where the first of them stands.
+    /// The keyword of the first weighted tracking block.
     pub(super) keyword: &'static str,
 }
 
-/// That of an instance, if it has weights.
+/// Returns the priority range of an instance, or `None` if it has no weights.
+//=> priority_range
 pub(super) fn reach(instance: &VrrpInstance) -> Option<Reach> {
     let scripts = instance.track_scripts.iter().map(|one| (one.weight, one.reverse, "track_script"));
     let interfaces = instance.track_interfaces.iter().map(|one| (one.weight, one.reverse, "track_interface"));

@@ -1,7 +1,5 @@
-//! What is right by itself and yet will not fail over, or will fight: habits that cost a site its address.
-//!
-//! In: a checked Model, or those of the nodes of a cluster. Out: [`Finding`]s, each of a [`Lint`] that explains itself.
-//! Never here: what a daemon accepts (see `config`), files, places in them.
+//! Lints for configurations that are valid but will not fail over correctly. They run on the [`Model`] of one
+//! node or of all nodes of a cluster, and never affect whether the daemon starts.
 
 mod catalog;
 mod checks;
@@ -21,27 +19,28 @@ pub use reading::READING;
 pub use servers::name as name_of_service;
 use vrrpd_model::config::Model;
 
-/// Something that a lint has found, and the keyword that is to be looked at.
+/// A lint result, with the block and keyword that it refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// [`Lint::code`].
+    /// The lint's [`Lint::code`].
     pub code: &'static str,
     /// Keyword of the block.
     pub block: &'static str,
-    /// Its name, as the file has it.
+    /// Name of the block, as written in the configuration.
     pub name: String,
-    /// The keyword in it; the block itself where it has none of that name.
+    /// The keyword within the block. If the block does not contain it, the finding refers to the block
+    /// itself.
     pub keyword: &'static str,
-    /// One sentence.
+    /// The message, as one line.
     pub text: String,
 }
 
-/// What this code means, of a lint or of what the reader finds.
+/// Looks up the documentation of a lint code or a problem code.
 pub fn find(code: &str) -> Option<&'static Lint> {
     ALL.iter().chain(READING).find(|lint| lint.code == code)
 }
 
-/// Everything that is to be said of a configuration, block by block.
+/// Runs all single-node lints on a configuration.
 pub fn lint(model: &Model) -> Vec<Finding> {
     let mut found = Vec::new();
     checks::lint(model, &mut found);

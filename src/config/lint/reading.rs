@@ -1,8 +1,8 @@
-//! What the codes mean that the reader of a configuration gives; each message says the same of one line.
+//! The explanations of the problem codes that the configuration reader reports.
 
 use super::Lint;
 
-/// All of them, by their codes.
+/// The explanations of all problem codes, sorted by code.
 pub static READING: &[Lint] = &[
     Lint {
         code: "adjusted",
@@ -14,7 +14,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "bad-loop",
         title: "a `~SEQ` or `~LST` that cannot be",
-        why: "Nobody can tell which lines were meant, so none of them counts.",
+        why: "The intended lines are unknown, so none of them takes effect.",
         example: "~SEQ(last, 1, 5, 0) static_routes { 10.0.$last.0/24 via 10.0.0.1 }",
         remedy: "Give the loop a name, a begin, an end, and a step that leads from one to the other.",
     },
@@ -56,7 +56,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "exposed-secret",
         title: "others than its owner may read a secret",
-        why: "Whoever reads the key can sign adverts, and take the address.",
+        why: "Anyone with access to the key can sign adverts, and take the address.",
         example: "-rw-r--r-- 1 root root /etc/keepalived/hmac.key",
         remedy: "chmod 600 the file.",
     },
@@ -84,7 +84,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "include-without-match",
         title: "an include names no file",
-        why: "An empty folder is often right. A misspelt name is not: everything in that file is missing.",
+        why: "An empty directory is often right. A misspelt name is not: everything in that file is missing.",
         example: "include conf.d/*.conf",
         remedy: "Correct the name, or write `includer` or `includem` where a file has to be there.",
     },
@@ -154,7 +154,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "no-namespace",
         title: "a network namespace that cannot be entered",
-        why: "Nobody can say whether the interfaces of the file are there.",
+        why: "The configured interfaces cannot be checked.",
         example: "global_defs { net_namespace blue }            # and `ip netns` has no blue",
         remedy: "Add the namespace before the daemon starts.",
     },
@@ -175,7 +175,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "nul-byte",
         title: "a NUL byte in a line",
-        why: "Nobody can say what stood there, so the line is left out. The file was damaged, or saved as something else.",
+        why: "The original text is unknown, so the line is left out. The file was damaged, or saved as something else.",
         example: "priority 1\\000                              # as `od -c` shows it",
         remedy: "Write the line again.",
     },
@@ -335,8 +335,8 @@ pub static READING: &[Lint] = &[
     },
     Lint {
         code: "unknown-user",
-        title: "scripts are to run as somebody who does not exist",
-        why: "Nobody else may run them, so they are left out.",
+        title: "the user for scripts does not exist",
+        why: "They must not run as another user, so they are left out.",
         example: "global_defs { script_user keepalived }        # and there is no such account",
         remedy: "Add the account, or name one that is there.",
     },

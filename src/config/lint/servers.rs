@@ -1,4 +1,4 @@
-//! Virtual servers that clients do not reach, or whose dead real servers get traffic for longer than they need.
+//! Lints for virtual servers that are unreachable, or whose health checks detect a failure too slowly.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -46,7 +46,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// As the file has it.
+/// Formats a service as it is written after `virtual_server`.
 pub fn name(service: &Service) -> String {
     match service {
         Service::Address { address, port } => format!("{address} {port}"),
@@ -55,7 +55,7 @@ pub fn name(service: &Service) -> String {
     }
 }
 
-/// The longest timeout that somebody has written for a real server, with the time between two checks.
+/// Returns the longest configured health check timeout of a real server, with that check's interval.
 fn slowest(server: &VirtualServer, real: &RealServer) -> Option<(Duration, Duration)> {
     let timeouts = real.checkers.iter().filter_map(|checker| {
         let defaults = [&real.defaults, &server.defaults];

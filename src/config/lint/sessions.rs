@@ -1,4 +1,4 @@
-//! BFD sessions that end where no path is lost.
+//! Lints for BFD sessions that may go down although the path works.
 
 use std::time::Duration;
 
@@ -6,7 +6,8 @@ use vrrpd_model::config::Model;
 
 use super::Finding;
 
-/// A busy machine keeps a process waiting for so long now and then.
+/// Detection times below this need real-time scheduling, because a busy host can delay a process that long.
+//=> MIN_SAFE_DETECTION
 const SHORT: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {

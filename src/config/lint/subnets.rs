@@ -1,4 +1,4 @@
-//! Addresses in subnets in which the node has no address of its own, as far as the file says which it has.
+//! Lints for VIPs outside the subnets that the configuration shows the node to be in.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -34,7 +34,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// Addresses that the node has on each interface whoever is master; those whose subnet nobody says come as hosts.
+/// Returns the node's permanent addresses by interface and family. Those without a known prefix length become
+/// host prefixes.
+//=> permanent_addresses
 fn known(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>> {
     let sources = model
         .instances
@@ -43,7 +45,7 @@ fn known(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>> {
     let statics =
         model.statics.addresses.iter().filter_map(|address| Some((address.dev.as_ref()?, address.prefix)));
     let mut known: HashMap<_, Vec<_>> = HashMap::new();
-    // Nobody needs a link-local address to be in the network of others.
+    // Link-local addresses say nothing about the node's subnets.
     for (device, own) in statics.chain(sources).filter(|(_, own)| !is_link_local(own.address())) {
         known.entry((device, own.family())).or_default().push(own);
     }
@@ -57,7 +59,9 @@ fn is_link_local(address: IpAddr) -> bool {
     }
 }
 
-/// Whether both are in one subnet, by that of either; an address without one may be anywhere.
+/// Whether either prefix contains the other's address. Two host prefixes give no information and are
+/// accepted.
+//=> share_subnet
 fn reaches(own: Prefix, other: Prefix) -> bool {
     let is_host = |prefix: Prefix| prefix == Prefix::host(prefix.address());
     let covers = |one: Prefix, address: IpAddr| {

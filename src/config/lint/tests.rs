@@ -1,4 +1,4 @@
-//! Each lint with a file that it is for, and one that it leaves alone.
+//! Tests each lint with a configuration that triggers it and one that does not.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,7 +6,7 @@ use std::fs;
 use super::*;
 use crate::{Fault, Request, read};
 
-/// Codes of what is found in a file.
+/// Returns the codes of the lints that a configuration triggers.
 fn codes(text: &str) -> Vec<&'static str> {
     lint(&model(text)).into_iter().map(|found| found.code).collect()
 }
@@ -16,9 +16,10 @@ fn instance(name: &str, vrid: u8, lines: &str) -> String {
 }
 
 #[test]
+//=> no_example_triggers_a_lint
 fn no_example_has_a_bad_habit() {
-    let folder = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
-    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let directory = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("examples");
+    let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let files: Vec<_> = files.filter(|file| file.extension().is_some_and(|end| end == "conf")).collect();
     assert!(files.len() > 5);
     for (file, id) in files.iter().flat_map(|file| [(file, "node1"), (file, "node2")]) {
@@ -164,7 +165,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         assert_eq!(codes(bad), [*code], "{bad}");
         assert_eq!(codes(good), [""; 0], "{good}");
     }
-    // These have tests of their own, here and in `cli`.
+    // These lints have their own tests, here and in `cli`.
     let elsewhere = ["lease-differs", "readable-password", "unusable-regex"]
         .into_iter()
         .chain(CLUSTERS.iter().map(|(code, ..)| *code));
@@ -175,7 +176,8 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
 
 const GROUP: &str = "vrrp_sync_group g {\n group {\n a\n c\n }\n}\n";
 
-/// What another node has instead of the first one, and what is found then.
+/// A lint code, a text in the first node's configuration, and the replacement on the second node that
+/// triggers it.
 const CLUSTERS: &[(&str, &str, &str)] = &[
     ("", "priority 150", "priority 100"),
     ("addresses-differ", "10.0.0.100/24", "10.0.0.100/24\n 10.0.0.101/24"),
@@ -192,8 +194,8 @@ const CLUSTERS: &[(&str, &str, &str)] = &[
 ];
 
 fn model(text: &str) -> Model {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keepalived.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
     fs::write(&file, text).unwrap();
     let reading = read(&Request::offline(&file));
     assert_eq!(reading.problems, [], "{text}");
@@ -208,9 +210,9 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
                  virtual_server 10.0.0.100 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n real_server 10.0.1.1 80 {\n }\n}\n";
     let second = instance("c", 9, "priority 150\n virtual_ipaddress {\n 10.0.9.9/24\n }");
     let grouped = format!("{GROUP}{alone}{second}");
-    // It takes two instances: see below.
+    // `never-master` needs two instances and has its own test.
     for (code, ours, theirs) in CLUSTERS.iter().filter(|(code, ..)| *code != "never-master") {
-        // Nobody hears of a group of others over unicast, and VRRPv3 has no passwords.
+        // Unicast instances cannot collide by VRID, and VRRPv3 has no passwords.
         let drops: &[&str] = match *code {
             "number-shared" => &["unicast_src_ip 10.0.0.1\n ", "unicast_peer {\n 10.0.0.2\n }\n "],
             "version-differs" => &["authentication {\n auth_type PASS\n auth_pass one\n }\n "],
@@ -227,7 +229,7 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
         let nodes = [Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }];
         let cluster = judge(&nodes);
         let codes: BTreeSet<&str> = cluster.findings.iter().map(|(_, found)| found.code).collect();
-        // Who shares no router with others is alone whatever the reason, and its groups and servers are others.
+        // A node that shares no virtual router is also reported as alone and as having different groups.
         let is_expected = |found: &&str| {
             found == code
                 || (["alone", "number-shared"].contains(code) && ["alone", "groups-differ"].contains(found))
@@ -241,6 +243,7 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
 }
 
 #[test]
+//=> the_master_and_its_backups_are_listed
 fn who_serves_and_who_follows_is_told() {
     let node = |priority: u8| {
         model(
@@ -265,6 +268,7 @@ fn who_serves_and_who_follows_is_told() {
 }
 
 #[test]
+//=> a_group_with_split_priorities_has_no_master
 fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
     let node = |web: u8, mail: u8, more: &str| {
         let group = "vrrp_sync_group g {\n group {\n web\n mail\n }\n}\n".to_owned();
@@ -274,24 +278,26 @@ fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
     };
     let found = |a: Model, b: Model| {
         let cluster = judge(&[Member { name: "a", model: &a }, Member { name: "b", model: &b }]);
-        let nobody = cluster.findings.iter().any(|(_, found)| found.code == "never-master");
-        let all = |role: &String| role.ends_with("nobody can keep it, see never-master of its group `g`");
-        assert!(cluster.roles.len() == 2 && cluster.roles.iter().all(|role| all(role) == nobody));
+        let never_master = cluster.findings.iter().any(|(_, found)| found.code == "never-master");
+        let all = |role: &String| role.ends_with("no node can keep it, see never-master of its group `g`");
+        assert!(cluster.roles.len() == 2 && cluster.roles.iter().all(|role| all(role) == never_master));
         cluster.findings.into_iter().map(|(node, found)| (node, found.code, found.text)).collect::<Vec<_>>()
     };
     let text = |ours, other, theirs| {
         format!(
-            "this node has the highest priority for `{ours}`, {other} for `{theirs}`: nobody can keep both"
+            "this node has the highest priority for `{ours}`, {other} for `{theirs}`: no node can keep both"
         )
     };
-    let torn = [(0, "never-master", text("web", "b", "mail")), (1, "never-master", text("mail", "a", "web"))];
-    assert_eq!(found(node(150, 100, ""), node(100, 150, "")), torn);
+    let expected_split = [(0, "never-master", text("web", "b", "mail")), (1, "never-master", text("mail", "a", "web"))];
+    assert_eq!(found(node(150, 100, ""), node(100, 150, "")), expected_split);
     assert_eq!(found(node(150, 150, ""), node(100, 100, "")), []);
     assert_eq!(found(node(150, 100, "nopreempt"), node(100, 150, "nopreempt")), []);
 }
 
-/// Debian's package has them. Two have virtual servers whose address their instances do not hold, as the lint says.
+/// Uses the samples in Debian's keepalived package. Two of them really have virtual servers whose address no
+/// instance holds.
 #[test]
+//=> keepalived_samples_trigger_only_the_expected_lints
 fn the_samples_of_keepalived_have_no_other_bad_habit() {
     let mut found = Vec::new();
     for entry in fs::read_dir("/usr/share/doc/keepalived/samples").into_iter().flatten() {
@@ -307,8 +313,9 @@ fn the_samples_of_keepalived_have_no_other_bad_habit() {
     assert!(found.is_empty() || found == argued, "{found:?}");
 }
 
-/// Each by an example that the reader judges so; those left out need a host, other files, or too much text for a page.
+/// Checks that each example produces its code. The listed codes need a host, other files or too much text.
 #[test]
+//=> each_problem_code_is_explained_with_a_working_example
 fn the_codes_of_the_reader_are_explained_by_what_it_finds() {
     let described = [
         "exposed-secret",
@@ -335,8 +342,8 @@ fn the_codes_of_the_reader_are_explained_by_what_it_finds() {
         "unknown-user",
     ];
     assert!(READING.iter().map(|one| one.code).eq(Fault::CODES.iter().copied()));
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keepalived.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
     for one in READING.iter().filter(|one| !described.contains(&one.code)) {
         fs::write(&file, format!("{}\n", one.example)).unwrap();
         let problems = read(&Request::offline(&file)).problems;

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use crate::text::is_blank;
 
-/// `line` without its comment and without white space at its end.
+/// Returns `line` without its comment and trailing whitespace.
 ///
-/// `\#` and `\!` outside quotes keep the character where `escapes` holds (`global_defs`); elsewhere keepalived drops
-/// the backslash first and then takes the character for a comment after all.
+/// If `escapes` is set (in `global_defs`), `\#` and `\!` outside quotes are literal characters. Elsewhere
+/// keepalived removes the backslash first, so the character still starts a comment.
 pub(super) fn strip(line: &str, escapes: bool) -> Cow<'_, str> {
     if !line.contains(['#', '!']) {
         return Cow::Borrowed(line.trim_end_matches(is_blank));
@@ -16,7 +16,7 @@ pub(super) fn strip(line: &str, escapes: bool) -> Cow<'_, str> {
     if escapes && kept.contains(['#', '!']) { Cow::Owned(unescaped(kept)) } else { Cow::Borrowed(kept) }
 }
 
-/// What stands before the comment of a line, and the comment.
+/// Splits a line into the text before its comment and the comment.
 pub(super) fn split(line: &str, escapes: bool) -> (&str, &str) {
     let mut quoted = false;
     let mut bytes = line.bytes().enumerate().peekable();
@@ -36,7 +36,7 @@ pub(super) fn split(line: &str, escapes: bool) -> (&str, &str) {
     (line, "")
 }
 
-/// Without the backslashes that keep a character from beginning a comment.
+/// Removes the backslashes from `\#` and `\!` outside quotes.
 fn unescaped(text: &str) -> String {
     let (mut quoted, mut kept) = (false, String::with_capacity(text.len()));
     let mut characters = text.chars().peekable();
@@ -53,7 +53,7 @@ fn unescaped(text: &str) -> String {
     kept
 }
 
-/// The `"` that is never closed, if there is one; a backslash outside quotes keeps one from being looked at.
+/// Returns the offset of an unclosed `"`, if any. A quote that is escaped with a backslash opens no string.
 pub(super) fn open_quote(line: &str) -> Option<usize> {
     let mut opened = None;
     let mut bytes = line.bytes().enumerate();

@@ -1,21 +1,24 @@
-//! `@ID` and `@^ID` before a line. Besides the id that a daemon was started with, `vrrpd` always is one of ours: so a file can
-//! hold what keepalived passes over.
+//! The line conditions `@ID` and `@^ID`. The ID `vrrpd` always matches, in addition to the configuration ID,
+//! so a file can contain lines that keepalived ignores.
 
 use crate::text::is_blank;
 
-/// The id that every vrrpd has.
+/// The condition ID that always matches in vrrpd.
+//=> VRRPD_ID
 const OURS: &str = "vrrpd";
 
-/// What a condition says about its line.
+/// The result of evaluating a line's condition.
 #[derive(Debug, PartialEq, Eq)]
+//=> Evaluation
 pub(super) enum Judged {
-    /// No condition, or one that holds: the line starts at this byte.
+    /// The line has no condition or a true one. Its content starts at this byte.
     Kept(usize),
-    /// The line is not for this configuration id.
+    /// The condition is false, or nothing follows it.
     Dropped,
 }
 
-/// Judges the prefix of `line`; only one prefix is looked at.
+/// Evaluates the condition at the start of `line`. A line has at most one.
+//=> evaluate
 pub(super) fn judge(line: &str, config_id: &str) -> Judged {
     let start = line.len() - line.trim_start_matches(is_blank).len();
     let Some(condition) = line[start..].strip_prefix('@') else { return Judged::Kept(start) };
@@ -25,14 +28,15 @@ pub(super) fn judge(line: &str, config_id: &str) -> Judged {
     };
     let word = id.split(is_blank).next().unwrap_or_default();
     let rest = &id[word.len()..];
-    let is_ours = word == config_id || word == OURS;
-    if is_ours == negated || rest.trim_matches(is_blank).is_empty() {
+    let matches_id = word == config_id || word == OURS;
+    if matches_id == negated || rest.trim_matches(is_blank).is_empty() {
         return Judged::Dropped;
     }
     Judged::Kept(line.len() - rest.trim_start_matches(is_blank).len())
 }
 
-/// A line without its condition, whether that holds or not.
+/// Returns `line` without its condition, whether that is true or not.
+//=> strip
 pub(super) fn behind(line: &str) -> &str {
     let line = line.trim_start_matches(is_blank);
     if !line.starts_with('@') {
@@ -41,7 +45,8 @@ pub(super) fn behind(line: &str) -> &str {
     line.split_once(is_blank).map_or("", |(_, rest)| rest.trim_start_matches(is_blank))
 }
 
-/// The id that a line names, before itself or in the value of a definition.
+/// Returns the ID of the condition at the start of a line or of a definition's value.
+//=> id_of
 pub(super) fn ids(line: &str) -> Option<&str> {
     let line = line.trim_start_matches(is_blank);
     let value =

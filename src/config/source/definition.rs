@@ -1,4 +1,4 @@
-//! `$NAME=value` and the use of `$NAME` and `${NAME}`.
+//! Definitions (`$NAME=value`) and their substitution (`$NAME`, `${NAME}`).
 
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
@@ -8,10 +8,12 @@ use std::rc::Rc;
 
 use vrrpd_model::units::any_bytes;
 
-use super::LONGEST;
+use super::MAX_LINE_BYTES;
 use crate::text::{Segment, is_blank, offset};
 
-/// References replaced on one line, nested ones included; more can only be a definition that uses itself.
+/// Maximum number of substitutions on one line, including nested ones. Only a recursive definition needs
+/// more.
+//=> MAX_STEPS
 const MOST_STEPS: usize = 1_000;
 
 /// Every definition read so far.
@@ -19,17 +21,20 @@ const MOST_STEPS: usize = 1_000;
 pub(super) struct Definitions {
     /// The lines of each value.
     values: HashMap<Rc<str>, Rc<[Rc<str>]>>,
+    //=> rng
     dice: Dice,
 }
 
-/// Where `$_RANDOM` gets its numbers from.
+/// The random number generator for `$_RANDOM`.
 #[derive(Debug, Default)]
+//=> Rng
 struct Dice {
-    /// With `random_seed`, so that every reading of a file gives the same.
+    /// The generator's state after `random_seed`, which makes the numbers reproducible.
     state: Cell<Option<u64>>,
 }
 
 impl Dice {
+    //=> next
     fn throw(&self) -> u64 {
         let Some(state) = self.state.get() else { return RandomState::new().build_hasher().finish() };
         // splitmix64
@@ -41,18 +46,20 @@ impl Dice {
     }
 }
 
-/// What a built-in name needs to know.
+/// The values of the built-in definitions.
+//=> Builtins
 pub(super) struct Surroundings<'a> {
-    /// `$_PWD`.
-    pub(super) folder: &'a str,
-    /// `$_INSTANCE`.
+    /// Value of `$_PWD`: the directory of the current file.
+    pub(super) directory: &'a str,
+    /// Value of `$_INSTANCE`: the configuration ID.
     pub(super) config_id: &'a str,
 }
 
-/// Why a substitution stopped or gave something else than was asked for.
+/// An error while substituting definitions.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+//=> SubstitutionError
 pub(super) enum Trouble {
-    #[error("the line grows beyond {LONGEST} characters by substitution")]
+    #[error("the line grows beyond {MAX_LINE_BYTES} characters by substitution")]
     TooLong,
     #[error("the value of `${0}` leads back to itself")]
     Endless(Box<str>),
@@ -60,13 +67,13 @@ pub(super) enum Trouble {
     Parameters(&'static str, &'static str),
 }
 
-/// A condition that a definition holds.
+/// An `@` condition that results from substituting the definition at the start of a line.
 pub(super) struct NamedCondition {
     /// The first line of the definition's value.
     pub(super) text: String,
-    /// Where its name ends in the line.
+    /// Byte offset of the end of the reference in the line.
     pub(super) end: usize,
-    /// The other lines of the value.
+    /// The remaining lines of the definition's value.
     pub(super) further: Vec<Rc<str>>,
 }
 
@@ -75,14 +82,15 @@ pub(super) struct NamedCondition {
 pub(super) struct Substituted {
     pub(super) text: String,
     pub(super) segments: Vec<Segment>,
-    /// Further lines of a multi-line value, to be read as lines of their own.
+    /// The remaining lines of a multi-line value, to be read as separate lines.
     pub(super) further: Vec<Rc<str>>,
+    //=> errors
     pub(super) trouble: Vec<(u32, Trouble)>,
-    /// References that were looked up.
+    /// Number of references that were looked up.
     pub(super) steps: u32,
 }
 
-/// `NAME` and the raw value of `$NAME=value`; `None` for any other line.
+/// Parses `$NAME=value` into the name and the raw value. Returns `None` for any other line.
 pub(super) fn definition(line: &str) -> Option<(&str, &str)> {
     let rest = line.strip_prefix('$')?;
     let name = identifier(rest)?;
@@ -96,16 +104,16 @@ fn identifier(text: &str) -> Option<&str> {
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some(name)
 }
 
-/// A reference in a text.
+/// A `$NAME` or `${NAME ...}` reference in a line.
 struct Reference<'a> {
     start: usize,
     end: usize,
     name: &'a str,
-    /// Words after the name, only in braces.
+    /// The arguments after the name, which only the form with braces allows.
     parameters: Vec<&'a str>,
 }
 
-/// The next reference at or after `from`, whether its name is known or not.
+/// Finds the next reference at or after byte `from`, whether its name is defined or not.
 fn reference(text: &str, from: usize) -> Option<Reference<'_>> {
     let mut at = from;
     loop {
@@ -130,17 +138,17 @@ fn reference(text: &str, from: usize) -> Option<Reference<'_>> {
 }
 
 impl Definitions {
-    /// Defines or replaces; every element of `lines` is one input line at the place of use.
+    /// Defines or redefines `name`. Each element of `lines` becomes one input line where the name is used.
     pub(super) fn set(&mut self, name: &str, lines: Vec<Rc<str>>) {
         self.values.insert(name.into(), lines.into());
     }
 
-    /// `random_seed`: the numbers of `$_RANDOM` are the same each time from here on.
+    /// Applies `random_seed`, which makes all later values of `$_RANDOM` reproducible.
     pub(super) fn seed(&mut self, seed: u32) {
         self.dice.state.set(Some(seed.into()));
     }
 
-    /// The text of a definition of one line.
+    /// Returns the value of `name` if it is a single line.
     pub(super) fn single(&self, name: &str) -> Option<&str> {
         match self.values.get(name).map(|lines| &lines[..]) {
             Some([line]) => Some(line),
@@ -148,12 +156,12 @@ impl Definitions {
         }
     }
 
-    /// The condition that the definition at the beginning of a line stands for, as in `$MAIN priority 240`.
-    pub(super) fn condition(&self, line: &str, around: &Surroundings<'_>) -> Option<NamedCondition> {
+    /// Expands a reference at the start of a line if it yields a condition, as in `$MAIN priority 240`.
+    pub(super) fn condition(&self, line: &str, builtins: &Surroundings<'_>) -> Option<NamedCondition> {
         let start = line.len() - line.trim_start_matches(is_blank).len();
         let found = reference(line, start).filter(|found| found.start == start)?;
         self.leads_to_condition(found.name).then_some(())?;
-        let done = self.substitute(line.get(start..found.end)?, 0, around);
+        let done = self.substitute(line.get(start..found.end)?, 0, builtins);
         done.trouble.is_empty().then_some(NamedCondition {
             text: done.text,
             end: found.end,
@@ -161,8 +169,9 @@ impl Definitions {
         })
     }
 
-    /// Whether a value begins with `@`, itself or by the definition that it begins with.
+    /// Whether the value of `name` starts with `@`, directly or through nested references.
     fn leads_to_condition(&self, name: &str) -> bool {
+        //=> MAX_INDIRECTIONS
         const MOST_NAMES: usize = 16;
         let first = |name: &str| self.values.get(name).and_then(|lines| lines.first());
         let mut line = first(name);
@@ -174,7 +183,7 @@ impl Definitions {
     }
 
     /// Replaces every reference in `line`, which begins at byte `from` of its physical line.
-    pub(super) fn substitute(&self, line: &str, from: u32, around: &Surroundings<'_>) -> Substituted {
+    pub(super) fn substitute(&self, line: &str, from: u32, builtins: &Surroundings<'_>) -> Substituted {
         let mut done = Substituted {
             text: line.to_owned(),
             segments: vec![Segment { at: 0, from, copied: true }],
@@ -187,14 +196,14 @@ impl Definitions {
             let Some(found) = reference(&done.text, at) else { return done };
             done.steps += 1;
             let (start, end) = (found.start, found.end);
-            let Some(lines) = self.value(&found, &done.text, around, &mut done.trouble) else {
+            let Some(lines) = self.value(&found, &done.text, builtins, &mut done.trouble) else {
                 at = start + 1;
                 continue;
             };
             let first = lines.first().map(|line| &**line).unwrap_or_default();
             last.clear();
             last.push_str(found.name);
-            if done.text.len() - (end - start) + first.len() > LONGEST {
+            if done.text.len() - (end - start) + first.len() > MAX_LINE_BYTES {
                 break;
             }
             if lines.len() > 1 {
@@ -210,7 +219,8 @@ impl Definitions {
         done
     }
 
-    /// Whether the value of this name leads back to it.
+    /// Whether the definition of `name` refers to itself, directly or indirectly.
+    //=> is_recursive
     fn is_endless(&self, name: &str) -> bool {
         let (mut seen, mut next) = (HashSet::new(), vec![name]);
         while let Some(one) = next.pop() {
@@ -231,28 +241,28 @@ impl Definitions {
         &self,
         found: &Reference<'_>,
         text: &str,
-        around: &Surroundings<'_>,
+        builtins: &Surroundings<'_>,
         trouble: &mut Vec<(u32, Trouble)>,
     ) -> Option<Rc<[Rc<str>]>> {
         if let Some(lines) = self.values.get(found.name).filter(|_| found.parameters.is_empty()) {
             let last = text[found.end..].trim_matches(is_blank).is_empty();
             return (lines.len() == 1 || last).then(|| Rc::clone(lines));
         }
-        let value = builtin(found, around, &self.dice, |what| trouble.push((offset(found.start), what)))?;
+        let value = builtin(found, builtins, &self.dice, |what| trouble.push((offset(found.start), what)))?;
         Some([Rc::from(value)].into())
     }
 }
 
 fn builtin(
     found: &Reference<'_>,
-    around: &Surroundings<'_>,
+    builtins: &Surroundings<'_>,
     dice: &Dice,
     mut trouble: impl FnMut(Trouble),
 ) -> Option<String> {
     let plain = found.parameters.is_empty();
     match found.name {
-        "_PWD" if plain => Some(around.folder.to_owned()),
-        "_INSTANCE" if plain => Some(around.config_id.to_owned()),
+        "_PWD" if plain => Some(builtins.directory.to_owned()),
+        "_INSTANCE" if plain => Some(builtins.config_id.to_owned()),
         "_HASH" if plain => Some("#".to_owned()),
         "_BANG" if plain => Some("!".to_owned()),
         "_RANDOM" => Some(random(&found.parameters, dice, trouble).to_string()),
@@ -267,7 +277,7 @@ fn builtin(
     }
 }
 
-/// An integer between the two bounds, 0 and 32767 where they are not given.
+/// Returns a random integer between the two bounds, which default to 0 and 32767.
 fn random(parameters: &[&str], dice: &Dice, mut trouble: impl FnMut(Trouble)) -> u64 {
     let numbers: Vec<Option<u64>> =
         parameters.iter().map(|word| word.parse::<u32>().ok().map(u64::from)).collect();
@@ -282,7 +292,7 @@ fn random(parameters: &[&str], dice: &Dice, mut trouble: impl FnMut(Trouble)) ->
     low + dice.throw() % (high - low + 1)
 }
 
-/// Keeps the map right when `start..end` of the text becomes `length` substituted bytes.
+/// Updates the source map after `start..end` of the text has been replaced by `length` bytes.
 fn replace(segments: &mut Vec<Segment>, start: usize, end: usize, length: usize) {
     let (start, end, length) = (offset(start), offset(end), offset(length));
     let physical = |byte: u32| {
@@ -314,7 +324,7 @@ mod tests {
         for (name, lines) in definitions {
             all.set(name, lines.iter().map(|line| Rc::from(*line)).collect());
         }
-        let done = all.substitute(line, 0, &Surroundings { folder: "/etc", config_id: "node1" });
+        let done = all.substitute(line, 0, &Surroundings { directory: "/etc", config_id: "node1" });
         (done.text, done.further.iter().map(|line| line.to_string()).collect())
     }
 
@@ -349,7 +359,7 @@ mod tests {
         for value in ["${A}", "${A}${A}", "x${A}"] {
             let mut all = Definitions::default();
             all.set("A", vec![value.into()]);
-            let done = all.substitute("${A}", 0, &Surroundings { folder: "", config_id: "" });
+            let done = all.substitute("${A}", 0, &Surroundings { directory: "", config_id: "" });
             assert_eq!(
                 done.trouble.last().map(|(_, why)| why.clone()),
                 Some(Trouble::Endless("A".into())),
@@ -362,13 +372,13 @@ mod tests {
     fn random_numbers_keep_their_bounds() {
         let dice = Dice::default();
         for _ in 0..100 {
-            assert!((7..=9).contains(&random(&["7", "9"], &dice, |_| panic!("no trouble"))));
+            assert!((7..=9).contains(&random(&["7", "9"], &dice, |_| panic!("unexpected error"))));
         }
-        let mut troubles = 0;
-        random(&["9", "3"], &dice, |_| troubles += 1);
-        random(&["1", "2", "3"], &dice, |_| troubles += 1);
-        random(&["x"], &dice, |_| troubles += 1);
-        assert_eq!(troubles, 3);
+        let mut error_count = 0;
+        random(&["9", "3"], &dice, |_| error_count += 1);
+        random(&["1", "2", "3"], &dice, |_| error_count += 1);
+        random(&["x"], &dice, |_| error_count += 1);
+        assert_eq!(error_count, 3);
     }
 
     #[test]
@@ -376,15 +386,16 @@ mod tests {
         let read = |seed| {
             let mut all = Definitions::default();
             all.seed(seed);
-            let around = Surroundings { folder: "", config_id: "" };
-            all.substitute("$_RANDOM $_RANDOM ${_RANDOM 5 500000}", 0, &around).text
+            let builtins = Surroundings { directory: "", config_id: "" };
+            all.substitute("$_RANDOM $_RANDOM ${_RANDOM 5 500000}", 0, &builtins).text
         };
         assert_eq!(read(7), read(7));
         assert_ne!(read(7), read(8));
-        assert_ne!(read(7).split(' ').next(), read(7).split(' ').nth(1), "it is a sequence");
+        assert_ne!(read(7).split(' ').next(), read(7).split(' ').nth(1), "successive numbers differ");
     }
 
     #[test]
+    //=> definitions_are_distinguished_from_references
     fn definitions_are_told_from_uses() {
         assert_eq!(definition("$X=a b"), Some(("X", "a b")));
         assert_eq!(definition("$_x1=  v"), Some(("_x1", "v")));

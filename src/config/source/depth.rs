@@ -1,5 +1,5 @@
-//! How deep in blocks each line of one file stands, whichever conditions hold: of two lines `@a vrrp_instance x {` and
-//! `@b vrrp_instance x {` one brace closes both.
+//! Computes the block depth of each line of one file for the formatter, under every condition. One brace
+//! closes both `@a vrrp_instance x {` and `@b vrrp_instance x {`.
 
 use std::path::{Path, PathBuf};
 
@@ -11,16 +11,18 @@ use crate::request::{Level, Request};
 use crate::text::{Token, tokens};
 use crate::unchanged::Before;
 
-/// Configuration ids of a file that are tried; one that names more has the same blocks for all of them.
+/// Maximum number of configuration IDs to try. A file with more is assumed to have the same blocks for all of
+/// them.
+//=> MAX_IDS
 const MOST_IDS: usize = 32;
-/// An id that no file names.
-const NOBODY: &str = "\u{1}";
+/// A configuration ID that matches no condition.
+const UNMATCHED_ID: &str = "\u{1}";
 const NAME: &str = "file";
 
-/// Why a file has no depths.
+/// Why the block depths of a file cannot be determined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unbalanced {
-    /// With the line that opens the block.
+    /// A block is never closed. The number is the line that opens it.
     #[error("a block that begins in line {0} is never closed")]
     Open(u32),
     #[error("the `}}` in line {0} closes nothing")]
@@ -29,18 +31,20 @@ pub enum Unbalanced {
     Endless,
 }
 
-/// Where a line stands.
+/// The nesting context of a physical line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+//=> LineNesting
 pub(super) struct Place {
-    /// Blocks around it.
+    /// Number of enclosing blocks.
     pub(super) depth: usize,
-    /// Whether `\#` begins no comment.
+    /// Whether `\#` is a literal character here instead of starting a comment.
     pub(super) escapes: bool,
-    /// Whether something of it was read.
+    /// Whether the line was active for some configuration ID.
     is_live: bool,
 }
 
-/// One file, whatever it includes.
+/// A [`Files`] source with a single file, in which includes match nothing.
+//=> SingleFile
 struct Alone<'b>(&'b [u8]);
 
 impl Files for Alone<'_> {
@@ -55,10 +59,11 @@ impl Files for Alone<'_> {
     }
 }
 
-/// The places of all physical lines of a file.
+/// Returns the nesting context of every physical line.
 ///
 /// # Errors
-/// Its braces fit together for nobody.
+/// The braces are unbalanced for every configuration ID.
+//=> nesting_of_lines
 pub(super) fn places(text: &str, bytes: &[u8]) -> Result<Vec<Place>, Unbalanced> {
     let mut named: Vec<&str> = Vec::new();
     for id in text.lines().filter_map(ids) {
@@ -67,8 +72,8 @@ pub(super) fn places(text: &str, bytes: &[u8]) -> Result<Vec<Place>, Unbalanced>
         }
     }
     let height = text.split('\n').count();
-    let (mut places, mut first_fault): (Option<Vec<Place>>, _) = (None, None);
-    for id in named.into_iter().chain([NOBODY]) {
+    let (mut places, mut first_error): (Option<Vec<Place>>, _) = (None, None);
+    for id in named.into_iter().chain([UNMATCHED_ID]) {
         match seen_by(id, bytes, height) {
             Ok(seen) => match &mut places {
                 None => places = Some(seen),
@@ -78,13 +83,14 @@ pub(super) fn places(text: &str, bytes: &[u8]) -> Result<Vec<Place>, Unbalanced>
                     missing.for_each(|(known, new)| *known = new);
                 }
             },
-            Err(fault) => first_fault = first_fault.or(Some(fault)),
+            Err(fault) => first_error = first_error.or(Some(fault)),
         }
     }
-    places.ok_or(first_fault.unwrap_or(Unbalanced::Endless))
+    places.ok_or(first_error.unwrap_or(Unbalanced::Endless))
 }
 
-/// The places for who is started with this id.
+/// Returns the nesting context of every physical line under the configuration ID `id`.
+//=> nesting_for_id
 fn seen_by(id: &str, bytes: &[u8], height: usize) -> Result<Vec<Place>, Unbalanced> {
     let request = Request {
         file: Path::new(NAME),

@@ -1,27 +1,29 @@
-//! From the bytes of a file to its text, however it was saved: byte-order marks, UTF-16, line ends of old Macs.
+//! Decodes a configuration file, handling byte-order marks, UTF-16, UTF-32 and CR line endings.
 //!
-//! Bytes that are not UTF-8 stay what they are (`units::any_bytes`): nobody can know what they were meant to be, and a
-//! password must be the same on the wire.
+//! Bytes that are not UTF-8 are preserved (`units::any_bytes`), because their encoding is unknown and a
+//! password must reach the network unchanged.
 
 use memchr::memchr;
 use vrrpd_model::units::any_bytes;
 
-/// What old versions of Windows put behind a text.
+/// The end-of-file marker (Ctrl-Z) that old DOS and Windows editors append.
 const END_OF_TEXT: u8 = 0x1a;
-/// So many bytes show whether a file without a mark is UTF-16.
+/// Number of bytes examined to detect UTF-16 without a byte-order mark.
+//=> DETECTION_BYTES
 const LOOKED_AT: usize = 4096;
-/// Fewer characters say nothing, and may be what is left of another file.
+/// Minimum number of characters for detecting UTF-16 without a byte-order mark. Shorter input is ambiguous.
+//=> MIN_DETECTION_CHARS
 const LEAST: usize = 16;
 
-/// A file's text.
+/// The decoded text of a file.
 #[derive(Debug)]
 pub(super) struct Decoded {
     pub(super) text: String,
-    /// Where a carriage return ends no line.
+    /// Offset of the first carriage return that is not part of a line ending.
     pub(super) lone_return: Option<usize>,
 }
 
-/// The text of a file with these bytes.
+/// Decodes the bytes of a file.
 pub(super) fn decode(mut bytes: Vec<u8>) -> Decoded {
     let mut text = match Wide::of(&bytes) {
         Some(wide) => wide.text(&bytes),
@@ -46,8 +48,9 @@ pub fn decode_password(bytes: Vec<u8>) -> Option<String> {
     String::from_utf8(password).ok().filter(|password| !password.is_empty())
 }
 
-/// Old Macs end lines with a carriage return. Where others end as usual it is a blank, as in keepalived, and what stands
-/// behind it may be lost in a comment.
+/// Converts CR line endings if the file has no line feed at all. Otherwise a lone CR is whitespace, as in
+/// keepalived, and is reported because the text after it may end up in a comment.
+//=> normalize_line_endings
 fn end_lines(text: String) -> Decoded {
     if !text.contains('\n') {
         return Decoded { text: text.replace('\r', "\n"), lone_return: None };
@@ -62,7 +65,7 @@ fn end_lines(text: String) -> Decoded {
     Decoded { text, lone_return: None }
 }
 
-/// How many bytes a character has at least, and whether the low one comes first.
+/// A UTF-16 or UTF-32 encoding with its byte order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wide {
     Utf16 { little: bool, mark: bool },
@@ -70,7 +73,8 @@ enum Wide {
 }
 
 impl Wide {
-    /// By its mark, or by its zeros: text of letters has them in every other byte and nowhere else.
+    /// Detects the encoding from the byte-order mark, or from the zero in every other byte of mostly ASCII
+    /// text.
     fn of(bytes: &[u8]) -> Option<Self> {
         match bytes {
             [0xff, 0xfe, 0, 0, ..] => return Some(Self::Utf32 { little: true }),
@@ -133,6 +137,7 @@ mod tests {
     }
 
     #[test]
+    //=> all_encodings_decode_to_the_same_text
     fn a_file_says_the_same_in_each_form_that_editors_save() {
         let utf32: Vec<u8> =
             "\u{feff}".chars().chain(CLEAN.chars()).flat_map(|c| u32::from(c).to_le_bytes()).collect();
@@ -167,6 +172,7 @@ mod tests {
     }
 
     #[test]
+    //=> binary_data_is_not_mistaken_for_utf16
     fn what_is_no_text_is_not_taken_for_a_wide_one() {
         for bytes in [&b""[..], b"\0\0\0\0", b"a\0", b"\xff", b"\xff\xfea", b"priority 1\x0050\n"] {
             let _ = decode(bytes.to_vec());

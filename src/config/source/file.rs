@@ -1,4 +1,4 @@
-//! Opening a configuration file without being caught by what is not one, and reading it whole or not at all.
+//! Reads configuration files completely or not at all, without blocking on FIFOs or devices.
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io::{self, Read};
@@ -8,28 +8,28 @@ use std::time::Duration;
 
 use glob::{MatchOptions, glob_with};
 
-/// Where files come from.
+/// A source of configuration files: the file system, or memory in tests.
 pub(crate) trait Files {
-    /// The bytes of a file; `left` is how many may still be read of all files together.
+    /// Reads a file. `left` is the number of bytes that remain of the limit for all files.
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable>;
     /// Like [`Self::read`], but also reads a file that has an execute bit.
     fn read_executable(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
         self.read(path, left)
     }
-    /// The files that a shell pattern names, sorted.
+    /// Lists the files that match a glob pattern, sorted.
     ///
     /// # Errors
-    /// When a folder is there and cannot be searched: what it holds may be wanted.
+    /// A directory exists but cannot be searched, so matching files may be missed.
     fn matching(&self, pattern: &str) -> Result<Vec<PathBuf>, Unreadable>;
-    /// Whether something is there by this name.
+    /// Whether `path` exists.
     fn exists(&self, path: &Path) -> bool;
 }
 
-/// How shell patterns are matched.
+/// The options for glob matching.
 pub(super) const MATCHING: MatchOptions =
     MatchOptions { require_literal_leading_dot: true, require_literal_separator: true, case_sensitive: true };
 
-/// The files of this host.
+/// The real file system.
 pub(crate) struct Disk;
 
 impl Files for Disk {
@@ -40,7 +40,7 @@ impl Files for Disk {
         read(path, left, judge_ignoring_mode)
     }
     fn matching(&self, pattern: &str) -> Result<Vec<PathBuf>, Unreadable> {
-        // What is no pattern matches nothing.
+        // An invalid pattern matches nothing.
         let Ok(found) = glob_with(pattern, MATCHING) else { return Ok(Vec::new()) };
         let mut paths = Vec::new();
         for path in found {
@@ -57,21 +57,25 @@ impl Files for Disk {
     }
 }
 
-/// Larger files are refused.
-const LARGEST: u64 = 64 << 20;
-/// How often a file is read that changes meanwhile, and the pause before it is read again: whoever writes has a second.
+/// Maximum size of one configuration file in bytes.
+const MAX_FILE_BYTES: u64 = 64 << 20;
+/// Attempts at reading a file that is being modified. With the pause between them, a writer has one second to
+/// finish.
+//=> MAX_ATTEMPTS
 const TRIES: usize = 20;
+//=> RETRY_DELAY
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Why a file was not read.
+/// Why a configuration file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unreadable {
     #[error("no such file")]
     Missing,
-    /// The name leads nowhere.
+    /// The path cannot be resolved, for example because of a symbolic link loop.
     #[error("{0}")]
+    //=> Unresolvable
     Nowhere(io::Error),
-    /// Something is there, but not to be had.
+    /// The file exists, but reading it failed.
     #[error("{0}")]
     Failed(io::Error),
     #[error("it is a directory")]
@@ -80,7 +84,7 @@ pub(crate) enum Unreadable {
     NotRegular,
     #[error("it is executable")]
     Executable,
-    #[error("it has {0} bytes, more than {LARGEST}")]
+    #[error("it has {0} bytes, more than {MAX_FILE_BYTES}")]
     TooLarge(u64),
     #[error("all files together have more than {0} bytes")]
     TooMuch(u64),
@@ -91,9 +95,9 @@ pub(crate) enum Unreadable {
 }
 
 impl Unreadable {
-    /// Whether there is text that was meant to be read: without it the others are not the configuration.
+    /// Whether the error hides text that was meant to be part of the configuration.
     ///
-    /// What is not there or is no plain file is passed over by keepalived, and people rely on that.
+    /// keepalived skips missing and special files, and existing configurations rely on that.
     pub(crate) const fn loses_text(&self) -> bool {
         match self {
             Self::Missing | Self::Nowhere(_) | Self::Directory | Self::NotRegular | Self::Executable => false,
@@ -114,26 +118,26 @@ impl From<io::Error> for Unreadable {
     }
 }
 
-/// Reads a file whose metadata `judge` accepts.
+/// Reads a file whose metadata `accept` allows.
 fn read(
     path: &Path,
     left: u64,
-    judge: fn(&Metadata) -> Result<(), Unreadable>,
+    accept: fn(&Metadata) -> Result<(), Unreadable>,
 ) -> Result<Vec<u8>, Unreadable> {
     for _ in 0..TRIES {
-        judge(&std::fs::metadata(path)?)?;
+        accept(&std::fs::metadata(path)?)?;
         let mut file: File =
             OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK | libc::O_CLOEXEC).open(path)?;
         let before = file.metadata()?;
-        judge(&before)?;
+        accept(&before)?;
         if before.len() > left {
-            return Err(Unreadable::TooMuch(super::MOST_BYTES));
+            return Err(Unreadable::TooMuch(super::MAX_BYTES));
         }
-        // With room to see that nothing follows.
+        // One extra byte lets the end of the file be detected without reallocating.
         let mut bytes = Vec::with_capacity(usize::try_from(before.len()).unwrap_or_default() + 1);
-        (&mut file).take(LARGEST + 1).read_to_end(&mut bytes)?;
+        (&mut file).take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
         let read = bytes.len() as u64;
-        if read > LARGEST {
+        if read > MAX_FILE_BYTES {
             return Err(Unreadable::TooLarge(read));
         }
         if is_whole(&before, &file.metadata()?, read) {
@@ -144,12 +148,13 @@ fn read(
     Err(Unreadable::Changing)
 }
 
-/// Whether nobody wrote to a file while so many bytes of it were read.
+/// Whether the file was unmodified during the read and all `read` bytes of it were obtained.
 fn is_whole(before: &Metadata, after: &Metadata, read: u64) -> bool {
-    let written = |about: &Metadata| (about.len(), about.mtime(), about.mtime_nsec());
+    let written = |stat: &Metadata| (stat.len(), stat.mtime(), stat.mtime_nsec());
     written(before) == written(after) && read >= after.len()
 }
 
+//=> check_metadata
 fn judge(file: &Metadata) -> Result<(), Unreadable> {
     if file.is_file() && file.permissions().mode() & 0o111 != 0 {
         return Err(Unreadable::Executable);
@@ -157,6 +162,7 @@ fn judge(file: &Metadata) -> Result<(), Unreadable> {
     judge_ignoring_mode(file)
 }
 
+//=> check_metadata_ignoring_mode
 fn judge_ignoring_mode(file: &Metadata) -> Result<(), Unreadable> {
     if file.is_dir() {
         return Err(Unreadable::Directory);
@@ -164,7 +170,7 @@ fn judge_ignoring_mode(file: &Metadata) -> Result<(), Unreadable> {
     if !file.is_file() {
         return Err(Unreadable::NotRegular);
     }
-    if file.len() > LARGEST {
+    if file.len() > MAX_FILE_BYTES {
         return Err(Unreadable::TooLarge(file.len()));
     }
     Ok(())
@@ -176,30 +182,30 @@ mod tests {
 
     #[test]
     fn only_a_plain_file_is_opened() {
-        let folder = tempfile::tempdir().unwrap();
-        let pipe = folder.path().join("pipe");
+        let directory = tempfile::tempdir().unwrap();
+        let pipe = directory.path().join("pipe");
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRUSR).unwrap();
-        let program = folder.path().join("program");
+        let program = directory.path().join("program");
         std::fs::write(&program, "x").unwrap();
         std::fs::set_permissions(&program, PermissionsExt::from_mode(0o700)).unwrap();
-        assert!(matches!(Disk.read(&pipe, LARGEST), Err(Unreadable::NotRegular)));
-        assert!(matches!(Disk.read(Path::new("/dev/null"), LARGEST), Err(Unreadable::NotRegular)));
-        assert!(matches!(Disk.read(folder.path(), LARGEST), Err(Unreadable::Directory)));
-        assert!(matches!(Disk.read(&program, LARGEST), Err(Unreadable::Executable)));
-        assert!(matches!(Disk.read(&folder.path().join("none"), LARGEST), Err(Unreadable::Missing)));
+        assert!(matches!(Disk.read(&pipe, MAX_FILE_BYTES), Err(Unreadable::NotRegular)));
+        assert!(matches!(Disk.read(Path::new("/dev/null"), MAX_FILE_BYTES), Err(Unreadable::NotRegular)));
+        assert!(matches!(Disk.read(directory.path(), MAX_FILE_BYTES), Err(Unreadable::Directory)));
+        assert!(matches!(Disk.read(&program, MAX_FILE_BYTES), Err(Unreadable::Executable)));
+        assert!(matches!(Disk.read(&directory.path().join("none"), MAX_FILE_BYTES), Err(Unreadable::Missing)));
     }
 
     #[test]
     fn a_file_that_changed_while_it_was_read_is_not_whole() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let about = |text: &str, seconds| {
+        let stat = |text: &str, seconds| {
             std::fs::write(file.path(), text).unwrap();
             let time = std::time::UNIX_EPOCH + Duration::from_secs(seconds);
             file.as_file().set_modified(time).unwrap();
             file.as_file().metadata().unwrap()
         };
         let (first, same, later, longer) =
-            (about("abc", 1), about("abc", 1), about("abc", 2), about("abcd", 1));
+            (stat("abc", 1), stat("abc", 1), stat("abc", 2), stat("abcd", 1));
         assert!(is_whole(&first, &same, 3));
         assert!(!is_whole(&first, &same, 2), "the end was cut off");
         assert!(!is_whole(&first, &later, 3) && !is_whole(&first, &longer, 3));

@@ -1,7 +1,7 @@
-//! A file in the form in which everybody writes it: the same words and comments in the same lines, each as far in as its
-//! block is deep.
+//! The configuration formatter. It keeps all words and comments on their lines, and indents each line by its
+//! block depth.
 //!
-//! What a definition holds stays as it is, since nobody can know where it will stand.
+//! The values of definitions are not changed, because the context in which they will be used is unknown.
 
 use std::path::Path;
 
@@ -9,55 +9,55 @@ use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::depth::{Place, Unbalanced, places};
 use super::{
-    Disk, Files, LONGEST_OF_KEEPALIVED, MOST_BYTES, comment, condition, definition, encoding, lookalike,
+    Disk, Files, KEEPALIVED_MAX_LINE, MAX_BYTES, comment, condition, definition, encoding, lookalike,
 };
 use crate::text::is_blank;
 
-/// Blanks for each block around a line.
+/// Spaces of indentation per block level.
 const INDENT: usize = 4;
-/// As far apart are stops of tabulators.
+/// Distance between tab stops.
 const TAB: usize = 8;
 
-/// A line to be written.
+/// One output line.
 #[derive(Debug, Default)]
 struct Row<'t> {
-    /// Blanks before it.
+    /// Number of leading spaces.
     indent: usize,
     code: String,
-    /// What stands behind the code, or below such a comment.
+    /// A trailing comment, or the continuation of one from the line above.
     comment: Option<Comment<'t>>,
-    /// The line as it was.
+    /// The original line.
     before: &'t str,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Comment<'t> {
     text: &'t str,
-    /// Where it stood.
+    /// The comment's original column.
     before: usize,
-    /// Where it is to stand.
+    /// The comment's new column.
     column: usize,
 }
 
 impl Row<'_> {
-    /// Behind the last character of the code.
+    /// Returns the column after the last character of the code.
     fn end(&self) -> usize {
         if self.code.is_empty() { 0 } else { width(self.indent, &self.code) }
     }
 }
 
-/// The bytes of a file that a daemon would read.
+/// Reads a file under the same restrictions as the daemon.
 ///
 /// # Errors
-/// Why it would not.
+/// The daemon would not read the file.
 pub fn read_file(path: &Path) -> Result<Vec<u8>, String> {
-    Disk.read(path, MOST_BYTES).map_err(|why| why.to_string())
+    Disk.read(path, MAX_BYTES).map_err(|why| why.to_string())
 }
 
-/// The bytes of a file in that form.
+/// Formats the content of a configuration file.
 ///
 /// # Errors
-/// Its braces do not fit together.
+/// The braces are unbalanced.
 pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
     let (text, _) = lookalike::replace(encoding::decode(bytes).text);
     let places = places(&text, &bytes_of(&text))?;
@@ -76,7 +76,7 @@ pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
         }
         continues = code.ends_with('\\') && (continues || defines(code));
     }
-    // An empty line ends a definition that would go on in the next file.
+    // Keep a final empty line if it ends a definition that would otherwise continue in the next file.
     while !continues && rows.last().is_some_and(|last| last.before.is_empty()) {
         rows.pop();
     }
@@ -95,8 +95,8 @@ fn row<'t>(line: &'t str, code: &str, place: Place, above: Option<&Row<'_>>) -> 
     let text = rest.trim_start_matches(is_blank);
     let old_indent = width(0, &line[..line.len() - line.trim_start_matches(is_blank).len()]);
     let before = width(0, &line[..line.len() - text.len()]);
-    let goes_on = above.and_then(|above| above.comment).is_some_and(|above| above.before == before);
-    if code.is_empty() && !goes_on {
+    let continues_comment = above.and_then(|above| above.comment).is_some_and(|above| above.before == before);
+    if code.is_empty() && !continues_comment {
         return Row { indent, code: text.to_owned(), comment: None, before: line };
     }
     let column = (before + indent).saturating_sub(if code.is_empty() { indent } else { old_indent });
@@ -104,7 +104,7 @@ fn row<'t>(line: &'t str, code: &str, place: Place, above: Option<&Row<'_>>) -> 
     Row { indent, code: spaced(code.trim_start_matches(is_blank)), comment, before: line }
 }
 
-/// Where a text ends that begins in this column.
+/// Returns the column at which `text` ends if it starts at column `from`.
 fn width(from: usize, text: &str) -> usize {
     text.chars().fold(from, |column, character| match character {
         '\t' => (column / TAB + 1) * TAB,
@@ -112,8 +112,8 @@ fn width(from: usize, text: &str) -> usize {
     })
 }
 
-/// One blank between words, outside of quotes. From the first definition on nobody knows where quotes stand, and names of
-/// files may have more.
+/// Collapses whitespace outside quotes to one space. Text from the first `$` or `\` on is kept because its
+/// quoting is unknown, and includes are kept because file names may contain spaces.
 fn spaced(code: &str) -> String {
     if condition::behind(code).starts_with("include") {
         return code.to_owned();
@@ -138,12 +138,12 @@ fn spaced(code: &str) -> String {
         }
         spaced.push(character);
     }
-    // `{{` belongs to a template that somebody else fills.
+    // `{{` belongs to a template placeholder.
     if quote.is_none()
         && let Some(words) = spaced.strip_suffix('{')
         && !words.is_empty()
         && !words.ends_with([' ', '{'])
-        // In the id of a condition it is a character as any.
+        // In the ID of a condition, a brace is an ordinary character.
         && !condition::behind(words).is_empty()
     {
         let end = words.len();
@@ -152,7 +152,7 @@ fn spaced(code: &str) -> String {
     spaced
 }
 
-/// Comments that stood below each other behind lines go on doing so.
+/// Keeps trailing comments aligned that were aligned on consecutive lines.
 fn align(rows: &mut [Row<'_>]) {
     let old = |row: &Row<'_>| row.comment.map(|comment| comment.before);
     for run in rows.chunk_by_mut(|above, below| old(above).is_some() && old(above) == old(below)) {
@@ -169,8 +169,8 @@ fn write(row: &Row<'_>, to: &mut String) {
         line.extend(std::iter::repeat_n(' ', comment.column.saturating_sub(row.end())));
         line.push_str(comment.text);
     }
-    // keepalived loses the beginning of a longer one.
-    let is_lost = line.len() > LONGEST_OF_KEEPALIVED && row.before.len() <= LONGEST_OF_KEEPALIVED;
+    // keepalived misreads a longer line, so keep the original.
+    let is_lost = line.len() > KEEPALIVED_MAX_LINE && row.before.len() <= KEEPALIVED_MAX_LINE;
     to.push_str(if is_lost { row.before } else { &line });
     to.push('\n');
 }

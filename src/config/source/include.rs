@@ -1,22 +1,22 @@
-//! The `include` family and how strict each member is.
+//! Parses `include` and its variants, and their strictness.
 
 use crate::text::is_blank;
 
 /// Which problems of an include are errors (keyword `include_check`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Strictness {
-    /// Unreadable, a directory, a device, executable.
+    /// The file is unreadable, executable, a directory or a device.
     pub(crate) read: bool,
-    /// No such file, without a wildcard.
+    /// A name without a wildcard does not exist.
     pub(crate) matched: bool,
     /// A wildcard that matches nothing.
     pub(crate) wildcard: bool,
-    /// A `{a,b}` alternative that is not there.
+    /// An alternative of `{a,b}` does not exist.
     pub(crate) brace: bool,
 }
 
 impl Strictness {
-    /// `includea`, `-e`, a bare `include_check`.
+    /// Every problem is an error: `includea`, `-e`, or `include_check` without arguments.
     pub(crate) const ALL: Self = Self { read: true, matched: true, wildcard: true, brace: true };
 
     fn flag(&mut self, name: &str) -> Option<&mut bool> {
@@ -29,7 +29,7 @@ impl Strictness {
         }
     }
 
-    /// What the words after `include_check` make of the strictness so far, or the word that is wrong.
+    /// Applies the arguments of `include_check` to this strictness. The error is the invalid argument.
     pub(crate) fn checked<'w>(self, words: impl IntoIterator<Item = &'w str>) -> Result<Self, &'w str> {
         let mut now = self;
         let (mut any, mut replaced) = (false, false);
@@ -51,7 +51,7 @@ impl Strictness {
     }
 }
 
-/// The strictness and the pattern of an include line; `None` for any other line.
+/// Parses an include line into its strictness and pattern. Returns `None` for any other line.
 pub(super) fn parse(line: &str, default: Strictness) -> Option<(Strictness, &str)> {
     let rest = line.strip_prefix("include")?;
     let letter = rest.chars().next().filter(|c| !is_blank(*c));

@@ -1,55 +1,58 @@
-//! Characters that look like a blank or a quote and are none: what web pages and word processors make of them.
+//! Detects Unicode characters that look like a space or a quote, as pasted from web pages and word
+//! processors.
 //!
-//! keepalived takes them for letters, and nobody sees why `priority 150` is no keyword.
+//! keepalived treats them as letters, and then rejects a line that looks correct.
 
 use vrrpd_model::units::any_bytes::byte_of;
 
-/// One of them, and what becomes of it; the first of its kind stands for all in its file.
+/// The first occurrence of a lookalike character in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lookalike {
-    /// Its byte in the text.
+    /// Byte offset of the character in the text.
     pub(super) at: usize,
     pub(super) character: char,
-    /// For people.
+    /// The warning, which names the character and how it is treated.
     pub(super) what: String,
 }
 
-/// The text with blanks for what looks like one, byte for byte in its place, and what was found.
+/// Replaces lookalike whitespace with spaces, preserving byte offsets. Returns the new text and the
+/// characters found.
 ///
-/// Nothing changes in comments, between double quotes and inside a secret, which must be the same for all nodes.
+/// Comments, double-quoted strings and secrets are not changed. A secret must be identical on all nodes.
 pub(super) fn replace(text: String) -> (String, Vec<Lookalike>) {
     if text.is_ascii() {
         return (text, Vec::new());
     }
-    let mut look = Look { found: Vec::new(), bytes: None };
+    let mut scanner = Look { found: Vec::new(), bytes: None };
     let mut start = 0;
     for line in text.split_inclusive('\n') {
         if !line.is_ascii() {
-            look.line(&text, start, line);
+            scanner.line(&text, start, line);
         }
         start += line.len();
     }
-    // Whole characters were replaced by ASCII ones.
-    let replaced = look.bytes.and_then(|bytes| String::from_utf8(bytes).ok());
-    (replaced.unwrap_or(text), look.found)
+    // The result is valid UTF-8, because whole characters were replaced by ASCII.
+    let replaced = scanner.bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+    (replaced.unwrap_or(text), scanner.found)
 }
 
-/// What a look at a file has come to.
+/// The state of scanning one file for lookalike characters.
+//=> Scanner
 struct Look {
     found: Vec<Lookalike>,
-    /// The text with its replacements, once there is one.
+    /// The modified text, from the first replacement on.
     bytes: Option<Vec<u8>>,
 }
 
 impl Look {
-    /// Looks at the line that begins at byte `start` of `text`.
+    /// Scans the line that starts at byte `start` of `text`.
     fn line(&mut self, text: &str, start: usize, line: &str) {
-        // A secret may stand in a definition, where nobody can tell it from other words.
+        // A definition may contain a secret, which cannot be recognized there.
         if line.trim_start().starts_with('$') && line.contains('=') {
             return;
         }
         let secret = secret_word(line);
-        // Words begun so far, the character before, and the quote that is open.
+        // The number of words started so far, the previous character, and the open quote.
         let (mut words, mut before, mut open) = (0, ' ', None);
         let mut characters = line.char_indices().peekable();
         while let Some((at, character)) = characters.next() {
@@ -58,7 +61,7 @@ impl Look {
                 before = character;
                 continue;
             }
-            // In a command line both kinds protect what they enclose.
+            // In a command line, single quotes protect their content too.
             let encloses = || before == ' ' && line.get(at + 1..).is_some_and(|rest| rest.contains('\''));
             if character == '"' || (character == '\'' && encloses()) {
                 open = Some(character);
@@ -96,7 +99,7 @@ impl Look {
         }
     }
 
-    /// Puts blanks in the place of a character; a line ends at one that ends it for editors.
+    /// Overwrites a character with spaces. A Unicode line separator becomes a newline, as editors display it.
     fn blank(&mut self, text: &str, at: usize, character: char) {
         let bytes = self.bytes.get_or_insert_with(|| text.as_bytes().to_vec());
         if let Some(place) = bytes.get_mut(at..at + character.len_utf8()) {
@@ -118,7 +121,7 @@ impl Look {
     }
 }
 
-/// Which word of a line is a secret, counted from 1. A condition may stand before it.
+/// Returns the number, from 1, of the word in `line` that is a secret. The line may start with a condition.
 fn secret_word(line: &str) -> Option<usize> {
     let words = line.split(|c: char| c.is_ascii_whitespace() || blank(c).is_some());
     let mut words = words.filter(|word| !word.is_empty()).enumerate();
@@ -129,7 +132,7 @@ fn secret_word(line: &str) -> Option<usize> {
     })
 }
 
-/// The name of a character that shows as a blank or not at all.
+/// Returns the name of a character that displays as whitespace or is invisible.
 fn blank(character: char) -> Option<&'static str> {
     Some(match character {
         '\u{a0}' => "a no-break space",
@@ -146,18 +149,18 @@ fn blank(character: char) -> Option<&'static str> {
         '\u{1680}' | '\u{180e}' | '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{2800}' | '\u{3164}' => {
             "a typographic space"
         }
-        // ISO 8859 and Windows have it there.
+        // The no-break space of ISO 8859 and Windows-1252.
         _ if byte_of(character) == Some(0xa0) => "a no-break space",
         _ => return None,
     })
 }
 
-/// Whether a character looks like a quote and is none here.
+/// Whether a character looks like a quote but does not act as one.
 fn is_quote(character: char) -> bool {
     match character {
         '\u{2018}'..='\u{201f}' | '\u{2039}' | '\u{203a}' | '\u{2032}' | '\u{2033}' => true,
         '\u{ab}' | '\u{bb}' | '\u{ff02}' | '\u{ff07}' => true,
-        // Those of Windows-1252.
+        // The typographic quotes of Windows-1252.
         _ => matches!(byte_of(character), Some(0x82 | 0x84 | 0x91..=0x94)),
     }
 }
@@ -174,6 +177,7 @@ mod tests {
     }
 
     #[test]
+    //=> lookalike_whitespace_is_replaced_and_reported_once
     fn what_looks_like_a_blank_is_one_and_is_named_once() {
         for (character, name) in [
             ('\u{a0}', "a no-break space (U+00A0)"),
@@ -193,6 +197,7 @@ mod tests {
     }
 
     #[test]
+    //=> comments_strings_and_names_are_unchanged
     fn text_stays_text() {
         for line in [
             "# a\u{a0}comment",
@@ -220,6 +225,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_typographic_quote_is_reported
     fn a_quote_that_is_none_is_named() {
         let (text, found) = replaced("notify “/x/y a”\nrouter_id Bob’s");
         assert_eq!(text, "notify “/x/y a”\nrouter_id Bob’s");

@@ -1,4 +1,4 @@
-//! Files that are on no disk, for tests and fuzz targets.
+//! In-memory configuration files for tests and fuzz targets.
 
 use std::path::{Path, PathBuf};
 
@@ -6,16 +6,16 @@ use glob::Pattern;
 
 use super::file::{Files, MATCHING, Unreadable};
 
-/// The main file, and others for it to include.
+/// A main file and the files that it can include, held in memory.
 pub(crate) struct Memory<'m>(Vec<(PathBuf, &'m [u8])>);
 
 impl<'m> Memory<'m> {
     /// Name of the main file.
     pub(crate) const MAIN: &'static str = "k.conf";
-    /// Begins a line that ends a file; what follows on the line is the name of the next one.
+    /// Prefix of a line that starts the next file. The rest of the line is that file's name.
     const NEXT: &'static [u8] = b"=== ";
 
-    /// Cuts files apart, so that one input of a fuzzer can be several of them.
+    /// Splits `bytes` into files, so that one fuzzer input can exercise includes.
     pub(crate) fn of(bytes: &'m [u8]) -> Self {
         let (mut files, mut name, mut rest) = (Vec::new(), PathBuf::from(Self::MAIN), bytes);
         while let Some(at) = next_file(rest) {
@@ -34,7 +34,7 @@ impl<'m> Memory<'m> {
     }
 }
 
-/// Where a line begins that ends a file.
+/// Returns the offset of the next line that starts a new file.
 fn next_file(bytes: &[u8]) -> Option<usize> {
     let marks = bytes.windows(Memory::NEXT.len()).enumerate();
     let begins_line = |at: usize| at.checked_sub(1).and_then(|before| bytes.get(before)) == Some(&b'\n');
@@ -45,7 +45,7 @@ impl Files for Memory<'_> {
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
         let bytes = self.find(path).ok_or(Unreadable::Missing)?;
         if bytes.len() as u64 > left {
-            return Err(Unreadable::TooMuch(super::MOST_BYTES));
+            return Err(Unreadable::TooMuch(super::MAX_BYTES));
         }
         Ok(bytes.to_vec())
     }

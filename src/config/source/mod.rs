@@ -1,8 +1,7 @@
-//! The file layer: from files to logical lines.
+//! The preprocessor: turns files into logical [`Lines`] without comments, conditions, definitions, loops and
+//! includes. Each byte keeps its source position.
 //!
-//! In: the main file's name. Out: [`Lines`] without comments, conditions, definitions and includes, each byte with
-//! the place it came from.
-//! Never here: what a keyword means, but for `include_check`, which changes how the lines after it are read.
+//! It interprets no keywords except `include_check` and `random_seed`, which affect how later lines are read.
 
 mod comment;
 mod condition;
@@ -46,30 +45,33 @@ use super::request::Request;
 use super::text::{Lines, Origin, Segment, Text, is_blank, offset};
 use super::unchanged::Before;
 
-// A file that meets one of these limits was not read whole, so it cannot be used: what stands behind the limit would
-// lose its addresses.
+// Exceeding one of these limits makes the configuration unusable: a reload would otherwise remove the VIPs
+// that are defined after that point.
 
-/// Longest line in bytes, without its newline, its comment and blanks at its end, also after substitution.
-const LONGEST: usize = 16_384;
-/// Longest physical line of keepalived, which loses the beginning of a longer one and serves all the same.
-pub(crate) const LONGEST_OF_KEEPALIVED: usize = 1022;
-/// Includes inside includes.
-const DEEPEST: usize = 64;
-/// Includes, loops and multi-line values that wait for each other.
-const MOST_FRAMES: usize = 256;
-/// All lines together, after includes and loops, those that only define something too.
+/// Maximum length of a line in bytes, excluding its comment and trailing whitespace. It also applies after
+/// substitution.
+const MAX_LINE_BYTES: usize = 16_384;
+/// Maximum length of a physical line in keepalived, which misreads a longer one but still starts.
+pub(crate) const KEEPALIVED_MAX_LINE: usize = 1022;
+/// Maximum nesting depth of includes.
+const MAX_INCLUDE_DEPTH: usize = 64;
+/// Maximum combined nesting depth of includes, loops and multi-line values.
+const MAX_FRAMES: usize = 256;
+/// Maximum total number of lines after expanding includes and loops, including definitions.
 ///
-/// A fuzzer finds what takes longest, and must not wait for it.
-const MOST_LINES: u32 = if cfg!(fuzzing) { 1_000 } else { 4_000_000 };
-/// References to definitions on all lines together: one line may take a thousand, and a loop has a million lines.
-const MOST_REFERENCES: u32 = if cfg!(fuzzing) { 20_000 } else { 3_000_000 };
-/// All files together, each as often as it is read, and what definitions make of their lines: an include in a loop must
-/// not fill the memory, nor a definition that names others twice.
-const MOST_BYTES: u64 = 256 << 20;
-/// What the memory holds of a line besides its text.
-const LINE_COST: u64 = 128;
+/// It is lower when fuzzing, because the fuzzer seeks out the slowest inputs.
+const MAX_LINES: u32 = if cfg!(fuzzing) { 1_000 } else { 4_000_000 };
+/// Maximum total number of substitutions. One line may need a thousand, and a loop may produce a million
+/// lines.
+const MAX_REFERENCES: u32 = if cfg!(fuzzing) { 20_000 } else { 3_000_000 };
+/// Maximum total size of all files, counted each time they are read, plus substituted text. It bounds the
+/// memory used by an include in a loop or by exponentially growing definitions.
+const MAX_BYTES: u64 = 256 << 20;
+/// Estimated memory overhead of a substituted line in bytes.
+const LINE_OVERHEAD: u64 = 128;
 
-/// Reads the main file or files of `request` and all that they include, but for what is as it was `before`.
+/// Preprocesses the main file or files of `request` with their includes. Virtual servers that match a
+/// fingerprint in `before` are skipped.
 pub(super) fn read(
     request: &Request<'_>,
     files: &dyn Files,
@@ -106,38 +108,38 @@ struct Reader<'r> {
     problems: &'r mut Problems,
     lines: Lines,
     definitions: Definitions,
-    /// A definition whose last line ended in `\`.
+    /// The name and the lines so far of a multi-line definition that is still being read.
     collecting: Option<(String, Vec<Rc<str>>)>,
-    /// Where the next line comes from: the last of them.
+    /// The stack of line sources. The last one provides the next line.
     frames: Vec<Frame>,
     nesting: Nesting,
     repeated: Repeated,
     before: Before<'r>,
-    /// The one that is open.
+    /// The `virtual_server` block that is being read, if it can be fingerprinted.
     virtual_server: Option<Begun>,
     strictness: Strictness,
-    /// Lines taken so far.
+    /// Number of lines read so far.
     inputs: u32,
-    /// References to definitions so far.
+    /// Number of substitutions so far.
     references: u32,
-    /// Bytes of the files read and of the lines made so far.
+    /// Total size of the files read and the lines substituted so far.
     bytes: u64,
-    /// A limit was met: nothing more is read.
+    /// A limit was exceeded, so reading has stopped.
     given_up: bool,
-    /// Characters of which it was said what they are.
+    /// The lookalike characters that have already been reported.
     told: HashSet<char>,
 }
 
-/// Something that gives lines.
+/// A source of input lines.
 enum Frame {
     File(OpenFile),
-    /// Further lines of a multi-line value, with the place of their use.
+    /// The remaining lines of a multi-line value, with the position of the reference.
     Value {
         lines: VecDeque<Rc<str>>,
         origin: Origin,
         from: u32,
     },
-    /// The rest of a line after `~SEQ` or `~LST`.
+    /// A `~SEQ` or `~LST` loop with the text that it repeats.
     Loop {
         rounds: Loop,
         input: Input,
@@ -145,26 +147,26 @@ enum Frame {
 }
 
 struct OpenFile {
-    /// Its index in [`Lines`].
+    /// Index of the file in [`Lines`].
     index: u16,
     path: Arc<Path>,
-    folder: PathBuf,
-    /// The same for `$_PWD`.
-    folder_text: Rc<str>,
+    directory: PathBuf,
+    /// The directory as text, for `$_PWD`.
+    directory_text: Rc<str>,
     text: Text,
-    /// Bytes of `text` that were read.
+    /// Byte offset of the next line in `text`.
     position: usize,
     number: u32,
-    /// Holds again when the file ends.
+    /// The include strictness to restore at the end of this file.
     outer_strictness: Strictness,
 }
 
-/// A line on its way through the steps.
+/// A line that is being preprocessed.
 #[derive(Clone)]
 struct Input {
     text: Text,
     origin: Origin,
-    /// Where its first byte came from, and whether the others follow it.
+    /// Offset of the first byte in the physical line. If `copied` is set, the other bytes follow it there.
     from: u32,
     copied: bool,
 }
@@ -178,7 +180,7 @@ impl Input {
         self
     }
 
-    /// The only run of a line without substitution.
+    /// Returns the source map segment of a line without substitutions.
     fn segment(&self) -> Segment {
         Segment { at: 0, from: self.from, copied: self.copied }
     }
@@ -228,15 +230,15 @@ impl Reader<'_> {
             let virtual_server = self.next_virtual_server();
             let Some(input) = self.next_input() else { return };
             self.inputs += 1;
-            if self.inputs > MOST_LINES {
-                return self.give_up(&input, Fault::TooManyLines { most: MOST_LINES });
+            if self.inputs > MAX_LINES {
+                return self.give_up(&input, Fault::TooManyLines { most: MAX_LINES });
             }
             self.input(input);
-            virtual_server.into_iter().for_each(|begun| self.begin_virtual_server(begun));
+            if let Some(begun) = virtual_server { self.begin_virtual_server(begun); }
         }
     }
 
-    /// The next line of the innermost frame; ends frames that have none left.
+    /// Returns the next line of the innermost source, popping exhausted sources.
     fn next_input(&mut self) -> Option<Input> {
         loop {
             let next = match self.frames.last_mut()? {
@@ -263,12 +265,12 @@ impl Reader<'_> {
         }
     }
 
-    /// All steps of one line, in keepalived's order.
+    /// Applies all preprocessing steps to one line, in the same order as keepalived.
     fn input(&mut self, input: Input) {
-        let most = LONGEST_OF_KEEPALIVED;
+        let most = KEEPALIVED_MAX_LINE;
         if input.copied && input.from == 0 && input.text.len() > most && bytes_of(&input.text).len() > most {
-            if self.without_comment(&input.text).len() > LONGEST {
-                return self.give_up(&input, Fault::LineTooLong { most: LONGEST });
+            if self.without_comment(&input.text).len() > MAX_LINE_BYTES {
+                return self.give_up(&input, Fault::LineTooLong { most: MAX_LINE_BYTES });
             }
             self.report(&input, Fault::LongEnd { most });
         }
@@ -278,7 +280,7 @@ impl Reader<'_> {
         let escaped_start = input.text.trim_start_matches(is_blank).starts_with(['\\']);
         let mut input = input;
         let stripped = self.without_comment(&input.text);
-        // keepalived uses such lines as its own marks and crashes; here they are words like any other.
+        // keepalived uses such lines as internal markers and crashes on them. Treat them as ordinary words.
         if !(escaped_start && stripped.is_empty()) {
             input.text = stripped;
         }
@@ -303,12 +305,13 @@ impl Reader<'_> {
         }
     }
 
-    /// A line without its condition, which may stand in a definition; `None` when it is not for this configuration.
+    /// Evaluates and strips the line's condition, which may come from a definition. Returns `None` if the
+    /// condition is false.
     fn conditional(&mut self, input: Input) -> Option<Input> {
         let named = if input.text.trim_start_matches(is_blank).starts_with('$') {
-            let folder = self.folder_text();
-            let around = Surroundings { folder: &folder, config_id: self.config_id };
-            self.definitions.condition(&input.text, &around)
+            let directory = self.directory_text();
+            let builtins = Surroundings { directory: &directory, config_id: self.config_id };
+            self.definitions.condition(&input.text, &builtins)
         } else {
             None
         };
@@ -334,7 +337,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A line that goes no further is looked at for its quotes all the same, as in keepalived.
+    /// Checks a skipped line for an unclosed quote, as keepalived does.
     fn quotes(&mut self, input: &Input) {
         let physical = input.copied && input.from == 0;
         if let Some(at) = comment::open_quote(&input.text).filter(|_| physical) {
@@ -350,7 +353,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether the line went into a multi-line definition.
+    /// Appends the line to a pending multi-line definition. Returns whether there was one.
     fn continues_definition(&mut self, line: &str) -> bool {
         let Some((_, lines)) = &mut self.collecting else { return false };
         if line.is_empty() {
@@ -387,16 +390,16 @@ impl Reader<'_> {
         if !input.text.contains('$') {
             return self.finished(input, None);
         }
-        let folder = self.folder_text();
-        let around = Surroundings { folder: &folder, config_id: self.config_id };
-        let done = self.definitions.substitute(&input.text, input.from, &around);
+        let directory = self.directory_text();
+        let builtins = Surroundings { directory: &directory, config_id: self.config_id };
+        let done = self.definitions.substitute(&input.text, input.from, &builtins);
         self.references = self.references.saturating_add(done.steps);
-        if self.references > MOST_REFERENCES {
-            return self.give_up(&input, Fault::TooManyReferences { most: MOST_REFERENCES });
+        if self.references > MAX_REFERENCES {
+            return self.give_up(&input, Fault::TooManyReferences { most: MAX_REFERENCES });
         }
-        self.bytes += done.text.len() as u64 + LINE_COST;
-        if self.bytes > MOST_BYTES {
-            return self.give_up(&input, Fault::TooMuchText { most: MOST_BYTES });
+        self.bytes += done.text.len() as u64 + LINE_OVERHEAD;
+        if self.bytes > MAX_BYTES {
+            return self.give_up(&input, Fault::TooMuchText { most: MAX_BYTES });
         }
         for (_, trouble) in &done.trouble {
             let why = trouble.to_string();
@@ -417,7 +420,8 @@ impl Reader<'_> {
         self.finished(Input { text: text.into(), ..input }, Some(segments.into()));
     }
 
-    /// An include, or a line for the tree; with its segments when it was substituted.
+    /// Processes an include, or emits the line for the parser. `segments` is its source map if it was
+    /// substituted.
     fn finished(&mut self, input: Input, segments: Option<Box<[Segment]>>) {
         if input.text.is_empty() {
             return;
@@ -444,11 +448,11 @@ impl Reader<'_> {
         }
     }
 
-    fn folder(&self) -> &Path {
-        self.file().map_or(Path::new(""), |file| &file.folder)
+    fn directory(&self) -> &Path {
+        self.file().map_or(Path::new(""), |file| &file.directory)
     }
 
-    /// The file that is read.
+    /// Returns the file that is currently being read.
     fn file(&self) -> Option<&OpenFile> {
         self.frames.iter().rev().find_map(|frame| match frame {
             Frame::File(file) => Some(file),
@@ -456,19 +460,19 @@ impl Reader<'_> {
         })
     }
 
-    /// The folder of the file that is read, for `$_PWD`.
-    fn folder_text(&self) -> Rc<str> {
-        self.file().map_or_else(|| "".into(), |file| Rc::clone(&file.folder_text))
+    /// Returns the directory of the current file, for `$_PWD`.
+    fn directory_text(&self) -> Rc<str> {
+        self.file().map_or_else(|| "".into(), |file| Rc::clone(&file.directory_text))
     }
 
     fn push(&mut self, frame: Frame, input: &Input) {
-        if self.frames.len() >= MOST_FRAMES {
-            return self.give_up(input, Fault::NestedTooDeep { most: MOST_FRAMES });
+        if self.frames.len() >= MAX_FRAMES {
+            return self.give_up(input, Fault::NestedTooDeep { most: MAX_FRAMES });
         }
         self.frames.push(frame);
     }
 
-    /// Reads nothing more: what follows is not known, and what was read is not the configuration.
+    /// Reports a problem that makes the configuration incomplete, and stops reading.
     fn give_up(&mut self, input: &Input, fault: Fault) {
         self.report(input, fault);
         self.stop();
@@ -479,7 +483,7 @@ impl Reader<'_> {
         self.given_up = true;
     }
 
-    /// Reports about a line that goes no further.
+    /// Reports a problem with a line that is not passed to the parser.
     fn report(&mut self, input: &Input, fault: Fault) {
         self.problems.add(self.lines.next(), fault);
         self.lines.push_nothing(input.origin, input.from);

@@ -1,49 +1,52 @@
-//! Whether a line stands in `global_defs`: there `\#` is literal, and two keywords rule how the lines that follow are
-//! read.
+//! Tracks block nesting during preprocessing. Inside `global_defs`, `\#` is literal and two keywords affect
+//! how later lines are read.
 
 use super::include::Strictness;
 use crate::text::{Token, tokens};
 
-/// What changes how the next lines are read.
+/// A keyword that affects the preprocessing of later lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Directive
 pub(super) enum Ruling {
     /// A valid `include_check`.
     Includes(Strictness),
-    /// `random_seed`.
+    /// A valid `random_seed`.
     Seed(u32),
 }
 
-/// Follows the braces of everything read so far.
+/// The block nesting of the lines read so far.
 #[derive(Debug, Default)]
 pub(super) struct Nesting {
     depth: u32,
-    /// The last word at root level was `global_defs`.
+    /// The last top-level keyword was `global_defs`.
     global_defs: bool,
 }
 
 impl Nesting {
-    /// Whether the next line stands inside `global_defs`.
+    /// Whether the next line is inside `global_defs`.
     pub(super) fn in_global_defs(&self) -> bool {
         self.global_defs && self.depth > 0
     }
 
-    /// Whether the next line stands in no block.
+    /// Whether the next line is at the top level.
     pub(super) fn at_root(&self) -> bool {
         self.depth == 0
     }
 
-    /// Whether the next line stands in a block in which nothing rules how lines are read.
+    /// Whether the next line is inside a block other than `global_defs`, where no keyword affects
+    /// preprocessing.
+    //=> in_ordinary_block
     pub(super) fn in_block_without_rulings(&self) -> bool {
         self.depth > 0 && !self.global_defs
     }
 
-    /// Takes the only brace of a line, at its end; answers how many blocks are open now.
+    /// Records an opening or closing brace and returns the new depth.
     pub(super) fn brace(&mut self, opens: bool) -> u32 {
         self.depth = if opens { self.depth.saturating_add(1) } else { self.depth.saturating_sub(1) };
         self.depth
     }
 
-    /// Takes one line; what it rules, if anything.
+    /// Updates the nesting for one line. Returns the line's preprocessor directive, if any.
     pub(super) fn read(&mut self, line: &str, strictness: Strictness) -> Option<Ruling> {
         if self.in_block_without_rulings() && !line.contains(['{', '}']) {
             return None;

@@ -1,4 +1,4 @@
-//! From the name of a file to its lines: the main file and what is included.
+//! Opens the main file and included files.
 
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -7,19 +7,19 @@ use std::sync::Arc;
 use vrrpd_model::units::any_bytes;
 
 use super::include::Strictness;
-use super::{DEEPEST, Frame, MOST_BYTES, OpenFile, Reader, Unreadable, encoding, lookalike, pattern};
+use super::{MAX_INCLUDE_DEPTH, Frame, MAX_BYTES, OpenFile, Reader, Unreadable, encoding, lookalike, pattern};
 use crate::fault::Fault;
 use crate::text::{Origin, Position, Text, offset};
 
 impl Reader<'_> {
-    /// Reads the files that an include line names before the line that follows it.
+    /// Queues the files that an include names, so that they are read before the next line.
     pub(super) fn include(&mut self, place: Position, strictness: Strictness, pattern: &str) {
         let depth = self.frames.iter().filter(|frame| matches!(frame, Frame::File(_))).count();
-        if depth >= DEEPEST {
-            return self.lose(place, Fault::IncludeTooDeep { most: DEEPEST });
+        if depth >= MAX_INCLUDE_DEPTH {
+            return self.lose(place, Fault::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
         }
-        let folder = self.folder().to_owned();
-        let Some(alternatives) = pattern::find(pattern, &folder, self.files) else {
+        let directory = self.directory().to_owned();
+        let Some(alternatives) = pattern::find(pattern, &directory, self.files) else {
             return self.lose(place, Fault::TooManyAlternatives { most: pattern::MOST });
         };
         let several = alternatives.len() > 1;
@@ -59,25 +59,25 @@ impl Reader<'_> {
                 }
             }
         }
-        // The last frame is read first.
+        // Frames form a stack, so push the first file last.
         self.frames.extend(opened.into_iter().rev());
     }
 
-    /// Reads nothing more: an include is there, and what it says is not known.
+    /// Reports an include whose content is unavailable, and stops reading.
     fn lose(&mut self, place: Position, fault: Fault) {
         self.problems.add(place, fault);
         self.stop();
     }
 
-    /// Makes the lines of a file the next ones.
+    /// Opens a file and makes it the source of the next lines.
     pub(super) fn open(&mut self, path: &Path) -> Result<(), Unreadable> {
-        let bytes = self.files.read(path, MOST_BYTES.saturating_sub(self.bytes))?;
+        let bytes = self.files.read(path, MAX_BYTES.saturating_sub(self.bytes))?;
         self.push_file(path, bytes)
     }
 
     /// Like [`Self::open`], for a main file that has an execute bit, such as the temporary copy that Ansible validates.
     pub(super) fn open_executable(&mut self, path: &Path) -> Result<(), Unreadable> {
-        let bytes = self.files.read_executable(path, MOST_BYTES.saturating_sub(self.bytes))?;
+        let bytes = self.files.read_executable(path, MAX_BYTES.saturating_sub(self.bytes))?;
         self.about_file(path, Fault::ExecutableMainFile);
         self.push_file(path, bytes)
     }
@@ -99,11 +99,11 @@ impl Reader<'_> {
                 self.about_byte(index, &text, at, fault);
             }
         }
-        let folder = path.parent().map(Path::to_owned).unwrap_or_default();
+        let directory = path.parent().map(Path::to_owned).unwrap_or_default();
         self.frames.push(Frame::File(OpenFile {
             index,
-            folder_text: any_bytes::text_of(folder.as_os_str().as_bytes().to_vec()).into(),
-            folder,
+            directory_text: any_bytes::text_of(directory.as_os_str().as_bytes().to_vec()).into(),
+            directory,
             path,
             text,
             position: 0,
@@ -113,7 +113,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reports about a byte of a file that is not read yet.
+    /// Reports a problem at a byte offset of a file whose lines have not been read yet.
     fn about_byte(&mut self, file: u16, text: &str, at: usize, fault: Fault) {
         let before = text.get(..at).unwrap_or_default();
         let start = before.rfind('\n').map_or(0, |newline| newline + 1);

@@ -1,4 +1,4 @@
-//! Which files an include line names: `{a,b}` alternatives, then wildcards.
+//! Expands include patterns: first `{a,b}` alternatives, then wildcards.
 
 use std::path::{Path, PathBuf};
 
@@ -7,41 +7,45 @@ use vrrpd_model::units::any_bytes;
 
 use super::file::{Files, Unreadable};
 
-/// A pattern with more alternatives than this is refused.
+/// Maximum number of `{a,b}` alternatives in one pattern.
+//=> MAX_ALTERNATIVES
 pub(super) const MOST: usize = 4096;
 
-/// What one alternative of a pattern came to.
+/// The files that match one alternative of an include pattern.
 #[derive(Debug)]
+//=> Matches
 pub(super) struct Found {
-    /// The pattern without braces, for messages.
+    /// The alternative after brace expansion, for messages.
     pub(super) pattern: String,
-    /// Whether it holds `*`, `?` or `[`.
+    /// Whether the pattern contains `*`, `?` or `[`.
     pub(super) wildcard: bool,
-    /// Sorted; a pattern without wildcard names its file whether it exists or not.
+    /// The matching paths, sorted. A pattern without wildcards yields its path whether the file exists or
+    /// not.
     pub(super) paths: Result<Vec<PathBuf>, Unreadable>,
 }
 
-/// Looks `pattern` up from `folder`; one entry per `{a,b}` alternative. `None` when it has more than [`MOST`].
-pub(super) fn find(pattern: &str, folder: &Path, files: &dyn Files) -> Option<Vec<Found>> {
+/// Expands `pattern` relative to `directory`, with one result per `{a,b}` alternative. Returns `None` if
+/// there are more than [`MAX_ALTERNATIVES`].
+pub(super) fn find(pattern: &str, directory: &Path, files: &dyn Files) -> Option<Vec<Found>> {
     let alternatives = alternatives(pattern)?;
-    Some(alternatives.into_iter().map(|pattern| expand(pattern, folder, files)).collect())
+    Some(alternatives.into_iter().map(|pattern| expand(pattern, directory, files)).collect())
 }
 
-fn expand(pattern: String, folder: &Path, files: &dyn Files) -> Found {
+fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Found {
     if !pattern.contains(['*', '?', '[']) {
-        let paths = vec![folder.join(any_bytes::path_of(&pattern))];
+        let paths = vec![directory.join(any_bytes::path_of(&pattern))];
         return Found { pattern, wildcard: false, paths: Ok(paths) };
     }
-    let whole = if pattern.starts_with('/') || folder.as_os_str().is_empty() {
+    let whole = if pattern.starts_with('/') || directory.as_os_str().is_empty() {
         pattern.clone()
     } else {
-        format!("{}/{pattern}", Pattern::escape(&folder.to_string_lossy()))
+        format!("{}/{pattern}", Pattern::escape(&directory.to_string_lossy()))
     };
     let paths = files.matching(&whole);
     Found { pattern, wildcard: true, paths }
 }
 
-/// `a{b,c}d` as `abd`, `acd`; nested braces too. A brace without its partner stays as it is.
+/// Expands braces, including nested ones: `a{b,c}d` gives `abd` and `acd`. An unmatched brace is literal.
 fn alternatives(pattern: &str) -> Option<Vec<String>> {
     let mut done = Vec::new();
     let mut todo = vec![pattern.to_owned()];
@@ -63,7 +67,7 @@ fn alternatives(pattern: &str) -> Option<Vec<String>> {
     Some(done)
 }
 
-/// Places of the first `{`, of the commas at its level, and of its `}`.
+/// Returns the offsets of the first `{`, of the commas at its level, and of its `}`.
 fn first_group(pattern: &str) -> Option<(usize, Vec<usize>, usize)> {
     let open = pattern.find('{')?;
     let mut depth = 0_usize;

@@ -1,14 +1,16 @@
-//! Lines in which no step of this layer finds anything but a brace: nearly all of a large file.
+//! The fast path for plain lines, which need no preprocessing apart from a trailing brace. Almost all lines
+//! of a large file are plain.
 
 use memchr::memchr;
 
-use super::LONGEST_OF_KEEPALIVED;
+use super::KEEPALIVED_MAX_LINE;
 
-/// What begins otherwise plain lines that take a closer look, wherever they stand.
+/// Lines that start with one of these keywords never take the fast path.
+//=> SLOW_PATH_KEYWORDS
 const BEGINNINGS: [&[u8]; 3] = [b"include", b"global_defs", b"net_namespace"];
 
-/// Bytes that mean something to a step, by their value: comments, quotes, conditions, definitions, loops, braces, a blank
-/// that Unicode does not know, and what is no ASCII.
+/// Lookup table of the bytes that require full preprocessing: comments, quotes, conditions, definitions,
+/// loops, braces, NUL, vertical tab and non-ASCII.
 const SPECIAL: [bool; 256] = {
     let mut special = [false; 256];
     let mut byte = 0;
@@ -22,19 +24,20 @@ const SPECIAL: [bool; 256] = {
     special
 };
 
-/// A physical line.
+/// A physical line that needs no preprocessing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PlainLine {
-    /// Its first byte in the file that is not blank, and the byte behind the last one; the same for an empty line.
+    /// Byte range of the line in its file, without surrounding whitespace. It is empty for a blank line.
     pub(super) start: usize,
     pub(super) end: usize,
-    /// Where the next line begins.
+    /// Byte offset of the next line.
     pub(super) next: usize,
-    /// Whether it ends in a brace that opens or closes a block; it has no other one.
+    /// `Some(true)` if the line ends with `{`, `Some(false)` if it ends with `}`. It contains no other brace.
     pub(super) brace: Option<bool>,
 }
 
-/// The line that begins at byte `from` of a file; `None` when it takes a closer look, and at the end.
+/// Scans the line at byte `from` of a file. Returns `None` if it needs full preprocessing, or at the end of
+/// the file.
 pub(super) fn line(file: &[u8], from: usize) -> Option<PlainLine> {
     let rest = file.get(from..).filter(|rest| !rest.is_empty())?;
     let length = memchr(b'\n', rest).unwrap_or(rest.len());
@@ -48,7 +51,7 @@ pub(super) fn line(file: &[u8], from: usize) -> Option<PlainLine> {
     };
     let is_special = words.iter().fold(false, |special, byte| special | SPECIAL[usize::from(*byte)]);
     let begins = || BEGINNINGS.iter().any(|word| words.starts_with(word));
-    if is_special || length > LONGEST_OF_KEEPALIVED || matches!(words, [b'i' | b'g' | b'n', ..]) && begins() {
+    if is_special || length > KEEPALIVED_MAX_LINE || matches!(words, [b'i' | b'g' | b'n', ..]) && begins() {
         return None;
     }
     Some(PlainLine { start, end: start + text.len(), next: from + length + 1, brace })
@@ -74,6 +77,6 @@ mod tests {
         {
             assert_eq!(of(special), None, "{special:?}");
         }
-        assert_eq!(of(&"a".repeat(LONGEST_OF_KEEPALIVED + 1)), None);
+        assert_eq!(of(&"a".repeat(KEEPALIVED_MAX_LINE + 1)), None);
     }
 }

@@ -1,52 +1,54 @@
-//! Blocks inside blocks that read like one before them: of the thousands of real servers of a large file most differ in
-//! nothing but their address.
+//! Detects nested blocks whose body repeats that of an earlier block. In a large file, most real servers
+//! differ only in their address.
 
 use std::ops::Range;
 
-use super::{Frame, MOST_LINES, Reader, plain};
+use super::{Frame, MAX_LINES, Reader, plain};
 use crate::text::{Origin, Text};
 
-/// Texts that are compared with what follows.
+/// Number of recent block bodies that a new block is compared with.
+//=> CACHE_SIZE
 const KEPT: usize = 4;
 
-/// Texts of blocks, those that were met last.
+/// A cache of the most recently seen block bodies.
 #[derive(Debug, Default)]
 pub(super) struct Repeated {
     texts: Vec<Repeat>,
-    /// How many were met.
+    /// Number of distinct bodies seen, which is the next body's ID.
     count: u32,
 }
 
-/// What stood behind an opening brace at the end of a line, up to the end of the line with the closing one.
+/// The body of a block: the text after the line with its `{`, through the line with its `}`.
 #[derive(Debug)]
 struct Repeat {
     text: Text,
-    /// Its number.
+    /// ID of this body.
     number: u32,
-    /// Where it began in its file.
+    /// Position of the body in its file.
     from: Origin,
-    /// Physical lines.
+    /// Number of physical lines.
     height: u32,
-    /// The lines made of them.
+    /// The logical lines that the body produced.
     lines: Range<u32>,
 }
 
-/// A block that is open, all of whose lines were plain so far.
+/// An open nested block whose lines have all been plain so far.
 struct Opened {
-    /// The line with the brace.
+    /// Index of the logical line with the `{`.
     first: u32,
-    /// The beginning of the next one.
+    /// Position of the first line of the body.
     from: Origin,
 }
 
 impl Reader<'_> {
-    /// Takes the lines of a block, up to one that takes a closer look: what [`Self::input`] does with the others comes to this.
+    /// Consumes lines inside a block until one needs full preprocessing. For plain lines the result is the
+    /// same as that of [`Self::input`].
     pub(super) fn plain_lines(&mut self) {
         let Some(Frame::File(file)) = self.frames.last_mut().filter(|_| self.collecting.is_none()) else {
             return;
         };
         let mut opened: Option<Opened> = None;
-        while self.nesting.in_block_without_rulings() && self.inputs < MOST_LINES {
+        while self.nesting.in_block_without_rulings() && self.inputs < MAX_LINES {
             let Some(line) = plain::line(file.text.as_bytes(), file.position) else { return };
             self.inputs += 1;
             (file.position, file.number) = (line.next, file.number + 1);
@@ -66,7 +68,7 @@ impl Reader<'_> {
                 (2, true) => {
                     let rest = file.text.as_bytes().get(line.next..).unwrap_or_default();
                     let is_next = |known: &&Repeat| rest.starts_with(known.text.as_bytes());
-                    let room = MOST_LINES - self.inputs;
+                    let room = MAX_LINES - self.inputs;
                     match self.repeated.texts.iter().find(is_next).filter(|known| known.height <= room) {
                         Some(known) => {
                             self.lines.repeat(known.lines.clone(), known.from, next);
@@ -85,7 +87,8 @@ impl Reader<'_> {
                     self.repeated.count += 1;
                     self.lines.note_block(first, number);
                     if line.next > file.text.len() {
-                        // Without a newline behind it, more could follow elsewhere.
+                        // Do not cache a body without a final newline: another occurrence could continue on
+                        // the same line.
                         return;
                     }
                     let text = file.text.slice(from.start as usize..line.next);

@@ -1,29 +1,30 @@
-//! `~SEQ`, `~SEQx` and `~LST`: one line repeated over values.
+//! The loops `~SEQ`, `~SEQx` and `~LST`, which repeat one line for a series of values.
 
 use std::collections::VecDeque;
 
 use super::definition::Definitions;
 use crate::text::is_blank;
 
-/// More rounds than this in one loop are refused.
-const MOST_ROUNDS: u64 = 1_000_000;
+/// Maximum number of iterations of one loop.
+const MAX_ROUNDS: u64 = 1_000_000;
 
-/// A loop in front of a line.
+/// A `~SEQ` or `~LST` loop: its variables and remaining values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Loop {
     names: Vec<String>,
     rounds: Rounds,
 }
 
-/// The values that are still to come.
+/// The remaining values of a loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Rounds {
     Numbers { next: i64, step: i64, left: u64, hexadecimal: bool },
     Values(VecDeque<Vec<String>>),
 }
 
-/// Why a line that starts like a loop is none.
+/// Why a `~SEQ` or `~LST` loop is malformed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+//=> LoopError
 pub(super) enum Bad {
     #[error("its `)` is missing")]
     Unclosed,
@@ -39,11 +40,12 @@ pub(super) enum Bad {
     NoValue,
     #[error("it has more values than variables")]
     TooManyValues,
-    #[error("it has more than {MOST_ROUNDS} rounds")]
+    #[error("it has more than {MAX_ROUNDS} rounds")]
     TooManyRounds,
 }
 
-/// The loop in front of `line` and the byte at which the repeated text begins; `None` when no loop begins here.
+/// Parses a loop at the start of `line`, and returns it with the offset of the text to repeat. Returns `None`
+/// if the line starts with no loop.
 pub(super) fn parse(line: &str, definitions: &Definitions) -> Option<Result<(Loop, usize), Bad>> {
     let (kind, rest) = [("~SEQx(", Kind::Hexadecimal), ("~SEQ(", Kind::Decimal), ("~LST(", Kind::List)]
         .into_iter()
@@ -87,13 +89,14 @@ fn numbers(arguments: &str, definitions: &Definitions, hexadecimal: bool) -> Res
         return Err(Bad::Step);
     }
     let left = (end - start).unsigned_abs() / step.unsigned_abs() + 1;
-    if left > MOST_ROUNDS {
+    if left > MAX_ROUNDS {
         return Err(Bad::TooManyRounds);
     }
     Ok(Loop { names: vec![name], rounds: Rounds::Numbers { next: start, step, left, hexadecimal } })
 }
 
-/// Base 0: `0x` is hexadecimal, a leading 0 octal. Values are kept to 32 bits so that sums cannot overflow.
+/// Parses a number like `strtol` with base 0: `0x` is hexadecimal and a leading 0 is octal. Values are
+/// limited to 32 bits so that sums cannot overflow.
 fn number(word: &str) -> Option<i64> {
     let (negative, digits) = match word.strip_prefix('-') {
         Some(digits) => (true, digits),
@@ -142,7 +145,7 @@ fn list(arguments: &str, definitions: &Definitions) -> Result<Loop, Bad> {
     Ok(Loop { names, rounds: Rounds::Values(rounds) })
 }
 
-/// The parts of an argument list; commas inside braces part nothing.
+/// Splits an argument list at the commas outside braces.
 fn items(arguments: &str) -> Vec<&str> {
     let mut depth = 0_usize;
     let mut parts = Vec::new();
@@ -169,7 +172,7 @@ fn members(item: &str) -> Vec<&str> {
     }
 }
 
-/// One round: the variables with their values.
+/// Yields the variables and their values for each iteration.
 impl Iterator for Loop {
     type Item = Vec<(String, String)>;
 
@@ -226,6 +229,7 @@ mod tests {
     }
 
     #[test]
+    //=> malformed_loops_are_rejected
     fn a_loop_that_cannot_be_is_refused() {
         let cases = [
             ("~SEQ(i,1,0,3) x", Bad::Step),

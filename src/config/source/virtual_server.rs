@@ -1,23 +1,24 @@
-//! Blocks of virtual servers as pieces of their file: those that are as they were at the last reading are passed over.
+//! Finds the source text of each `virtual_server` block, and skips blocks that are unchanged since the
+//! previous read.
 
 use memchr::{memchr_iter, memchr3};
 
-use super::{Frame, MOST_LINES, OpenFile, Reader};
+use super::{Frame, MAX_LINES, OpenFile, Reader};
 use crate::text::is_blank;
 
-/// A virtual server that begins at a line of the root level.
+/// The start of a top-level `virtual_server` block.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Begun {
-    /// Index of its file.
+    /// Index of the block's file.
     file: u16,
-    /// Its first byte there.
+    /// Byte offset of the block in its file.
     start: usize,
-    /// The first line made of it.
+    /// Index of the block's first logical line.
     line: u32,
 }
 
 impl Reader<'_> {
-    /// That of the next line, if one begins there.
+    /// Returns the start of the `virtual_server` block that begins on the next line, if any.
     pub(super) fn next_virtual_server(&self) -> Option<Begun> {
         let file = self.innermost_file().filter(|_| self.nesting.at_root() && self.collecting.is_none())?;
         let line = file.text.get(file.position..)?.trim_start_matches([' ', '\t']);
@@ -25,7 +26,7 @@ impl Reader<'_> {
         begins.then(|| Begun { file: file.index, start: file.position, line: self.lines.next().line })
     }
 
-    /// Its first line has been read. A block that is known ends here.
+    /// Called after the block's first line. Skips the rest of the block if its fingerprint is known.
     pub(super) fn begin_virtual_server(&mut self, begun: Begun) {
         let first = self.lines.live(begun.line).flatten();
         let opens = |line: &str| line.strip_suffix('{').is_some_and(|words| !words.contains(['{', '}']));
@@ -41,7 +42,7 @@ impl Reader<'_> {
         let end = begun.start + length;
         let rest = file.text.as_bytes().get(file.position..end).unwrap_or_default();
         let height = u32::try_from(memchr_iter(b'\n', rest).count()).unwrap_or(u32::MAX);
-        if height > MOST_LINES - self.inputs {
+        if height > MAX_LINES - self.inputs {
             return;
         }
         (file.position, file.number) = (end, file.number + height);
@@ -50,11 +51,12 @@ impl Reader<'_> {
         self.lines.leave_out(place);
     }
 
-    /// Takes note of the one that has ended, if its text is all that had a say in its lines.
+    /// Records the text of a block that has just ended, unless conditions, definitions or loops affect its
+    /// lines.
     pub(super) fn end_virtual_server(&mut self) {
         let Some(begun) = self.virtual_server.take_if(|_| self.nesting.at_root()) else { return };
         let Some(file) = self.innermost_file().filter(|file| file.index == begun.file) else { return };
-        // Without a newline at its end it could go on another time.
+        // Without a final newline, the same text could be the prefix of a longer line next time.
         let Some(text) = file.text.get(begun.start..file.position) else { return };
         let last = text.trim_end().rsplit('\n').next().unwrap_or_default().trim_start_matches([' ', '\t']);
         let ends = last.strip_prefix('}').map(|rest| rest.trim_start_matches([' ', '\t']));
@@ -64,7 +66,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The file that gives the next line.
+    /// Returns the file that provides the next line, unless a loop or multi-line value does.
     fn innermost_file(&self) -> Option<&OpenFile> {
         match self.frames.last()? {
             Frame::File(file) => Some(file),

@@ -1,4 +1,4 @@
-//! Logical lines: the text that is left after comments and substitution, and where each byte of it came from.
+//! Logical lines: the text that remains after preprocessing, with a map from each byte back to its source.
 
 use std::ops::Range;
 use std::path::Path;
@@ -7,84 +7,87 @@ use std::sync::Arc;
 use super::piece::{Text, is_blank, offset};
 use super::position::Position;
 
-/// Where a run of bytes of a logical line came from.
+/// Maps a run of bytes in a logical line to the physical line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
-    /// First byte in the logical line.
+    /// Offset of the run in the logical line.
     pub(crate) at: u32,
-    /// Byte in the physical line.
+    /// Offset of the run in the physical line.
     pub(crate) from: u32,
-    /// Whether the bytes were copied; substituted ones all stand at the `$` that they replace.
+    /// Whether the bytes were copied unchanged. Substituted bytes all map to the `$` of their reference.
     pub(crate) copied: bool,
 }
 
-/// A place as people name it.
+/// A source location as shown to users: file, line and column.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Location
 pub(crate) struct Spot {
     pub(crate) file: Arc<Path>,
-    /// From 1.
+    /// Line number, from 1.
     pub(crate) line: u32,
-    /// From 1, in characters.
+    /// Column in characters, from 1.
     pub(crate) column: u32,
 }
 
-/// Where a physical line begins: the line of a file that a logical line was made of.
+/// The physical line from which a logical line was produced.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     /// Index of the file in [`Lines`].
     pub(crate) file: u16,
-    /// Counted from 1; 0 when the whole file is meant.
+    /// Line number, from 1. It is 0 for the file as a whole.
     pub(crate) number: u32,
-    /// Its first byte in the file.
+    /// Byte offset of the line in the file.
     pub(crate) start: u32,
 }
 
 impl Origin {
-    /// A line of no length that begins at byte `start` of the file.
+    /// Creates an empty [`Line`] at byte `start` of this origin's file.
     fn line(self, start: u32) -> Line {
         Line { start, length: 0, file: self.file, number: self.number }
     }
 }
 
-/// The byte of a physical line behind a byte of a logical line.
+/// The physical line and byte that a [`Position`] maps to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Physical<'l> {
-    /// The file as it was named or found.
+    /// Path of the file, as given or as matched by an include.
     pub(crate) file: &'l Arc<Path>,
-    /// Counted from 1; 0 when the whole file is meant.
+    /// Line number, from 1. It is 0 for the file as a whole.
     pub(crate) number: u32,
     /// The physical line, without its newline.
     pub(crate) text: &'l str,
-    /// The byte in it; at its end when nothing stands there.
+    /// Byte offset in `text`. It is the length of `text` if the position is past the end.
     pub(crate) byte: usize,
 }
 
 impl Physical<'_> {
-    /// What stands in front of the byte.
+    /// Returns the text of the line before the position.
     pub(crate) fn before(&self) -> &str {
         self.text.get(..self.byte).unwrap_or(self.text)
     }
 }
 
-/// A line as a piece of its file. A large file has many of them, so it has no more than its numbers.
+/// A logical line, stored as a range of its file to keep large configurations small in memory.
 #[derive(Clone, Copy, Debug)]
 struct Line {
-    /// Its first byte in the file.
+    /// Byte offset of the line in the file.
     start: u32,
-    /// Bytes.
+    /// Length in bytes.
     length: u16,
     /// Index of the file.
     file: u16,
-    /// Of the physical line.
+    /// Number of the physical line.
     number: u32,
 }
 
-/// A line that is more or less than a piece of its file; its numbers say where it came from.
+/// A logical line that is not simply a range of its file. Its [`Line`] only records the origin.
 #[derive(Debug)]
 enum Special {
-    /// It has a text of its own.
+    /// The line has its own text, as after substitution.
+    //=> Substituted
     Made { text: Text, segments: Box<[Segment]> },
-    /// Nothing of it is for the tree.
+    /// The line is hidden from the parser and only serves as the position of a problem.
+    //=> Hidden
     Nothing,
 }
 
@@ -95,23 +98,23 @@ struct File {
     text: Text,
 }
 
-/// A block inside a block, whose text may be that of others.
+/// A nested block whose body may be identical to that of other blocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RepeatedBlock {
-    /// The line at whose end it begins.
+    /// Index of the line that ends with the opening brace.
     pub(crate) first: u32,
-    /// That of the closing brace.
+    /// Index of the line with the closing brace.
     pub(crate) last: u32,
-    /// The same number for the same text.
+    /// ID of the body. Identical bodies have the same ID.
     pub(crate) text: u32,
 }
 
-/// A block of the root level, of a whole file or a part of one, that nothing outside of its text had a say in.
+/// A top-level block whose logical lines depend only on its own source text.
 #[derive(Clone, Debug)]
 pub(crate) struct PlainBlock {
-    /// The lines made of it.
+    /// The logical lines of the block.
     pub(crate) lines: Range<u32>,
-    /// Whole lines of its file.
+    /// The block's source text, as whole physical lines.
     pub(crate) text: Text,
 }
 
@@ -120,20 +123,21 @@ pub(crate) struct PlainBlock {
 pub(crate) struct Lines {
     files: Vec<File>,
     lines: Vec<Line>,
-    /// By the index of the line, in rising order.
+    /// The special lines, sorted by line index.
     special: Vec<(u32, Special)>,
     /// The last line in which a `global_defs` or a `net_namespace` may begin.
     last_global_defs: Option<u32>,
-    /// In rising order.
+    /// The nested blocks with a body ID, in line order.
     blocks: Vec<RepeatedBlock>,
-    /// In rising order.
+    /// The `virtual_server` blocks that can be fingerprinted, in line order.
     virtual_servers: Vec<PlainBlock>,
-    /// The only lines of blocks that are as they were at the last reading, each with the place that it had; in rising order.
+    /// The blocks that were skipped as unchanged, in line order: the index of the first line, and the block's
+    /// index in the previous configuration.
     unchanged: Vec<(u32, u32)>,
 }
 
 impl Lines {
-    /// Takes a file whose lines will follow; answers its index, or `None` when there are too many.
+    /// Registers a file and returns its index, or `None` if there are too many files.
     pub(crate) fn file(&mut self, path: Arc<Path>, text: Text) -> Option<u16> {
         let index = u16::try_from(self.files.len()).ok()?;
         self.files.push(File { path, text });
@@ -145,26 +149,26 @@ impl Lines {
         self.files.iter().map(|file| &*file.path)
     }
 
-    /// The lines of all files as they are written, with their comments.
+    /// Returns the raw lines of all files, including comments.
     pub(crate) fn physical_lines(&self) -> impl Iterator<Item = &str> {
         self.files.iter().flat_map(|file| file.text.lines())
     }
 
-    /// A place that means a file as a whole.
+    /// Creates a position that refers to a file as a whole.
     pub(crate) fn whole_file(&mut self, path: &Path) -> Position {
         let place = self.next();
-        // More files than can be counted have a place among the others.
+        // If there are too many files, attribute the position to the first one.
         let file = self.file(path.into(), String::new().into()).unwrap_or_default();
         self.push_nothing(Origin { file, number: 0, start: 0 }, 0);
         place
     }
 
-    /// Where the next line will stand.
+    /// Returns the position that the next line will have.
     pub(crate) fn next(&self) -> Position {
         Position { line: offset(self.lines.len()), offset: 0 }
     }
 
-    /// Takes a line for the tree that was not substituted: one run of bytes, or all of them from one place.
+    /// Appends a line without substitutions. The single segment `run` maps it to its source.
     pub(crate) fn push(&mut self, text: Text, origin: Origin, run: Segment) {
         let file = self.files.get(usize::from(origin.file));
         let start = file.and_then(|file| text.start_in(&file.text));
@@ -177,13 +181,13 @@ impl Lines {
         }
     }
 
-    /// Takes a line for the tree that is this piece of its file; of no `global_defs`, and not long.
+    /// Appends a line that is a range of its file. It must be short and must not start a `global_defs`.
     pub(crate) fn push_piece(&mut self, origin: Origin, piece: Range<usize>) {
         let length = u16::try_from(piece.len()).unwrap_or(u16::MAX);
         self.lines.push(Line { length, ..origin.line(offset(piece.start)) });
     }
 
-    /// Takes lines once more, which were pieces of a file from `before` on and are the same from `now` on.
+    /// Appends a copy of earlier `lines`, relocated from `before` to identical text at `now`.
     pub(crate) fn repeat(&mut self, lines: Range<u32>, before: Origin, now: Origin) {
         let known = lines.start as usize..lines.end as usize;
         self.lines.extend_from_within(known);
@@ -194,45 +198,48 @@ impl Lines {
         }
     }
 
-    /// The block inside a block that begins at the end of this line has the text of this number; all its lines came by
-    /// [`Self::push_piece`] and [`Self::repeat`].
+    /// Records that the nested block from line `first` to the last line has the body ID `text`. All its lines
+    /// must come from [`Self::push_piece`] or [`Self::repeat`].
     pub(crate) fn note_block(&mut self, first: u32, text: u32) {
         let last = self.next().line - 1;
         self.blocks.push(RepeatedBlock { first, last, text });
     }
 
-    /// See [`Self::note_block`].
+    /// Returns the nested blocks that have a body ID, in line order.
     pub(crate) fn blocks(&self) -> &[RepeatedBlock] {
         &self.blocks
     }
 
-    /// Takes note of a virtual server whose lines came last.
+    /// Records the source text of the `virtual_server` block from line `first` to the last line.
     pub(crate) fn note_virtual_server(&mut self, first: u32, text: Text) {
         self.virtual_servers.push(PlainBlock { lines: first..self.next().line, text });
     }
 
-    /// See [`PlainBlock`].
+    /// Returns the `virtual_server` blocks that can be fingerprinted, in line order.
     pub(crate) fn virtual_servers(&self) -> &[PlainBlock] {
         &self.virtual_servers
     }
 
-    /// The rest of the block that the last line has opened is left out, since it was read before.
+    /// Records that the block opened by the last line is skipped, because it equals the block at this index
+    /// of the previous configuration.
+    //=> skip_unchanged
     pub(crate) fn leave_out(&mut self, place: u32) {
         self.unchanged.push((self.next().line - 1, place));
     }
 
-    /// See [`Self::leave_out`].
+    /// Returns the first line and the previous index of each skipped block.
     pub(crate) fn unchanged(&self) -> &[(u32, u32)] {
         &self.unchanged
     }
 
-    /// Takes a line for the tree that was substituted; `segments` are in the order of `at`, from 0 on.
+    /// Appends a substituted line. `segments` must be sorted by `at` and start at 0.
     pub(crate) fn push_substituted(&mut self, text: Text, origin: Origin, segments: Box<[Segment]>) {
         self.note_global_defs(&text);
         self.push_special(Special::Made { text, segments }, origin.line(origin.start));
     }
 
-    /// Takes a line that is not for the tree, but that problems are about: they stand at byte `from` of it.
+    /// Appends a line that is hidden from the parser, as the position of a problem at byte `from`.
+    //=> push_hidden
     pub(crate) fn push_nothing(&mut self, origin: Origin, from: u32) {
         self.push_special(Special::Nothing, origin.line(origin.start.saturating_add(from)));
     }
@@ -256,7 +263,8 @@ impl Lines {
         self.last_global_defs
     }
 
-    /// The line at this index, unless it is not for the tree; `None` beyond the last one.
+    /// Returns the text of the line at `index`: `Some(None)` if it is hidden from the parser, and `None` past
+    /// the last line.
     pub(crate) fn live(&self, index: u32) -> Option<Option<Text>> {
         let line = self.lines.get(index as usize)?;
         Some(match self.special(index) {
@@ -269,12 +277,12 @@ impl Lines {
         })
     }
 
-    /// The physical line that the line at this index was made of, counted from 1.
+    /// Returns the physical line number, from 1, of the logical line at `index`.
     pub(crate) fn number(&self, index: u32) -> u32 {
         self.lines.get(index as usize).map_or(0, |line| line.number)
     }
 
-    /// All lines as one text, as they are after includes, definitions and comments.
+    /// Returns the preprocessed configuration as one text, for `config_save_dir`.
     pub(crate) fn copy(&self) -> String {
         let (mut text, mut file) = (String::new(), None);
         for (index, line) in (0..).zip(&self.lines) {
@@ -285,7 +293,7 @@ impl Lines {
             };
             if file.replace(line.file) != Some(line.file) {
                 let path = self.files.get(usize::from(line.file)).map(|file| file.path.display());
-                path.into_iter().for_each(|path| text.push_str(&format!("# {path}\n")));
+                if let Some(path) = path { text.push_str(&format!("# {path}\n")); }
             }
             text.push_str(&live);
             text.push('\n');
@@ -298,7 +306,7 @@ impl Lines {
         self.special.get(at).map(|(_, special)| special)
     }
 
-    /// File, physical line and byte of a place.
+    /// Maps a position to its file, physical line and byte offset.
     pub(crate) fn physical(&self, place: Position) -> Option<Physical<'_>> {
         let line = self.lines.get(place.line as usize)?;
         let file = self.files.get(usize::from(line.file))?;
@@ -314,7 +322,8 @@ impl Lines {
         Some(Physical { file: &file.path, number: line.number, text, byte })
     }
 
-    /// Bytes before a place in its physical line, when only white space stands there.
+    /// Returns the indentation in bytes before a position, or `None` if it is not the first word of its
+    /// physical line.
     pub(crate) fn indent(&self, place: Position) -> Option<usize> {
         if self.special(place.line).is_some() {
             let physical = self.physical(place)?;
@@ -327,7 +336,8 @@ impl Lines {
         indent.clone().all(|byte| is_blank(char::from(*byte))).then(|| indent.count())
     }
 
-    /// File, line and column of a place.
+    /// Maps a position to its file, line and column.
+    //=> location
     pub(crate) fn spot(&self, place: Position) -> Option<Spot> {
         let physical = self.physical(place)?;
         let column = offset(physical.before().chars().count()) + 1;
@@ -335,7 +345,7 @@ impl Lines {
     }
 }
 
-/// The byte of the physical line behind byte `offset` of a logical line of these segments.
+/// Maps byte `offset` of a logical line to the physical line, using the line's segments.
 fn physical(segments: &[Segment], offset: u32) -> u32 {
     let after = segments.partition_point(|segment| segment.at <= offset);
     let Some(segment) = after.checked_sub(1).and_then(|index| segments.get(index)) else { return 0 };

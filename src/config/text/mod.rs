@@ -1,7 +1,4 @@
-//! What the text of a configuration is made of: lines, words, and the places where they stand.
-//!
-//! In: text, and where it came from. Out: pieces of it that know where they stand.
-//! Never here: files, comments, definitions (see `source`), what a word means.
+//! The text of a configuration: logical lines, tokens and words, with their source positions.
 
 mod lines;
 mod piece;

@@ -1,12 +1,12 @@
-//! A piece of a text, which is never copied, and what is white space in it.
+//! Shared string slices, and the definition of whitespace.
 
 use std::ops::{Deref, Range};
 use std::rc::Rc;
 
-/// A piece of a text that is shared and never copied.
+/// A reference-counted slice of a string, which can be cloned without copying the text.
 #[derive(Clone, Debug)]
 pub(crate) struct Text {
-    /// Not `Rc<str>`, which would be a copy of what was read.
+    /// The underlying string. Converting it to `Rc<str>` would copy the whole file.
     whole: Rc<String>,
     start: u32,
     end: u32,
@@ -20,7 +20,7 @@ impl Text {
         Self { whole: Rc::clone(&self.whole), start, end: self.start + offset(range.end) }
     }
 
-    /// Its first byte in `file`, a whole file, if it is a piece of it.
+    /// Returns the offset of this slice in `file`, if it is a slice of that text.
     pub(crate) fn start_in(&self, file: &Self) -> Option<u32> {
         Rc::ptr_eq(&file.whole, &self.whole).then_some(self.start)
     }
@@ -40,12 +40,13 @@ impl Deref for Text {
     }
 }
 
-/// Files are bounded far below 4 GiB, so an offset always fits.
+/// Converts a byte offset to `u32`. Files are limited to far less than 4 GiB, so it always fits.
 pub(crate) fn offset(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
 }
 
-/// White space as keepalived has it; a lone CR does not end a line, a no-break space belongs to a word.
+/// Whether keepalived treats `c` as whitespace. A lone CR does not end a line, and a no-break space is part
+/// of a word.
 pub(crate) const fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\r' | '\x0b' | '\x0c' | '\n')
 }

@@ -1,8 +1,8 @@
-//! Where something stands.
+//! Positions in the preprocessed configuration.
 
 use super::piece::offset;
 
-/// A byte of a logical line; lines count in reading order, so places compare in the order of the input.
+/// A byte in a logical line. Lines are numbered in reading order, so positions compare in input order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Position {
     /// Index into [`Lines`](super::Lines).
@@ -12,7 +12,7 @@ pub(crate) struct Position {
 }
 
 impl Position {
-    /// The same line, `bytes` further on.
+    /// Returns the position `bytes` further along the same line.
     pub(crate) fn plus(self, bytes: usize) -> Self {
         Self { line: self.line, offset: self.offset.saturating_add(offset(bytes)) }
     }

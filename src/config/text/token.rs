@@ -1,17 +1,17 @@
-//! Words, quotes and braces of one line.
+//! Splits a line into words and braces.
 
 use super::piece::is_blank;
 
-/// One token.
+/// A word or brace in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
     /// `{`
     Open,
     /// `}`
     Close,
-    /// A bare word, or what stands between double quotes.
+    /// A bare word, or the content of a double-quoted string.
     Word(&'a str),
-    /// What follows a `"` that is never closed.
+    /// The text after a `"` that is never closed.
     Unclosed(&'a str),
 }
 
@@ -27,7 +27,8 @@ pub(crate) fn tokens(line: &str) -> impl Iterator<Item = (usize, Token<'_>)> {
     })
 }
 
-/// The token that `text` begins with, and its length in bytes with its quotes; `None` at the end.
+/// Returns the first token of `text` and its length in bytes, including quotes. Returns `None` if `text` is
+/// empty.
 #[inline]
 fn token(text: &str) -> Option<(Token<'_>, usize)> {
     match text.as_bytes().first()? {
@@ -41,7 +42,7 @@ fn token(text: &str) -> Option<(Token<'_>, usize)> {
     }
 }
 
-/// What stands behind a `"`.
+/// Parses a quoted string, given the text after its opening `"`.
 fn quoted(text: &str) -> Option<(Token<'_>, usize)> {
     match text.split_once('"') {
         Some((inner, _)) => Some((Token::Word(inner), inner.len() + 2)),
@@ -49,14 +50,14 @@ fn quoted(text: &str) -> Option<(Token<'_>, usize)> {
     }
 }
 
-/// What a byte means; all that means something is ASCII, so bytes need not be made characters.
+/// The lexical class of a byte. All significant characters are ASCII, so UTF-8 need not be decoded.
 #[derive(Clone, Copy)]
 struct Class {
     is_blank: bool,
     ends_word: bool,
 }
 
-/// By value: a large file has millions of bytes.
+/// The class of each byte value. A table is used because a large file has millions of bytes.
 const CLASSES: [Class; 256] = {
     let mut classes = [Class { is_blank: false, ends_word: false }; 256];
     let mut byte = 0;
@@ -68,7 +69,7 @@ const CLASSES: [Class; 256] = {
     classes
 };
 
-/// Where the first byte of this class stands.
+/// Returns the offset of the first byte whose class satisfies `is`.
 #[inline]
 fn first(text: &str, is: impl Fn(Class) -> bool) -> Option<usize> {
     for (at, byte) in text.as_bytes().iter().enumerate() {

@@ -1,11 +1,11 @@
-//! A word of a line.
+//! A word with its source position.
 
 use std::ops::Deref;
 
 use super::piece::Text;
 use super::position::Position;
 
-/// A word and where it begins.
+/// A word of the configuration and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Word {
     pub(crate) text: Text,

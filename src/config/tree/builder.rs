@@ -1,4 +1,4 @@
-//! Lines to statements, and what to make of braces that are missing or too many.
+//! Parses logical lines into statements, and recovers from missing or surplus braces.
 
 use std::collections::VecDeque;
 
@@ -9,38 +9,42 @@ use crate::fault::Fault;
 use crate::problem::Problems;
 use crate::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
 
-/// Blocks inside blocks; no keyword needs more than four.
+/// Maximum nesting depth of blocks. No keyword needs more than four levels.
+//=> MAX_DEPTH
 const DEEPEST: usize = 64;
 
-/// The tree of some lines, one statement of the root level after the other.
+/// An iterator that parses lines into top-level statements.
 ///
-/// It is never there as a whole: a large file has ten times its size in words and places.
+/// The syntax tree is never built as a whole, because it would take ten times the size of the file.
 pub(crate) struct Tree<'l> {
     lines: &'l Lines,
-    /// Index of the next line to read, and of the one before which to stop.
+    /// Index of the next line to parse. Parsing stops before line `end`.
     next: u32,
     end: u32,
     problems: Problems,
     root: &'static dyn Shapes,
-    /// Statements of the root level that are complete.
+    /// Completed top-level statements that have not been returned yet.
     done: VecDeque<Statement>,
-    /// Blocks that wait for their `}`, outermost first.
+    /// The open blocks, outermost first.
     open: Vec<Frame>,
-    /// A statement without block so far; a `{` on a later line may still give it one.
+    /// The most recent statement. A `{` on a later line may still give it a block.
     last: Option<Statement>,
-    /// The innermost block that was closed by a `}` of another column than its own line's.
+    /// The innermost block whose `}` is indented differently from its first line. It is the likely culprit if
+    /// a brace is missing.
     misplaced: Option<Opened>,
-    /// Those of [`Lines::blocks`] that begin at the next line or behind it.
+    /// The entries of [`Lines::blocks`] from the next line on.
     blocks: &'l [RepeatedBlock],
-    /// The same of [`Lines::unchanged`].
+    /// The entries of [`Lines::unchanged`] from the next line on.
     unchanged: &'l [(u32, u32)],
-    /// A block that was left out does not stand where it stood.
+    /// A block that was skipped as unchanged is no longer at the top level.
+    //=> needs_full_read
     is_lost: bool,
-    /// Numbers of texts that were read without a problem, each with the column at which its block began.
+    /// The IDs of block bodies that parsed without problems, each with its block's indentation.
+    //=> reusable_bodies
     alike: FxHashMap<u32, usize>,
 }
 
-/// The statements of the root level.
+/// Yields the top-level statements.
 impl Iterator for Tree<'_> {
     type Item = Statement;
 
@@ -69,15 +73,16 @@ struct Frame {
     statement: Statement,
     statements: Vec<Statement>,
     inside: Inside,
-    /// The file has this `{`, or the keyword needs one.
+    /// Whether a block is valid here. If not, the brace has been reported.
     expected: bool,
-    /// Column of the statement, `None` when it does not begin its line.
+    /// Indentation of the statement, or `None` if it does not start its line.
     indent: Option<usize>,
-    /// Frames below this one when it was opened.
+    /// Number of enclosing blocks.
     depth: usize,
     alike: Option<Alike>,
     unchanged: Option<u32>,
-    /// Others may read like it, if no problem is added to so many.
+    /// The block's body ID and the problem count at its start. The body becomes reusable if the count does
+    /// not change.
     candidate: Option<(Alike, usize)>,
 }
 
@@ -88,7 +93,7 @@ enum Inside {
     Skipped,
 }
 
-/// The statement that opened a block, for a problem about it.
+/// The statement that opened a block, for reporting a missing brace.
 #[derive(Clone)]
 struct Opened {
     keyword: String,
@@ -97,13 +102,14 @@ struct Opened {
 }
 
 impl<'l> Tree<'l> {
-    /// Begins with `lines`, whose root level knows the keywords of `root`.
+    /// Creates a parser for `lines` with the top-level keywords `root`.
     pub(crate) fn new(lines: &'l Lines, root: &'static dyn Shapes) -> Self {
         let (blocks, unchanged) = (lines.blocks(), lines.unchanged());
         Self { blocks, unchanged, ..Self::some(lines, (0, u32::MAX), root) }
     }
 
-    /// The same for some of the lines: from the first of these to before the second one.
+    /// Creates a parser for the half-open range of lines from `next` to `end`.
+    //=> for_range
     pub(super) fn some(lines: &'l Lines, (next, end): (u32, u32), root: &'static dyn Shapes) -> Self {
         Self {
             lines,
@@ -122,8 +128,8 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// Ends the block that the line before has opened when one with the same text was read before: a virtual server may
-    /// have hundreds of real servers that differ in nothing but their address.
+    /// Skips the block that the current line opened if an identical body has been parsed before. A virtual
+    /// server may have hundreds of real servers that differ only in their address.
     fn skip_block(&mut self) {
         let here = self.next;
         while let [block, rest @ ..] = self.blocks
@@ -148,7 +154,7 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// Ends the block that the line before has opened when it is left out.
+    /// Closes the block that the current line opened if the preprocessor skipped it as unchanged.
     fn skip_unchanged(&mut self) {
         let Some(((line, place), rest)) = self.unchanged.split_first() else { return };
         if *line != self.next {
@@ -162,12 +168,14 @@ impl<'l> Tree<'l> {
         self.leave();
     }
 
-    /// Whether a block was left out that should have been read.
+    /// Whether a block was skipped as unchanged although it must be parsed, which requires a full read.
+    //=> needs_full_read
     pub(crate) fn is_lost(&self) -> bool {
         self.is_lost
     }
 
-    /// Takes note of the text of a block that ends here, where it should, without a problem.
+    /// Marks the body of the block that ends here as reusable, if it ends where expected and had no problems.
+    //=> note_reusable_body
     fn note_alike(&mut self, here: Position) {
         let Some(frame) = self.open.last_mut() else { return };
         let (Some((alike, problems)), Inside::Keywords(shapes), Some(indent)) =
@@ -175,15 +183,15 @@ impl<'l> Tree<'l> {
         else {
             return;
         };
-        let is_well =
+        let is_clean =
             alike.lines.1 == here.line && problems == self.problems.count() && self.misplaced.is_none();
-        if is_well && shapes.are_alike().is_some_and(|are| are(&frame.statements)) {
+        if is_clean && shapes.are_alike().is_some_and(|are| are(&frame.statements)) {
             frame.alike = Some(alike);
             self.alike.insert(alike.text, indent);
         }
     }
 
-    /// What was wrong with braces and quotes.
+    /// Returns the problems with braces and quotes.
     pub(crate) fn into_problems(self) -> Problems {
         self.problems
     }
@@ -195,7 +203,7 @@ impl<'l> Tree<'l> {
             match token {
                 Token::Word(word) => {
                     if words.is_empty() {
-                        // Hardly a line has more; a large file has many lines.
+                        // Few lines have more than three words, and a large file has many lines.
                         words = Vec::with_capacity(3);
                     }
                     let start = word.as_ptr() as usize - line.as_ptr() as usize;
@@ -217,18 +225,18 @@ impl<'l> Tree<'l> {
         self.statement(words, line, line.len());
     }
 
-    /// Whether these words begin a command line: its own reader says when a quote stays open.
+    /// Whether `words` starts a command line, whose own parser reports unclosed quotes.
     fn is_script(&self, words: &[Word]) -> bool {
         words.first().is_some_and(|first| matches!(self.shape(&first.text), Some(Shape::Script)))
     }
 
-    /// Takes the words before a brace or the end of the line.
+    /// Starts a statement from the words before a brace or the end of the line.
     fn statement(&mut self, words: Vec<Word>, line: &Text, end: usize) {
         let Some(first) = words.first() else { return };
         self.settle();
         let after = match words.get(1) {
             Some(word) => word.place.offset as usize,
-            // A command line whose only quote stays open is no word, but neither is it nothing.
+            // An unclosed quote yields no word, but its text still belongs to the command line.
             None if self.is_script(&words) => after_word(line, first.place.offset as usize),
             None => end,
         };
@@ -238,7 +246,8 @@ impl<'l> Tree<'l> {
         self.last = Some(Statement { words, rest, block: None });
     }
 
-    /// The statement before this one gets no block any more.
+    /// Completes the pending statement, which is not followed by `{`.
+    //=> finish_statement
     fn settle(&mut self) {
         let Some(last) = self.last.take() else { return };
         match self.shape(last.keyword()) {
@@ -259,7 +268,7 @@ impl<'l> Tree<'l> {
             return self.enter(statement, Inside::Skipped, false, None);
         };
         let shape = self.shape(last.keyword());
-        // Further out the same word may be another keyword.
+        // After recovery, the same word may be a different keyword in the outer block.
         let shape = if self.recover(&last, shape) { self.shape(last.keyword()) } else { shape };
         let indent = (here.line == last.place().line).then(|| self.lines.indent(last.place())).flatten();
         match shape {
@@ -267,10 +276,10 @@ impl<'l> Tree<'l> {
                 let keyword = last.keyword().to_owned();
                 self.problems.add(here, Fault::UnexpectedOpen { keyword: Some(keyword) });
                 let unfilled = self.unfilled(here, line);
-                unfilled.into_iter().for_each(|statement| self.push(statement));
+                if let Some(statement) = unfilled { self.push(statement); }
                 self.enter(last, Inside::Skipped, false, indent);
             }
-            // What is wrong with an entry is not known yet, but a block is.
+            // The entry itself is validated later, but an entry can never have a block.
             None if matches!(self.inside(), Inside::Entries) => {
                 let keyword = last.keyword().to_owned();
                 self.problems.add(here, Fault::UnexpectedOpen { keyword: Some(keyword) });
@@ -281,8 +290,9 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// Of a template that nobody filled in, such as `priority ${priority}`, keepalived reads what stands behind the brace
-    /// as a line of its own, which lacks its value.
+    /// Mimics keepalived on an unrendered template such as `priority ${priority}`: the word in braces becomes
+    /// a statement that lacks its argument.
+    //=> unrendered_placeholder
     fn unfilled(&self, brace: Position, line: &Text) -> Option<Statement> {
         let inner = brace.offset as usize + 1;
         let mut tokens = tokens(line.get(inner..)?);
@@ -297,7 +307,8 @@ impl<'l> Tree<'l> {
         })
     }
 
-    /// A block that belongs further out shows that a `}` is missing before it. Answers whether blocks were ended.
+    /// Recovers from a missing `}` when a block keyword is valid only further out. Returns whether it closed
+    /// any blocks.
     fn recover(&mut self, statement: &Statement, shape: Option<Shape>) -> bool {
         let keyword = statement.keyword();
         let bounded = (1..=DEEPEST).contains(&self.open.len());
@@ -312,7 +323,8 @@ impl<'l> Tree<'l> {
             };
             known.is_some_and(|shape| !matches!(shape, Shape::Line))
         });
-        // `track_file` stands in blocks of either kind that are skipped.
+        // `track_*` keywords are valid both at the top level and inside blocks, so they prove nothing in a
+        // skipped block.
         let ambiguous = matches!(self.inside(), Inside::Skipped) && keyword.starts_with("track_");
         let Some(level) = level.filter(|_| !ambiguous) else { return false };
         self.unclosed(level, Some(statement.place()));
@@ -327,7 +339,7 @@ impl<'l> Tree<'l> {
         if depth == DEEPEST {
             self.problems.add(statement.place(), Fault::NestedTooDeep { most: DEEPEST });
         }
-        // Most blocks need no more, and a large file has many.
+        // Eight statements are enough for most blocks, and a large file has many blocks.
         let (statements, alike, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
         self.open.push(Frame {
             statement,
@@ -362,7 +374,7 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// Ends the innermost block.
+    /// Closes the innermost block.
     fn leave(&mut self) {
         let Some(frame) = self.open.pop() else { return };
         let Frame { mut statement, statements, expected, alike, unchanged, .. } = frame;
@@ -378,7 +390,8 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// One problem for all blocks from `level` inwards that are open where they cannot be: at `noticed`, or at the end.
+    /// Reports one problem for all unclosed blocks from `level` inwards. `noticed` is the statement that
+    /// revealed it, or `None` at the end of the input.
     fn unclosed(&mut self, level: usize, noticed: Option<Position>) {
         let suspect = self.misplaced.take().filter(|opened| opened.depth >= level);
         let innermost = self.open.last().map(|frame| Opened {
@@ -414,7 +427,7 @@ impl<'l> Tree<'l> {
     }
 }
 
-/// Where the next word begins, behind the one at byte `start`; the end when there is none.
+/// Returns the offset of the word after the one at byte `start`, or the length of the line if there is none.
 fn after_word(line: &str, start: usize) -> usize {
     let rest = line.get(start..).unwrap_or_default();
     let next = tokens(rest).nth(1).map(|(at, _)| start + at);

@@ -1,18 +1,17 @@
-//! The syntax tree: what the file says, every word with its place.
+//! The syntax tree: statements and blocks, with a position for every word.
 //!
-//! In: logical lines, and which keywords take a block ([`Shapes`]). Out: [`Statement`]s, balanced whatever the file
-//! does; a missing or surplus brace is one problem each.
-//! Never here: values.
+//! [`Shapes`] tells the parser which keywords take a block. The result is always balanced, and each missing
+//! or surplus brace is one problem. Values are not interpreted here.
 
 mod builder;
 
 pub(super) use self::builder::Tree;
 use super::text::{Lines, Position, Word};
 
-/// A line up to a brace or its end, with the block that follows it.
+/// The words up to a brace or the end of a line, with the block that follows them.
 #[derive(Clone, Debug)]
 pub(super) struct Statement {
-    /// Never empty.
+    /// The keyword and its arguments. Never empty.
     pub(super) words: Vec<Word>,
     /// The raw text after the first word, quotes included.
     pub(super) rest: Word,
@@ -20,53 +19,56 @@ pub(super) struct Statement {
 }
 
 impl Statement {
-    /// The first word.
+    /// Returns the statement's first word.
     #[inline]
     pub(super) fn keyword(&self) -> &str {
         self.words.first().map(|word| &**word).unwrap_or_default()
     }
 
-    /// Where the statement begins.
+    /// Returns the position of the statement's first word.
     pub(super) fn place(&self) -> Position {
         self.words.first().map_or(self.rest.place, |word| word.place)
     }
 }
 
-/// What stands between `{` and `}`.
+/// The statements between `{` and `}`.
 #[derive(Clone, Debug)]
 pub(super) struct Block {
     pub(super) statements: Vec<Statement>,
-    /// Whether the statement's keyword takes a block; else a problem has been reported about the brace.
+    /// Whether the statement's keyword takes a block. If not, the brace has been reported.
     pub(super) expected: bool,
-    /// Of a block that may read like others.
+    /// Set if the block's body is shared with other blocks.
+    //=> shared_body
     pub(super) alike: Option<Alike>,
-    /// Of a block that is as it was at the last reading, which comes without its statements: its place among those.
+    /// The block's index in the previous configuration, if its text is unchanged. `statements` is then empty.
     pub(super) unchanged: Option<u32>,
 }
 
-/// A block that reads like others, for who need not read it again. All but the first one come without their statements.
+/// A block body that several blocks share, so that its parsed result can be cached. Only the first such block
+/// has its statements.
 #[derive(Clone, Copy, Debug)]
+//=> SharedBody
 pub(super) struct Alike {
-    /// The same for all of them.
+    /// ID of the body. Identical bodies have the same ID.
     pub(super) text: u32,
-    /// The line behind the brace, and that of the other brace.
+    /// The half-open range of the body's logical lines.
     lines: (u32, u32),
 }
 
 impl Alike {
-    /// The statements of this very block, which has the keywords of `shapes`.
+    /// Parses the statements of this occurrence of the body, with the keywords of `shapes`.
     pub(super) fn statements(self, lines: &Lines, shapes: &'static dyn Shapes) -> Vec<Statement> {
-        // The first one that reads so had no problem.
+        // Problems can be ignored, because the first occurrence had none.
         Tree::some(lines, self.lines, shapes).collect()
     }
 }
 
-/// What follows a keyword.
+/// The syntax that follows a keyword.
 #[derive(Clone, Copy)]
 pub(super) enum Shape {
-    /// Nothing but words.
+    /// Arguments only.
     Line,
-    /// A command line, which has quotes of its own.
+    /// A command line, which has its own quoting rules.
     Script,
     /// A block whose lines are entries, not keywords.
     Entries,
@@ -74,11 +76,13 @@ pub(super) enum Shape {
     Block(&'static dyn Shapes),
 }
 
-/// The keywords of a block, as far as the tree must know them.
+/// The keywords of a block, as far as the parser needs them.
 pub(super) trait Shapes: Sync {
-    /// `None` for a word that is no keyword here.
+    /// Returns the syntax of a keyword, or `None` if it is not valid in this block.
     fn shape(&self, keyword: &str) -> Option<Shape>;
-    /// For a block whose reader knows [`Alike`]: whether these statements mean the same elsewhere.
+    /// For a block type that supports [`SharedBody`], returns a test of whether a body means the same in
+    /// every context.
+    //=> reuse_test
     fn are_alike(&self) -> Option<fn(&[Statement]) -> bool> {
         None
     }

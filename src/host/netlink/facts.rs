@@ -1,4 +1,4 @@
-//! What the messages of the kernel say of links and addresses, as far as everybody who asks needs it.
+//! Requests for links and addresses, and accessors for the attributes of the replies.
 
 use std::net::IpAddr;
 
@@ -10,25 +10,25 @@ use rtnetlink::packet_route::link::{
 
 use super::RouteNetlinkMessage;
 
-/// What an interface is.
+/// The interface types that vrrpd distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// As keepalived makes them for `use_vmac`.
+    /// A macvlan in private mode, as created for `use_vmac`.
     PrivateMacvlan,
     /// A macvlan of another mode.
     Macvlan,
-    /// As keepalived makes them for `use_ipvlan`.
+    /// An ipvlan in L2 mode, as created for `use_ipvlan`.
     L2Ipvlan,
     /// An ipvlan of another mode.
     Ipvlan,
-    /// A routing domain.
+    /// A VRF device.
     Vrf,
-    /// Anything else.
+    /// Any other interface type.
     Other,
 }
 
 impl Kind {
-    /// That of the interface that a message is about.
+    /// Determines the interface type from a link message.
     pub fn of(link: &LinkMessage) -> Self {
         let infos = infos(link);
         let is =
@@ -66,7 +66,8 @@ pub fn request_addresses() -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetAddress(AddressMessage::default())
 }
 
-/// What is particular to the kind of an interface.
+/// Returns the `IFLA_LINKINFO` attributes, which depend on the interface type.
+//=> link_infos
 pub fn infos(link: &LinkMessage) -> &[LinkInfo] {
     let infos = link.attributes.iter().find_map(|attribute| match attribute {
         LinkAttribute::LinkInfo(infos) => Some(infos.as_slice()),
@@ -75,7 +76,7 @@ pub fn infos(link: &LinkMessage) -> &[LinkInfo] {
     infos.unwrap_or_default()
 }
 
-/// The name of an interface, if it is text.
+/// Returns the interface name, if it is valid UTF-8.
 pub fn name_of(link: &LinkMessage) -> Option<&str> {
     link.attributes.iter().find_map(|attribute| match attribute {
         LinkAttribute::IfName(name) => Some(name.as_str()),
@@ -83,7 +84,7 @@ pub fn name_of(link: &LinkMessage) -> Option<&str> {
     })
 }
 
-/// The index of the interface that one stands on, when that is in the same network namespace.
+/// Returns the index of the parent interface, if that is in the same network namespace.
 pub fn parent_of(link: &LinkMessage) -> Option<u32> {
     let is_elsewhere = |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::LinkNetNsId(_));
     link.attributes.iter().find_map(|attribute| match attribute {
@@ -92,7 +93,8 @@ pub fn parent_of(link: &LinkMessage) -> Option<u32> {
     })
 }
 
-/// The address itself, not the other end of a point-to-point link.
+/// Returns the local address of an address message, as opposed to the peer of a point-to-point link.
+//=> local_address
 pub fn own_address(message: &AddressMessage) -> Option<IpAddr> {
     let (mut local, mut address) = (None, None);
     for attribute in &message.attributes {

@@ -1,5 +1,5 @@
-//! The messages about links, addresses, routes and rules. What else the protocol has (traffic control, neighbours, statistics)
-//! is nothing to us, and code that understands it would only make the program larger.
+//! The rtnetlink messages for links, addresses, routes and rules. Other messages (traffic control,
+//! neighbours, statistics) are not parsed.
 
 use rtnetlink::packet_core::{
     DecodeError, Emitable, NetlinkDeserializable, NetlinkHeader, NetlinkPayload, NetlinkSerializable,
@@ -10,7 +10,7 @@ use rtnetlink::packet_route::link::LinkMessage;
 use rtnetlink::packet_route::route::RouteMessage;
 use rtnetlink::packet_route::rule::RuleMessage;
 
-/// One message, by its type.
+/// An rtnetlink message about a link, address, route or rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RouteNetlinkMessage {
     NewLink(LinkMessage),
@@ -29,7 +29,7 @@ pub enum RouteNetlinkMessage {
 }
 
 impl RouteNetlinkMessage {
-    /// Its number, and what follows its header.
+    /// Returns the message type number and the payload.
     fn parts(&self) -> (u16, &dyn Emitable) {
         match self {
             Self::NewLink(link) => (libc::RTM_NEWLINK, link),
@@ -66,7 +66,7 @@ impl NetlinkSerializable for RouteNetlinkMessage {
 impl NetlinkDeserializable for RouteNetlinkMessage {
     type Error = DecodeError;
 
-    /// Only what the kernel says.
+    /// Parses only the message types that the kernel sends.
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         match header.message_type {
             libc::RTM_NEWLINK => link(payload).map(Self::NewLink),
@@ -84,8 +84,9 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
     }
 }
 
-/// The attributes of a link that anybody here asks for. The dozens of others would be read and kept for nothing, and a host may
-/// have a VMAC for each of thousands of instances.
+/// The link attributes that vrrpd uses. Parsing the dozens of others would waste time and memory on a host
+/// with thousands of VMACs.
+//=> USED_LINK_ATTRIBUTES
 const OF_A_LINK: [u16; 8] = [
     libc::IFLA_ADDRESS,
     libc::IFLA_IFNAME,
@@ -97,6 +98,7 @@ const OF_A_LINK: [u16; 8] = [
     libc::IFLA_LINK_NETNSID,
 ];
 
+//=> parse_link
 fn link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
     const HEAD: usize = 16;
     let Some((head, attributes)) = payload.split_at_checked(HEAD) else { return LinkMessage::parse(payload) };

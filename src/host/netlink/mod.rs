@@ -1,8 +1,5 @@
-//! Questions to the kernel by netlink, for everybody who asks it.
-//!
-//! In: requests, datagrams that were received. Out: whole tables, messages as far as each can be read, and what
-//! they say of a link or an address.
-//! Never here: subscriptions, changes, which links or addresses matter, waiting.
+//! Netlink requests and dumps, and tolerant parsing of the replies. Nothing here blocks or subscribes to
+//! notifications.
 
 mod facts;
 mod message;
@@ -16,15 +13,15 @@ pub use self::facts::{Kind, infos, name_of, own_address, parent_of, request_addr
 pub use self::message::RouteNetlinkMessage;
 pub use self::socket::{Message, RequestSocket};
 
-/// Bytes of a netlink message header.
+/// Size of a netlink message header in bytes.
 pub const HEADER: usize = 16;
 
-/// The messages of one datagram; what is none is left out.
+/// Parses the messages in a datagram, skipping those that cannot be parsed.
 pub fn messages(datagram: &[u8]) -> impl Iterator<Item = NetlinkMessage<RouteNetlinkMessage>> {
     raw_messages(datagram).filter_map(parse)
 }
 
-/// The bytes of each message of one datagram.
+/// Splits a datagram into the bytes of its messages.
 pub fn raw_messages(datagram: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = datagram;
     std::iter::from_fn(move || {
@@ -34,7 +31,8 @@ pub fn raw_messages(datagram: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// One message, without the attributes that cannot be read; `None` for what is none.
+/// Parses one message, dropping attributes that cannot be parsed. Returns `None` if the message itself is
+/// invalid.
 pub fn parse(message: &[u8]) -> Option<NetlinkMessage<RouteNetlinkMessage>> {
     NetlinkMessage::deserialize(message).ok().or_else(|| {
         let rest = readable::readable(message);
@@ -45,7 +43,7 @@ pub fn parse(message: &[u8]) -> Option<NetlinkMessage<RouteNetlinkMessage>> {
     })
 }
 
-/// The first message and what follows it, by the length in its header; `None` at the end or when that is nonsense.
+/// Splits the first message off a datagram. Returns `None` at the end or if the header's length is invalid.
 fn split_message(datagram: &[u8]) -> Option<(&[u8], &[u8])> {
     let length = usize::try_from(u32::from_ne_bytes(*datagram.first_chunk()?)).ok()?;
     if length < HEADER {
@@ -60,6 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> invalid_lengths_end_the_datagram_without_a_panic
     fn nonsense_lengths_end_the_datagram_and_nothing_panics() {
         let header = |length: u32| [&length.to_ne_bytes()[..], &[0; 12]].concat();
         for length in [0, 15, 17, u32::MAX] {

@@ -1,7 +1,7 @@
-//! What can be read of a message in which something cannot.
+//! Salvages a netlink message that contains an unparsable attribute.
 //!
-//! Users write into some attributes whatever they like (the name of an interface need not be UTF-8), and newer kernels
-//! may write others in another way. None of that may hide that a link went down.
+//! Users control some attributes (an interface name need not be UTF-8), and newer kernels may encode others
+//! differently. Neither may hide that a link went down.
 
 use rtnetlink::packet_core::{NetlinkMessage, NlaBuffer, NlasIterator};
 
@@ -9,23 +9,27 @@ use super::{HEADER, RouteNetlinkMessage};
 
 type Message = NetlinkMessage<RouteNetlinkMessage>;
 
-/// How deep lists of attributes lie in each other where it matters: the mode of a macvlan.
+/// Deepest attribute nesting that vrrpd needs, which is the mode of a macvlan.
+//=> MAX_DEPTH
 const DEPTH: u8 = 2;
-/// Longer lists within a list are left out as a whole: to try each attribute with those before it takes its time.
+/// Nested attribute lists above this size in bytes are dropped entirely, because salvaging takes quadratic
+/// time.
+//=> MAX_NESTED_BYTES
 const LONGEST: usize = 1024;
 
-/// The message without the attributes that cannot be read; `None` when that is no help.
+/// Parses the message without its unparsable attributes. Returns `None` if it still cannot be parsed.
+//=> salvage
 pub(super) fn readable(message: &[u8]) -> Option<Message> {
     let kind = u16::from_ne_bytes(*message.get(4..)?.first_chunk()?);
     let (head, attributes) = message.split_at_checked(HEADER + family_header(kind)?)?;
     let is_readable = |attributes: &[u8]| parse(head, attributes).is_some();
-    // Of the first list each attribute can be read without the others.
+    // Top-level attributes can be parsed independently of each other.
     let kept = attributes_of(attributes)
         .flat_map(|attribute| readable_part(&attribute, &is_readable, DEPTH).unwrap_or_default());
     parse(head, &kept.collect::<Vec<u8>>())
 }
 
-/// Bytes between the header and the attributes, which depend on the kind of message: links, addresses, routes, rules.
+/// Size of the fixed header between the netlink header and the attributes, for this message type.
 fn family_header(kind: u16) -> Option<usize> {
     match kind {
         libc::RTM_NEWLINK | libc::RTM_DELLINK => Some(16),
@@ -42,7 +46,8 @@ fn parse(head: &[u8], attributes: &[u8]) -> Option<Message> {
     Message::deserialize(&message).ok()
 }
 
-/// One attribute, if need be without some of those within it.
+/// Returns the bytes of one attribute, without any nested attributes that cannot be parsed.
+//=> salvage_attribute
 fn readable_part(
     attribute: &NlaBuffer<&[u8]>,
     is_readable: &dyn Fn(&[u8]) -> bool,
@@ -57,7 +62,7 @@ fn readable_part(
     }
     let mut inner = Vec::new();
     for part in attributes_of(attribute.value()) {
-        // Here one may tell how another one is to be read.
+        // A nested attribute may determine how a later one is parsed.
         let with = |part: &[u8]| is_readable(&bytes(attribute, &[&inner, part].concat()));
         let kept = readable_part(&part, &with, depth - 1);
         inner.extend(kept.unwrap_or_default());
@@ -65,7 +70,8 @@ fn readable_part(
     (!inner.is_empty()).then(|| bytes(attribute, &inner))
 }
 
-/// An attribute of the same kind with this value.
+/// Encodes an attribute with the type of `attribute` and the given value.
+//=> encode_attribute
 fn bytes(attribute: &NlaBuffer<&[u8]>, value: &[u8]) -> Vec<u8> {
     const HEAD: usize = 4;
     let kind = attribute.into_inner().get(2..HEAD).unwrap_or_default();
@@ -84,6 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> truncated_or_invalid_messages_are_rejected
     fn what_is_cut_off_or_nonsense_is_no_message() {
         let head =
             |length: u32| [&length.to_ne_bytes()[..], &libc::RTM_NEWLINK.to_ne_bytes(), &[0; 10]].concat();

@@ -1,4 +1,4 @@
-//! A netlink socket that asks the kernel. It answers a request within `send`, so nothing here ever waits.
+//! A netlink socket for requests. The kernel replies during `send`, so no call blocks.
 
 use std::io;
 use std::marker::PhantomData;
@@ -14,17 +14,17 @@ use tracing::debug;
 
 use super::{RouteNetlinkMessage, raw_messages};
 
-/// The kernel makes no datagram of a dump larger than the buffer it is offered, nor than 32 KiB.
+/// Receive buffer size. The kernel limits a dump datagram to the size of the reader's buffer and to 32 KiB.
 const BUFFER: usize = 64 * 1024;
-/// How often a dump during which the kernel's tables changed is started again before it is taken as it is.
+/// Attempts at a dump that is interrupted by concurrent changes, after which the inconsistent result is used.
 const DUMP_ATTEMPTS: u32 = 4;
 
-/// What a socket asks and hears: the messages of one protocol.
+/// The message type of one netlink protocol.
 pub trait Message: NetlinkSerializable + NetlinkDeserializable + Clone {
-    /// Its number (`NETLINK_*`).
+    /// The protocol number (`NETLINK_*`).
     const PROTOCOL: isize;
 
-    /// One message, as far as it can be read; `None` for what is none.
+    /// Parses one message. Returns `None` if it is invalid.
     fn parse(message: &[u8]) -> Option<NetlinkMessage<Self>> {
         NetlinkMessage::deserialize(message).ok()
     }
@@ -38,35 +38,40 @@ impl Message for RouteNetlinkMessage {
     }
 }
 
-/// One socket for requests.
+/// A netlink socket for requests and dumps.
 pub struct RequestSocket<M = RouteNetlinkMessage> {
     socket: Socket,
-    /// By which the kernel knows this socket.
+    /// The netlink port ID of this socket.
     port: u32,
     sequence: u32,
     outgoing: Vec<u8>,
     incoming: Box<[u8]>,
     has_lost: bool,
+    //=> message_type
     carries: PhantomData<M>,
 }
 
 impl<M: Message> RequestSocket<M> {
+    /// Opens a socket for the protocol of `M`.
+    ///
     /// # Errors
-    /// The kernel's refusal of a socket.
+    /// The socket cannot be created or bound.
     pub fn open() -> io::Result<Self> {
         Self::of(M::PROTOCOL)
     }
 
-    /// One that the kernel answers with a refusal, whatever it is asked.
+    /// Opens a socket on which every request fails, for tests.
     #[cfg(feature = "test-support")]
     pub fn refused() -> io::Result<Self> {
         Self::of(rtnetlink::sys::protocols::NETLINK_USERSOCK)
     }
 
+    //=> with_protocol
     fn of(protocol: isize) -> io::Result<Self> {
         let mut socket = Socket::new(protocol)?;
         let port = socket.bind_auto()?.port_number();
-        // Kernels before 4.12 have no texts and older ones echo the request: both only cost the explanation.
+        // Kernels before 4.12 lack extended ACKs, and older ones echo the request. Only the error text is
+        // lost.
         if let Err(error) = socket.set_cap_ack(true).and_then(|()| socket.set_ext_ack(true)) {
             debug!(%error, "no error texts from netlink");
         }
@@ -74,19 +79,22 @@ impl<M: Message> RequestSocket<M> {
         Ok(Self { socket, port, sequence: 0, outgoing, incoming, has_lost: false, carries: PhantomData })
     }
 
-    /// The port from which requests come: it stands in the header of every notice of what they changed.
+    /// The socket's port ID. It appears in the header of each notification about a change that this socket
+    /// requested.
     pub fn port(&self) -> u32 {
         self.port
     }
 
-    /// Has the kernel take the headers of dumps for filters. An old one does not, and tells everything.
+    /// Enables strict checking, so that the kernel filters dumps by the request header. Old kernels return
+    /// everything.
     pub fn filter_dumps(&mut self) {
         if let Err(error) = self.socket.set_netlink_get_strict_chk(true) {
             debug!(%error, "dumps are not filtered");
         }
     }
 
-    /// Puts a message behind those that wait to be sent; answers its sequence number, which follows that of the last one.
+    /// Queues a message for the next [`Self::send`] and returns its sequence number. Sequence numbers are
+    /// consecutive.
     pub fn append(&mut self, request: M, flags: u16) -> u32 {
         self.sequence = self.sequence.wrapping_add(1);
         let mut header = NetlinkHeader::default();
@@ -100,10 +108,10 @@ impl<M: Message> RequestSocket<M> {
         self.sequence
     }
 
-    /// Sends what waits, as one datagram.
+    /// Sends the queued messages as one datagram.
     ///
     /// # Errors
-    /// The kernel's refusal of the whole.
+    /// The kernel rejects the datagram.
     pub fn send(&mut self) -> io::Result<()> {
         self.has_lost = false;
         let sent = self.socket.send(&self.outgoing, 0);
@@ -111,21 +119,21 @@ impl<M: Message> RequestSocket<M> {
         sent.map(drop)
     }
 
-    /// Whether answers to what was sent last were lost.
+    /// Whether replies to the last [`Self::send`] were dropped because the receive buffer overflowed.
     pub fn has_lost(&self) -> bool {
         self.has_lost
     }
 
-    /// The messages of one datagram that is there already.
+    /// Receives one datagram without blocking and returns its messages.
     ///
     /// # Errors
-    /// When there is none.
+    /// No datagram is pending.
     pub fn receive(&mut self) -> io::Result<impl Iterator<Item = NetlinkMessage<M>>> {
         let received = loop {
             let mut space: &mut [u8] = &mut self.incoming;
             match self.socket.recv(&mut space, libc::MSG_DONTWAIT) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                // Some answers were lost for want of memory; those that are left still count.
+                // Some replies were dropped for lack of buffer space. The remaining ones are still valid.
                 Err(error) if error.raw_os_error() == Some(libc::ENOBUFS) => self.has_lost = true,
                 other => break other?,
             }
@@ -133,10 +141,11 @@ impl<M: Message> RequestSocket<M> {
         Ok(raw_messages(self.incoming.get(..received).unwrap_or_default()).filter_map(M::parse))
     }
 
-    /// Asks for a whole table; one that this kernel does not have, as that of IPv6 rules with `ipv6.disable=1`, is empty.
+    /// Dumps a table. A table that the kernel does not support, such as IPv6 rules with `ipv6.disable=1`, is
+    /// returned as empty.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// The kernel rejects the request.
     pub fn dump(&mut self, request: &M) -> io::Result<Vec<M>> {
         let mut attempt = 1;
         loop {
@@ -151,7 +160,7 @@ impl<M: Message> RequestSocket<M> {
         }
     }
 
-    /// One dump, and whether the table stayed the same while it was read.
+    /// Performs one dump. The flag is false if the table changed while it was being read.
     fn dump_once(&mut self, request: M) -> io::Result<(Vec<M>, bool)> {
         let sequence = self.append(request, NLM_F_DUMP);
         self.send()?;
@@ -182,7 +191,8 @@ impl<M> AsFd for RequestSocket<M> {
     }
 }
 
-/// The kernel was built without it, or started without the family.
+/// Whether the error means that the kernel was built or booted without the feature or address family.
+//=> is_unsupported
 fn is_for_want_of_support(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EAFNOSUPPORT | libc::EOPNOTSUPP))
 }
@@ -197,7 +207,7 @@ mod tests {
     #[test]
     fn a_table_that_the_kernel_does_not_have_is_empty() {
         let mut rules = RuleMessage::default();
-        // No Linux of today has this family.
+        // No current kernel supports DECnet.
         rules.header.family = AddressFamily::Decnet;
         let request = RouteNetlinkMessage::GetRule(rules);
         let mut socket = RequestSocket::open().unwrap();

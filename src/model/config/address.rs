@@ -1,4 +1,4 @@
-//! One line of `virtual_ipaddress` or `virtual_ipaddress_excluded`.
+//! Virtual IPs: the entries of `virtual_ipaddress` and `virtual_ipaddress_excluded`.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
@@ -15,18 +15,18 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// `None` when `length` is more than the bits of the address.
+    /// Returns `None` if `length` exceeds the number of bits in the address.
     pub const fn new(address: IpAddr, length: u8) -> Option<Self> {
-        let most = Self::host_length(address);
-        if length <= most { Some(Self { address, length }) } else { None }
+        let max_length = Self::host_length(address);
+        if length <= max_length { Some(Self { address, length }) } else { None }
     }
 
-    /// The address alone: /32 or /128.
+    /// Returns the host prefix of `address`: /32 or /128.
     pub const fn host(address: IpAddr) -> Self {
         Self { address, length: Self::host_length(address) }
     }
 
-    /// No bit of the address counts: `/0`.
+    /// Returns `address` with prefix length 0, which matches every address of its family.
     pub const fn whole(address: IpAddr) -> Self {
         Self { address, length: 0 }
     }
@@ -46,7 +46,7 @@ impl Prefix {
         Family::of(self.address)
     }
 
-    /// The same without the host bits.
+    /// Returns this prefix with the host bits cleared.
     #[must_use]
     pub fn subnet(self) -> Self {
         let length = u32::from(self.length);
@@ -77,30 +77,30 @@ impl fmt::Display for Prefix {
     }
 }
 
-/// The `brd`/`broadcast` word, resolved: what goes into the kernel's `IFA_BROADCAST`.
+/// The resolved value of the `brd` or `broadcast` option, as sent to the kernel in `IFA_BROADCAST`.
 pub type Broadcast = Ipv4Addr;
 
-/// The flag words of an address line.
+/// The flag options of a virtual IP.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressFlags {
     /// `home`: IPv6 mobility home address.
     pub home: bool,
-    /// `-nodad`: let the kernel do duplicate address detection (IPv6); off unless asked for.
+    /// `-nodad`: enables IPv6 duplicate address detection, which is off by default.
     pub detect_duplicates: bool,
     /// `mngtmpaddr`: template for temporary addresses (IPv6).
     pub mngtmpaddr: bool,
-    /// `noprefixroute`: no route for the prefix.
+    /// `noprefixroute`: the kernel adds no route for the prefix.
     pub noprefixroute: bool,
-    /// `autojoin`: join the multicast group of that address.
+    /// `autojoin`: the kernel joins the multicast group of the address.
     pub autojoin: bool,
 }
 
-/// An address that the master holds.
+/// A virtual IP (VIP) with its options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualAddress {
-    /// Address and prefix length; without `/N` in the file the full length.
+    /// Address and prefix length. Without `/N` in the configuration, the prefix is /32 or /128.
     pub prefix: Prefix,
-    /// `dev`: the interface it is put on; `None` means the instance's own.
+    /// `dev`: the interface to add the address to. `None` means the instance's interface.
     pub dev: Option<IfName>,
     /// `scope`: the kernel's number (global 0, site 200, link 253, host 254); 0 for IPv6.
     pub scope: u8,
@@ -110,23 +110,23 @@ pub struct VirtualAddress {
     pub label: Option<String>,
     /// `peer`: the other end of a point-to-point address, of the same family.
     pub peer: Option<IpAddr>,
-    /// Flag words.
+    /// Flag options such as `noprefixroute`.
     pub flags: AddressFlags,
-    /// `preferred_lft` in seconds; `u32::MAX` is forever, 0 deprecates the address at once.
+    /// `preferred_lft` in seconds. `u32::MAX` means forever, and 0 deprecates the address immediately.
     ///
-    /// Without the word: 0 for an IPv6 /128, else forever.
+    /// The default is 0 for an IPv6 /128 and forever otherwise.
     pub preferred_lifetime: u32,
-    /// `no_track`: neither the loss of the address nor the state of its `dev` concerns the instance.
+    /// `no_track`: the instance ignores removal of the address and the state of its `dev`.
     pub no_track: bool,
-    /// `use_vmac`, or `use_vmac_addr` of the instance: it is put on a VMAC over that interface.
+    /// `use_vmac`, or the instance's `use_vmac_addr`: the address is added to a VMAC on top of its interface.
     pub on_vmac: bool,
 }
 
 impl VirtualAddress {
-    /// Lifetime value that never ends (`forever`).
+    /// The `preferred_lft` value `forever`.
     pub const FOREVER: u32 = u32::MAX;
 
-    /// The address on the instance's interface with every option at its default.
+    /// Creates a VIP on the instance's interface with default options.
     pub fn plain(prefix: Prefix) -> Self {
         let lone_ipv6 = prefix.family() == Family::V6 && prefix.length() == 128;
         Self {

@@ -1,4 +1,5 @@
-//! How closely announcements may follow each other (`vrrp_garp_interval`, `vrrp_gna_interval`, `garp_group`).
+//! Rate limits for gratuitous ARP and unsolicited neighbour advertisements (`vrrp_garp_interval`,
+//! `vrrp_gna_interval`, `garp_group`).
 
 use std::time::Duration;
 
@@ -6,35 +7,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::units::IfName;
 
-/// Shortest times between two announcements; zero is no limit.
+/// Minimum intervals between two address announcements. Zero means no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gaps {
-    /// Between gratuitous ARPs, 0 to 4294 s: `garp_interval`.
+    /// `garp_interval`: minimum time between gratuitous ARPs, 0 to 4294 s.
     pub arp: Duration,
-    /// Between unsolicited neighbour advertisements, 0 to 4294 s: `gna_interval`.
+    /// `gna_interval`: minimum time between unsolicited neighbour advertisements, 0 to 4294 s.
     pub na: Duration,
 }
 
-/// A `garp_group` block: the gaps lie between the announcements on any of its interfaces.
+/// A `garp_group` block: interfaces that share one rate limit for address announcements.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GarpGroup {
-    /// `garp_interval`, `gna_interval`.
+    /// The group's `garp_interval` and `gna_interval`.
     pub gaps: Gaps,
-    /// `interface`, `interfaces`.
+    /// The group's members, from `interface` and `interfaces`.
     pub interfaces: Vec<IfName>,
 }
 
-/// The gaps of all interfaces.
+/// The gratuitous ARP and neighbour advertisement rate limits of all interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnnounceLimits {
-    /// `vrrp_garp_interval`, `vrrp_gna_interval`: on each interface that is in no group.
+    /// `vrrp_garp_interval`, `vrrp_gna_interval`: the limit for each interface that is in no `garp_group`.
     pub alone: Gaps,
     /// `garp_group` blocks; no interface is in two of them.
     pub groups: Vec<GarpGroup>,
 }
 
 impl AnnounceLimits {
-    /// Whether no announcement ever waits.
+    /// Whether no rate limit is configured.
     pub fn are_none(&self) -> bool {
         self.alone == Gaps::default() && self.groups.is_empty()
     }

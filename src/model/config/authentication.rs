@@ -1,21 +1,21 @@
-//! `authentication` and `auth_hmac`: how adverts of an instance are made believable. Secrets have no readable `Debug`.
+//! Advert authentication (`authentication` and `auth_hmac`). Secrets are redacted in `Debug` output.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// What an instance does so that its adverts are believed, and asks of others.
+/// How an instance authenticates the adverts that it sends and receives.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Authentication {
-    /// Nothing.
+    /// No authentication.
     #[default]
     None,
     /// `auth_type PASS`; VRRPv2 only.
     Pass(Password),
     /// `auth_type AH`; VRRPv2 over IPv4 only.
     Ah(Password),
-    /// `auth_hmac`, beside which there is no `authentication`.
+    /// `auth_hmac`, which excludes `authentication`.
     Hmac(Hmac),
 }
 
@@ -24,7 +24,7 @@ pub enum Authentication {
 pub struct Password([u8; 8]);
 
 impl Password {
-    /// Takes the first 8 bytes; `None` when there is none.
+    /// Uses the first 8 bytes of `secret`. Returns `None` if `secret` is empty.
     pub fn new(secret: &[u8]) -> Option<Self> {
         let mut bytes = [0; 8];
         let used = secret.len().min(8);
@@ -32,13 +32,13 @@ impl Password {
         (used > 0).then_some(Self(bytes))
     }
 
-    /// The bytes for the wire; nothing else may see them.
+    /// Returns the padded password. Use it only to build and verify packets.
     pub const fn wire_bytes(&self) -> &[u8; 8] {
         &self.0
     }
 }
 
-/// Redacted.
+/// Omits the password.
 impl fmt::Debug for Password {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Password(..)")
@@ -48,11 +48,11 @@ impl fmt::Debug for Password {
 /// An `auth_hmac` block whose `active_key` exists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hmac {
-    /// `key`: every key that is believed, in file order; numbers are unique.
+    /// `key`: all keys accepted in received adverts, in file order. Key IDs are unique.
     pub keys: Vec<HmacKey>,
-    /// `active_key`: number of the key that signs.
+    /// `active_key`: ID of the key that signs outgoing adverts.
     pub active: u8,
-    /// `mode`.
+    /// `mode`: whether adverts are signed and whether unsigned ones are accepted.
     pub mode: HmacMode,
     /// `time_window` of whole seconds under `anti_replay time`, 1 to 300 s; `None` under `anti_replay monotonic`.
     pub window: Option<Duration>,
@@ -61,13 +61,13 @@ pub struct Hmac {
 /// One `key` of `auth_hmac`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HmacKey {
-    /// Number of the key, 1 to 255.
+    /// Key ID, 1 to 255.
     pub id: u8,
-    /// The secret: 32 to 64 bytes. Only the packets may see it.
+    /// The secret, 32 to 64 bytes. Use it only to sign and verify packets.
     pub secret: Vec<u8>,
 }
 
-/// Redacted.
+/// Omits the secret.
 impl fmt::Debug for HmacKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "HmacKey({}, ..)", self.id)
@@ -77,12 +77,12 @@ impl fmt::Debug for HmacKey {
 /// The `mode` of `auth_hmac`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HmacMode {
-    /// Sign; believe only what is signed.
+    /// Sign outgoing adverts and reject unsigned ones.
     #[default]
     Enforce,
-    /// Sign; believe what is not signed too.
+    /// Sign outgoing adverts, but also accept unsigned ones.
     Permissive,
-    /// Do not sign; believe what is not signed too.
+    /// Send unsigned adverts, and accept both signed and unsigned ones.
     ReceiveOnly,
 }
 

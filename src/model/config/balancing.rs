@@ -1,4 +1,4 @@
-//! `global_defs` and `SSL`: what concerns all virtual servers.
+//! Settings from `global_defs` and `SSL` that apply to all virtual servers.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,104 +10,106 @@ use super::NetlinkBuffers;
 use super::virtual_server::Protocol;
 use crate::units::IfName;
 
-/// How the kernel's table and the checks behave as a whole.
+/// Global settings for IPVS and health checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Balancing {
-    /// `lvs_timeouts`.
+    /// `lvs_timeouts`: IPVS connection timeouts.
     pub timeouts: ConnectionTimeouts,
-    /// `lvs_flush`: whatever the table holds goes before the start.
+    /// `lvs_flush`: flush the IPVS table at startup.
     pub flush_at_start: bool,
-    /// `lvs_flush_on_stop`.
+    /// `lvs_flush_on_stop`: how the IPVS table is cleaned up at shutdown.
     pub at_stop: TableAtStop,
-    /// `lvs_sync_daemon`.
+    /// `lvs_sync_daemon`: IPVS connection synchronization.
     pub sync_daemon: Option<SyncDaemon>,
-    /// `nftables_ipvs`.
+    /// `nftables_ipvs`: firewall marks for virtual server groups.
     pub marks: FirewallMarks,
-    /// `rs_init_notifies`: real servers that are up at the start run `notify_up`.
+    /// `rs_init_notifies`: run `notify_up` for real servers that are up at startup.
     pub notify_at_start: bool,
-    /// `checker_log_all_failures`, for checks that do not say it themselves.
+    /// `checker_log_all_failures`: the default for a health check's `log_all_failures`.
     pub log_all_failures: bool,
-    /// `no_checker_emails`: a check whose real server stays as it was sends no mail.
+    /// `no_checker_emails`: send mail for a health check result only if it changes the state of the real
+    /// server.
     pub real_server_mails_only: bool,
-    /// `SSL`.
+    /// The `SSL` block: TLS client settings for `SSL_GET`.
     pub tls: TlsClient,
-    /// `lvs_netlink_cmd_rcv_bufs` for answers to requests, `lvs_netlink_monitor_rcv_bufs` for notices.
+    /// Netlink receive buffer sizes: `lvs_netlink_cmd_rcv_bufs` and `lvs_netlink_monitor_rcv_bufs`.
     pub netlink: NetlinkBuffers,
     /// The VIPs of all VRRP instances. Set only in the checker process's copy of the model, which has no instances.
     pub instance_vips: Vec<IpAddr>,
 }
 
-/// How long the kernel remembers connections on which nothing happens; `None` leaves one as it is.
+/// Idle timeouts of IPVS connections. `None` leaves the kernel's value unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConnectionTimeouts {
-    /// `tcp`.
+    /// `tcp`: timeout of established TCP connections.
     pub tcp: Option<Duration>,
-    /// `tcpfin`: TCP after a FIN.
+    /// `tcpfin`: timeout of TCP connections after a FIN.
     pub tcp_fin: Option<Duration>,
-    /// `udp`.
+    /// `udp`: timeout of UDP flows.
     pub udp: Option<Duration>,
 }
 
-/// How the table is left at a stop.
+/// How the IPVS table is cleaned up at shutdown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableAtStop {
-    /// Real servers go one by one, then their virtual servers.
+    /// The default: remove the real servers one by one, then their virtual servers.
     #[default]
     Emptied,
-    /// `lvs_flush_on_stop VS`: virtual servers go with all that is in them.
+    /// `lvs_flush_on_stop VS`: remove each virtual server together with its real servers.
     ServicesRemoved,
-    /// `lvs_flush_on_stop`: everything goes, whoever put it there.
+    /// `lvs_flush_on_stop`: flush the whole table, including entries that other programs added.
     Flushed,
 }
 
-/// The kernel's daemon that tells another balancer of connections; `None` leaves a number to the kernel.
+/// Settings of the kernel's IPVS connection sync daemon. `None` selects the kernel's default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncDaemon {
-    /// Where it talks.
+    /// The interface that carries the sync traffic.
     pub interface: IfName,
-    /// `inst`: the `vrrp_instance` whose state decides whether it tells or hears; without one it does both.
+    /// `inst`: the `vrrp_instance` whose state selects the master or the backup sync daemon. Without one,
+    /// both run.
     pub instance: Option<String>,
-    /// `id`: those with the same understand each other.
+    /// `id`: the sync ID. Only sync daemons with the same ID exchange connections.
     pub id: Option<u8>,
-    /// `maxlen`: most bytes of a datagram.
+    /// `maxlen`: maximum datagram size in bytes.
     pub max_length: Option<u16>,
     /// `port`: UDP port.
     pub port: Option<u16>,
-    /// `ttl`.
+    /// `ttl`: TTL of the sync datagrams.
     pub ttl: Option<u8>,
     /// `group`: multicast address.
     pub group: Option<IpAddr>,
 }
 
 impl SyncDaemon {
-    /// One on this interface, everything else as it is when nothing is said.
+    /// Creates sync daemon settings for `interface` with default options.
     pub fn on(interface: IfName) -> Self {
         Self { interface, instance: None, id: None, max_length: None, port: None, ttl: None, group: None }
     }
 }
 
-/// The marks of groups, by their names, for each protocol.
+/// Assigned firewall marks, by virtual server group name and protocol.
 pub type Given = BTreeMap<(String, Protocol), u32>;
 
-/// Firewall marks that make one service of the addresses of a `virtual_server_group`.
+/// Firewall marks that combine the addresses of a `virtual_server_group` into one IPVS service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FirewallMarks {
-    /// `nftables_ipvs`: name of the nftables table; `None` for no such marks.
+    /// `nftables_ipvs`: name of the nftables table. `None` disables the marks.
     pub table: Option<String>,
-    /// `nftables_ipvs_priority`: of its chain, after the kernel's `filter`.
+    /// `nftables_ipvs_priority`: chain priority, relative to the standard `filter` priority.
     pub priority: i32,
     /// `nftables_ipvs_start_fwmark`: the first mark, never 0.
     pub first: u32,
-    /// Who has which; nobody has one without a table.
+    /// The mark of each group and protocol. Empty if `table` is `None`.
     pub given: Given,
 }
 
 impl FirewallMarks {
-    /// The table's name when none is given.
+    /// Default name of the nftables table.
     pub const TABLE: &str = "keepalived_ipvs";
 
-    /// Gives each of these groups a mark: that which it has in `before`, or the next.
+    /// Assigns each of `groups` the mark that it has in `before`, or else the next unused mark.
     pub fn give(&mut self, groups: impl Iterator<Item = (String, Protocol)>, before: &Given) {
         let mut next = before.values().max().map_or(self.first, |last| last.saturating_add(1));
         self.given.clear();
@@ -122,7 +124,8 @@ impl FirewallMarks {
         }
     }
 
-    /// Lets groups have the marks that they had `before`: by them the kernel knows their connections.
+    /// Reassigns the marks so that groups keep those they had `before` a reload. IPVS identifies existing
+    /// connections by the mark.
     pub fn keep(&mut self, before: &Self) {
         if before.first == self.first {
             let mut groups: Vec<_> = std::mem::take(&mut self.given).into_iter().collect();
@@ -138,16 +141,16 @@ impl Default for FirewallMarks {
     }
 }
 
-/// What is shown to servers, and who vouches for them: files in PEM.
+/// TLS client settings. All files are in PEM format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TlsClient {
-    /// `ca`.
+    /// `ca`: path of the CA certificates that verify the server.
     pub ca: Option<String>,
-    /// `certificate`.
+    /// `certificate`: path of the client certificate.
     pub certificate: Option<String>,
-    /// `key`.
+    /// `key`: path of the client's private key.
     pub key: Option<String>,
-    /// `password` of the key.
+    /// `password`: passphrase of the private key.
     pub password: Option<String>,
 }
 
@@ -161,12 +164,12 @@ mod tests {
         let given = |names: [&str; 3], before: Option<&FirewallMarks>| {
             let mut marks = FirewallMarks::default();
             marks.give(names.into_iter().map(group), &Given::new());
-            before.into_iter().for_each(|before| marks.keep(before));
+            if let Some(before) = before { marks.keep(before); }
             marks
         };
         let first = given(["a", "b", "b"], None);
         assert_eq!(first.given, Given::from([(group("a"), 1000), (group("b"), 1001)]));
-        // keepalived goes on counting too.
+        // Like keepalived, continue after the highest mark used so far.
         let second = given(["d", "b", "c"], Some(&first));
         assert_eq!(second.given, Given::from([(group("d"), 1002), (group("b"), 1001), (group("c"), 1003)]));
         let moved = FirewallMarks { first: 5, ..first };

@@ -1,4 +1,4 @@
-//! `bfd_instance`: a session that watches a path to a neighbour (RFC 5880).
+//! `bfd_instance`: a BFD session that monitors the path to a neighbour (RFC 5880).
 
 use std::net::IpAddr;
 use std::num::NonZeroU8;
@@ -8,40 +8,40 @@ use serde::{Deserialize, Serialize};
 
 use crate::units::Weight;
 
-/// One session.
+/// Settings of one BFD session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BfdInstance {
-    /// Unique, 31 bytes at most.
+    /// Unique session name, at most 31 bytes.
     pub name: String,
-    /// `neighbor_ip`.
+    /// `neighbor_ip`: address of the BFD peer.
     pub neighbor: IpAddr,
-    /// `source_ip`, of the neighbour's family; `None` leaves it to the kernel.
+    /// `source_ip`, in the same family as the neighbour. With `None` the kernel selects the source address.
     pub source: Option<IpAddr>,
     /// `min_rx`: Required Min RX Interval.
     pub min_rx: Duration,
     /// `min_tx`: Desired Min TX Interval while the session is up.
     pub min_tx: Duration,
-    /// `idle_tx`: Desired Min TX Interval while it is not.
+    /// `idle_tx`: Desired Min TX Interval while the session is not up.
     pub idle_tx: Duration,
     /// `multiplier`: Detect Mult.
     pub multiplier: NonZeroU8,
-    /// `passive`: say nothing before the neighbour does.
+    /// `passive`: send no packet until the neighbour has sent one.
     pub passive: bool,
-    /// `ttl` or `hoplimit` of what is sent.
+    /// `ttl` or `hoplimit` of outgoing packets.
     pub ttl: NonZeroU8,
     /// `max_hops`: hops that a received packet may have taken, never more than `ttl`.
     pub max_hops: u8,
-    /// What a received packet must have left of its TTL or hop limit.
+    /// Minimum TTL or hop limit that a received packet must have.
     #[serde(default)]
     pub least_ttl: u8,
     /// `multihop`: UDP port 4784 (RFC 5883).
     pub multihop: bool,
-    /// `weight` of `track_bfd` lines without one.
+    /// `weight`: the default for `track_bfd` entries that name this session.
     pub weight: Weight,
     /// `weight ... reverse`.
     pub reverse: bool,
-    /// VRRP instances may track it.
+    /// VRRP instances may track this session.
     pub for_vrrp: bool,
-    /// `BFD_CHECK` may name it.
+    /// A `BFD_CHECK` may refer to this session.
     pub for_checkers: bool,
 }

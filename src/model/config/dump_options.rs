@@ -1,30 +1,30 @@
-//! What is written about the daemon when a signal asks for it: where, and in which form.
+//! Location and format of the dump files that the daemon writes on a signal.
 
 use serde::{Deserialize, Serialize};
 
-/// The keywords of `global_defs` that concern dumps. A path that does not begin with `/` is below the default folder; one
-/// that ends with `/` is a folder for the default name.
+/// The `global_defs` keywords for dump files. A relative path is resolved against the default directory. A
+/// path that ends with `/` names a directory, in which the default file name is used.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DumpOptions {
-    /// `state_dump_file`: in place of `keepalived.data`.
+    /// `state_dump_file`: written instead of `keepalived.data`.
     pub state: Option<String>,
-    /// `stats_dump_file`: beside `keepalived.stats`.
+    /// `stats_dump_file`: written in addition to `keepalived.stats`.
     pub stats: Option<String>,
-    /// `json_dump_file`: beside `keepalived.json`.
+    /// `json_dump_file`: written in addition to `keepalived.json`.
     pub json: Option<String>,
-    /// `data_use_instance`: names of data dumps hold those of the network namespace and of the instance.
+    /// `data_use_instance`: include the network namespace and the `instance` name in the names of data dumps.
     pub use_instance: bool,
-    /// `json_version`.
+    /// `json_version`: layout of the JSON dump.
     pub json_version: JsonVersion,
 }
 
-/// What the root of the JSON file is.
+/// Top-level layout of the JSON dump file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JsonVersion {
-    /// 1: an array of instances.
+    /// Version 1: an array of instances.
     #[default]
     Instances,
-    /// 2: an object that has the tracked processes too.
+    /// Version 2: an object that also lists the tracked processes.
     Everything,
 }
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// What is put before a packet on its way.
+/// The encapsulation that a route applies to packets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encap {
     /// `encap ip`: an IPv4 header.
@@ -17,19 +17,19 @@ pub enum Encap {
     Ila(u64),
 }
 
-/// The header that a tunnel adds.
+/// Fields of the outer header that an IP tunnel adds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tunnel {
-    /// `id`.
+    /// `id`: tunnel ID.
     pub id: Option<u64>,
-    /// `dst`, of the tunnel's family.
+    /// `dst`: outer destination address, in the tunnel's family.
     pub destination: Option<IpAddr>,
-    /// `src`, of the tunnel's family.
+    /// `src`: outer source address, in the tunnel's family.
     pub source: Option<IpAddr>,
     /// `tos` of IPv4, `tc` of IPv6.
     pub tos: Option<u8>,
     /// `ttl` of IPv4, `hoplimit` of IPv6.
     pub ttl: Option<u8>,
-    /// `flags`.
+    /// `flags`: tunnel flags.
     pub flags: Option<u16>,
 }

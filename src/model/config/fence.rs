@@ -1,4 +1,4 @@
-//! `fence`: which node is switched off how, before services start that it may still run.
+//! `fence`: how to fence each node before another node starts services that it may still be running.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,55 +6,55 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Where fence agents stand.
+/// Directory of the fence agents.
 const AGENTS: &str = "/usr/sbin";
 
 /// All `fence` blocks of a takeover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fences {
-    /// Name of this node among them.
+    /// Name of the local node.
     pub own: String,
-    /// One for each node.
+    /// The `fence` block of each node.
     pub nodes: Vec<Arc<FenceNode>>,
 }
 
 /// A `fence` block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceNode {
-    /// The node that it is for.
+    /// Name of the node that this block fences.
     pub name: String,
-    /// `agent`: a path, or a name that fence agents have.
+    /// `agent`: an absolute path, or the name of a fence agent in `/usr/sbin`.
     pub agent: String,
-    /// `action`.
+    /// `action`: whether to reboot the node or power it off.
     pub action: FenceAction,
     /// `params`: names and values, in file order.
     pub params: Vec<(String, String)>,
-    /// `timeout`: a try that takes longer has failed.
+    /// `timeout`: a fence attempt that takes longer has failed.
     pub timeout: Duration,
 }
 
-/// What is done to a node.
+/// The action that a fence agent performs on a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FenceAction {
-    /// It is switched off, and on again.
+    /// Power the node off and on again.
     #[default]
     Reboot,
-    /// It stays off.
+    /// Power the node off.
     Off,
 }
 
 impl Fences {
-    /// That of a node.
+    /// Returns the `fence` block of the node `name`.
     pub fn of(&self, name: &str) -> Option<&Arc<FenceNode>> {
         self.nodes.iter().find(|node| node.name == name)
     }
 }
 
 impl FenceNode {
-    /// Whether its agent switches off the same machine as that of another node.
+    /// Whether this block and `other` fence the same machine, judging by their agents and parameters.
     pub fn is_same_machine(&self, other: &Self) -> bool {
         let target = |node: &Self| {
-            // It often differs on purpose, and names no machine.
+            // `delay` often differs on purpose and does not identify a machine.
             let mut params: Vec<_> =
                 node.params.iter().filter(|(name, _)| name != "delay").cloned().collect();
             params.sort_unstable();
@@ -63,7 +63,7 @@ impl FenceNode {
         self.program() == other.program() && target(self) == target(other)
     }
 
-    /// What is executed.
+    /// Path of the fence agent's executable.
     pub fn program(&self) -> PathBuf {
         if self.agent.starts_with('/') {
             self.agent.clone().into()

@@ -1,22 +1,22 @@
-//! The nftables table that keeps packets from addresses whose master does not accept them.
+//! Settings of the nftables table that drops packets to VIPs when accept mode is off.
 
 use serde::{Deserialize, Serialize};
 
-/// How the table is called and where its chains stand (keywords `nftables`, `nftables_priority`, `nftables_counters`).
+/// Name and chain settings of the nftables table (`nftables`, `nftables_priority`, `nftables_counters`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FirewallTable {
-    /// Name of a table of the family `ip` and of one of `ip6`, 1 to 254 bytes.
+    /// Table name, 1 to 254 bytes. It is used in both the `ip` and the `ip6` family.
     pub name: String,
-    /// Priority of its chains among those of the same hook: a lower one comes first.
+    /// Chain priority. Chains with a lower value run first on the same hook.
     pub priority: i32,
-    /// Each rule counts its packets.
+    /// Add a packet counter to each rule.
     pub counters: bool,
 }
 
 impl FirewallTable {
     /// Default of `nftables`.
     pub const NAME: &str = "keepalived";
-    /// Default of `nftables_priority`: before the usual filters.
+    /// Default of `nftables_priority`: just before the standard `filter` priority.
     pub const PRIORITY: i32 = -1;
 }
 

@@ -1,4 +1,4 @@
-//! `global_defs`: what concerns the whole daemon, and the defaults of instances that are still of use after checking.
+//! `global_defs`: daemon-wide settings, and the instance defaults that are still needed after validation.
 
 use std::time::Duration;
 
@@ -9,82 +9,84 @@ use super::{
     ProcessOptions, ReloadOptions, Snmp,
 };
 
-/// What may happen to the interfaces that a configuration names (keyword `dynamic_interfaces`).
+/// Whether configured interfaces may be missing or change (`dynamic_interfaces`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DynamicInterfaces {
-    /// Every one must exist at the start.
+    /// Every configured interface must exist at startup.
     #[default]
     Off,
-    /// They may be missing; an instance waits in FAULT.
+    /// Interfaces may be missing. An affected instance waits in FAULT.
     Allowed,
-    /// `allow_if_changes`: they may also come back as something else.
+    /// `allow_if_changes`: a missing interface may also reappear with a different type or parent.
     AllowChanges,
 }
 
 /// The merged `global_defs` blocks.
 ///
-/// Another version may have written it, without what is new here.
+/// Missing fields deserialize to their defaults, because an older version may have written the data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct GlobalDefs {
     /// `router_id`; `None` means the host name.
     pub router_id: Option<String>,
-    /// `dynamic_interfaces`.
+    /// `dynamic_interfaces`: whether configured interfaces may be missing.
     pub dynamic_interfaces: DynamicInterfaces,
     /// `script_user`: default account of scripts.
     pub script_user: Option<Account>,
     /// `set_supplementary_groups`: every script gets its user's supplementary groups.
     pub supplementary_groups: bool,
-    /// `enable_script_security`.
+    /// `enable_script_security`: refuse to run a script as root if another user can modify its path.
     pub script_security: bool,
-    /// `use_symlink_paths`: scripts run by the path that is written, not by the one that its links lead to.
+    /// `use_symlink_paths`: run scripts by their configured path instead of resolving symbolic links.
     pub symlink_paths: bool,
-    /// `vrrp_startup_delay`: nothing is heard or claimed before this much time after the start.
+    /// `vrrp_startup_delay`: time after startup during which instances neither process adverts nor become
+    /// MASTER.
     pub startup_delay: Duration,
-    /// `log_unknown_vrids`.
+    /// `log_unknown_vrids`: log adverts for VRIDs that are not configured.
     pub log_unknown_vrids: bool,
-    /// `notify_fifo`, then `vrrp_notify_fifo`: each line goes to all of them; no two have the same path.
+    /// The notify FIFOs: `notify_fifo`, `vrrp_notify_fifo` and `lvs_notify_fifo`, in that order. Paths are
+    /// unique.
     pub fifos: Vec<Fifo>,
-    /// `fifo_write_vrrp_states_on_reload`.
+    /// `fifo_write_vrrp_states_on_reload`: write the current states to the FIFOs after a reload.
     pub fifo_states_on_reload: bool,
-    /// What becomes of `smtp_alert`.
+    /// SMTP settings for `smtp_alert`.
     pub mail: Mail,
     /// `child_wait_time` (root level): how long children may take to stop; default 5 s.
     pub child_wait_time: Duration,
-    /// `net_namespace`, `instance`.
+    /// The network namespace and the daemon's `instance` name.
     pub place: Place,
-    /// `use_pid_dir`: pid files stand in a folder of their own.
+    /// `use_pid_dir`: keep pid files in a dedicated directory.
     pub use_pid_dir: bool,
-    /// Priorities, limits, names of the processes, and what runs before and after them.
+    /// Process names, scheduling and limits, and the startup and shutdown scripts.
     pub process: ProcessOptions,
-    /// What signals have written, and where.
+    /// Location and format of the dump files.
     pub dumps: DumpOptions,
-    /// Where packets to addresses that are not accepted are dropped.
+    /// The nftables table that drops packets to VIPs when accept mode is off.
     pub firewall: FirewallTable,
-    /// Room for what the kernel tells.
+    /// Netlink receive buffer sizes.
     pub netlink: NetlinkBuffers,
-    /// How the configuration is read again.
+    /// Options for reloading the configuration.
     pub reload: ReloadOptions,
-    /// What concerns all virtual servers.
+    /// Global settings for IPVS and health checks.
     pub balancing: Balancing,
-    /// `control`: whoever asks is told how this node is; default yes.
+    /// `control`: serve status requests on the control socket. On by default.
     pub control: bool,
-    /// `control_group`: who may steer this node besides root.
+    /// `control_group`: the group that may send commands to the daemon, in addition to root.
     pub control_group: Option<ControlGroup>,
-    /// What Prometheus finds, and where.
+    /// Settings of the Prometheus endpoint.
     pub metrics: Metrics,
-    /// What managers find.
+    /// SNMP settings.
     pub snmp: Snmp,
-    /// D-Bus.
+    /// D-Bus settings.
     pub message_bus: MessageBus,
 }
 
-/// A group whose members may steer the daemon.
+/// The Unix group whose members may send commands to the daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlGroup {
-    /// Its name.
+    /// Group name.
     pub name: String,
-    /// Its number on this host; `None` where nobody has looked or it does not exist.
+    /// Group ID on this host. `None` if it has not been looked up or the group does not exist.
     pub gid: Option<u32>,
 }
 
@@ -92,7 +94,8 @@ impl GlobalDefs {
     /// Default of `child_wait_time`.
     pub const CHILD_WAIT_TIME: Duration = Duration::from_secs(5);
 
-    /// Programs hear of this node without asking it, so the process that answers is always there.
+    /// Whether the control process must run permanently, because D-Bus or SNMP is enabled and clients expect
+    /// unsolicited events.
     pub fn always_answers(&self) -> bool {
         self.message_bus.enabled || self.snmp.is_on()
     }

@@ -1,20 +1,20 @@
-//! D-Bus: whether this daemon is to be found there, and by which names.
+//! D-Bus settings.
 
 use serde::{Deserialize, Serialize};
 
-/// `enable_dbus`, `dbus_service_name`, `dbus_no_interface_name`.
+/// The D-Bus keywords: `enable_dbus`, `dbus_service_name` and `dbus_no_interface_name`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageBus {
-    /// It is on.
+    /// Whether the D-Bus interface is enabled.
     pub enabled: bool,
-    /// The name that the daemon owns.
+    /// The bus name that the daemon requests.
     pub service_name: String,
-    /// Stands for the interface in the path of an instance that has none.
+    /// Replaces the interface name in the object path of an instance that has no interface.
     pub no_interface: String,
 }
 
 impl MessageBus {
-    /// keepalived's name.
+    /// Default bus name, the same as keepalived's.
     pub const SERVICE_NAME: &str = "org.keepalived.Vrrp1";
 }
 

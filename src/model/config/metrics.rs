@@ -1,31 +1,31 @@
-//! What Prometheus finds, and where.
+//! Settings of the Prometheus endpoint.
 
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// `metrics`, `metrics_names`.
+/// The `metrics` and `metrics_names` keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metrics {
-    /// Where to answer beside the unix socket; at most [`Self::MOST`].
+    /// TCP addresses to serve metrics on, in addition to the Unix socket. At most [`Self::MOST`].
     pub addresses: Vec<SocketAddr>,
-    /// Whose names the series have.
+    /// The metric naming schemes to export.
     pub names: Vec<MetricNames>,
 }
 
-/// Somebody's names for what is counted.
+/// A naming scheme for Prometheus metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MetricNames {
-    /// Ours.
+    /// vrrpd's own metric names.
     Vrrpd,
-    /// Those of github.com/mehdy/keepalived-exporter.
+    /// The metric names of github.com/mehdy/keepalived-exporter.
     Mehdy,
-    /// Those of github.com/gen2brain/keepalived_exporter.
+    /// The metric names of github.com/gen2brain/keepalived_exporter.
     Gen2brain,
 }
 
 impl Metrics {
-    /// Addresses that there may be.
+    /// Maximum number of listen addresses for metrics.
     pub const MOST: usize = 4;
 }
 
@@ -36,11 +36,11 @@ impl Default for Metrics {
 }
 
 impl MetricNames {
-    /// The words by which a configuration and a request name them.
+    /// The name of each scheme, as used in the configuration and in HTTP requests.
     pub const WORDS: [(&'static str, Self); 3] =
         [("vrrpd", Self::Vrrpd), ("mehdy", Self::Mehdy), ("gen2brain", Self::Gen2brain)];
 
-    /// Those of this word.
+    /// Looks up a naming scheme by its name.
     pub fn named(word: &str) -> Option<Self> {
         Self::WORDS.iter().find(|(known, _)| *known == word).map(|(_, names)| *names)
     }

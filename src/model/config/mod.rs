@@ -1,8 +1,7 @@
-//! What may run: checked values, one file per block of keepalived.conf.
+//! The validated configuration, with one file per block of keepalived.conf.
 //!
-//! In: drafts that the keyword tables filled. Out: values that are right because they exist; the engine and
-//! whoever acts on the host read them without checking again. They travel from the supervisor to the worker as serde messages.
-//! Never here: words of the file, spans, defaults that depend on the host.
+//! The engine and the workers use these values without validating them again. The supervisor sends them to
+//! the workers with serde. They contain no source text, no source positions and no host-dependent defaults.
 
 mod address;
 mod announce_limits;
@@ -77,26 +76,28 @@ pub use vrrp_script::{Test, VrrpScript};
 
 use crate::units::IfName;
 
-/// A whole configuration that can be run.
+/// A validated configuration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Model {
     /// `global_defs`, merged over all its blocks.
     pub global: GlobalDefs,
-    /// `vrrp_script` blocks, in file order; names may repeat, the first of a name is the one referred to.
+    /// `vrrp_script` blocks, in file order. Names may repeat, and a reference resolves to the first script of
+    /// that name.
     pub scripts: Vec<VrrpScript>,
     /// `track_file` blocks, in file order; names are unique.
     pub track_files: Vec<TrackFile>,
     /// `vrrp_track_process` blocks, in file order; names are unique.
     pub track_processes: Vec<TrackProcess>,
-    /// `interface_up_down_delays`, no longer than instances may be silent; names are unique.
+    /// `interface_up_down_delays`, capped at the time for which instances may miss adverts. Interface names
+    /// are unique.
     pub link_delays: Vec<UpDownDelay>,
-    /// Interfaces whose state is asked for each second: `linkbeat_interfaces`, and those of instances with
-    /// `linkbeat_use_polling`; names are unique.
+    /// Interfaces whose link state is polled every second: `linkbeat_interfaces`, and those of instances with
+    /// `linkbeat_use_polling`. Names are unique.
     pub linkbeats: Vec<(IfName, Linkbeat)>,
-    /// `vrrp_garp_interval`, `vrrp_gna_interval`, `garp_group`.
+    /// Rate limits for address announcements: `vrrp_garp_interval`, `vrrp_gna_interval` and `garp_group`.
     pub announce_limits: AnnounceLimits,
-    /// `vrrp_instance` blocks, in file order; names are unique. Whoever runs one shares it.
+    /// `vrrp_instance` blocks, in file order. Names are unique. The running instances share these values.
     pub instances: Vec<Arc<VrrpInstance>>,
     /// `vrrp_sync_group` blocks that have members, in file order.
     pub sync_groups: Vec<SyncGroup>,
@@ -117,15 +118,16 @@ pub struct Model {
 }
 
 impl Model {
-    /// Lets checks that have succeeded before count from the beginning.
+    /// Clears [`VrrpScript::unproven`] for the scripts in `proven`, which have succeeded before, so that
+    /// their failures take effect immediately.
     pub fn trust(&mut self, proven: &[Test]) {
-        // There may be thousands of both.
+        // There may be thousands of scripts, so avoid a quadratic search.
         let proven: HashSet<&Test> = proven.iter().collect();
         let known = self.scripts.iter_mut().filter(|script| proven.contains(&script.test));
         known.for_each(|script| script.unproven = false);
     }
 
-    /// Every interface that instances ask for, once each, in file order.
+    /// Returns the VMAC and ipvlan interfaces of all instances, in file order and without duplicates.
     pub fn own_interfaces(&self) -> Vec<OwnInterface> {
         let mut names = HashSet::new();
         let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
@@ -138,7 +140,8 @@ impl Model {
         promoted.filter_map(|instance| instance.interface.as_ref())
     }
 
-    /// The delays of links; what lies over a link has its delays, unless it is named itself.
+    /// Returns the up and down delays of all interfaces. A VMAC or ipvlan without its own entry inherits its
+    /// parent's delays.
     pub fn all_link_delays(&self) -> Vec<UpDownDelay> {
         let named = |name: &IfName| self.link_delays.iter().find(|delay| delay.name == *name);
         let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());

@@ -1,23 +1,23 @@
-//! `global_defs`: room for what the kernel tells.
+//! Netlink receive buffer sizes from `global_defs`.
 
 use serde::{Deserialize, Serialize};
 
 /// The receive buffer of a socket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceiveBuffer {
-    /// Bytes; 0 for as many as we think right.
+    /// Size in bytes. 0 selects vrrpd's default.
     pub bytes: u32,
-    /// Beyond what `net.core.rmem_max` allows.
+    /// Allow the size to exceed `net.core.rmem_max`.
     pub force: bool,
 }
 
 /// The receive buffers of netlink sockets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetlinkBuffers {
-    /// `vrrp_netlink_cmd_rcv_bufs`: for answers to requests.
+    /// `vrrp_netlink_cmd_rcv_bufs`: buffer for responses to netlink requests.
     pub requests: ReceiveBuffer,
-    /// `vrrp_netlink_monitor_rcv_bufs`: for notices of links, addresses, routes and rules.
+    /// `vrrp_netlink_monitor_rcv_bufs`: buffer for link, address, route and rule notifications.
     pub notices: ReceiveBuffer,
-    /// `process_monitor_rcv_bufs`: for notices of processes.
+    /// `process_monitor_rcv_bufs`: buffer for process events.
     pub processes: ReceiveBuffer,
 }

@@ -1,4 +1,4 @@
-//! Where notices go besides scripts: FIFOs and mail, both of `global_defs`.
+//! Notify FIFOs and mail settings from `global_defs`.
 
 use std::time::Duration;
 
@@ -6,46 +6,46 @@ use serde::{Deserialize, Serialize};
 
 use super::{Account, Command};
 
-/// A FIFO that gets a line for each change, and the program that reads it.
+/// A FIFO that receives one line per state change, and the optional script that reads it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fifo {
     /// Path, not empty.
     pub path: String,
-    /// Who the FIFO is made for; `None` means the default script user.
+    /// Owner of the FIFO. `None` means the default script user.
     pub account: Option<Account>,
-    /// `notify_fifo_script` and its like: started with the path as its last argument.
+    /// `notify_fifo_script` or its `vrrp_` or `lvs_` variant. It gets the FIFO's path as its last argument.
     pub reader: Option<Command>,
-    /// `vrrp_notify_fifo`: it hears nothing of virtual servers.
+    /// `vrrp_notify_fifo`: the FIFO receives no virtual server events.
     #[serde(default)]
     pub instances_only: bool,
-    /// `lvs_notify_fifo`: it hears of nothing else.
+    /// `lvs_notify_fifo`: the FIFO receives only virtual server events.
     #[serde(default)]
     pub virtual_servers_only: bool,
 }
 
-/// How mail leaves: `smtp_*`, `notification_email*`.
+/// Mail settings: the `smtp_*` and `notification_email*` keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mail {
-    /// `smtp_server`; no mail leaves without it.
+    /// `smtp_server`. No mail is sent without one.
     pub server: Option<MailServer>,
-    /// `notification_email_from`, as written; `None` means the user and the host that vrrpd runs on.
+    /// `notification_email_from`, as written. `None` means the daemon's user at the local host name.
     pub from: Option<String>,
-    /// `notification_email`, as written; no mail leaves without any.
+    /// `notification_email`, as written. No mail is sent if the list is empty.
     pub recipients: Vec<String>,
     /// `smtp_helo_name`; `None` means the host name.
     pub helo_name: Option<String>,
-    /// `smtp_connect_timeout`: what each step of the dialogue may take; default 30 s, never zero.
+    /// `smtp_connect_timeout`: timeout for each step of the SMTP dialogue. Never zero; the default is 30 s.
     pub timeout: Duration,
-    /// Unless `no_email_faults` is given: FAULT is told by mail too.
+    /// Send mail when an instance enters FAULT. `no_email_faults` turns this off.
     pub faults: bool,
-    /// `smtp_alert_checker`, else `smtp_alert`: whether real servers that do not say it themselves are told of.
+    /// `smtp_alert_checker`, or else the global `smtp_alert`: the default for a real server's `smtp_alert`.
     pub checkers: Option<bool>,
 }
 
 /// A mail relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailServer {
-    /// Address or name; a name is looked up for each mail.
+    /// IP address or host name. A name is resolved again for each mail.
     pub host: String,
     /// TCP port.
     pub port: u16,

@@ -1,65 +1,66 @@
-//! `use_vmac` and `use_ipvlan`: interfaces that exist because an instance asks for them.
+//! `use_vmac` and `use_ipvlan`: the interfaces that the daemon creates for its instances.
 
 use serde::{Deserialize, Serialize};
 
 use super::Prefix;
 use crate::units::{Family, IfName, MacAddr, Vrid};
 
-/// An interface over another one, made when the daemon starts and removed when it ends.
+/// A VMAC or ipvlan interface, created at startup and deleted at shutdown.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnInterface {
-    /// What it is called; what [`Self::candidates`] offers first, until the host has been asked.
+    /// Interface name. It is the first of [`Self::candidates`] until it has been checked against the host's
+    /// interfaces.
     pub name: IfName,
-    /// Interface that it lies over.
+    /// The parent interface.
     pub parent: IfName,
-    /// What it is.
+    /// Whether the interface is a VMAC or an ipvlan.
     pub kind: OwnKind,
-    /// Family of the addresses that it was made for: decides about its settings.
+    /// Address family that the interface is created for. It determines the interface's sysctl settings.
     pub family: Family,
-    /// An IPv4 one whose instance has IPv6 addresses too: IPv6 is not switched off there.
+    /// Leave IPv6 enabled on an IPv4 interface, because its instance also has IPv6 addresses.
     pub keeps_ipv6: bool,
-    /// It gets a copy of the parent's IPv6 link-local address, to send from.
+    /// Copy the parent's IPv6 link-local address to this interface, as the source address of adverts.
     pub copies_link_local: bool,
-    /// `group`, by its number; `None` takes the parent's.
+    /// `group`: the interface group number. `None` inherits the parent's group.
     pub group: Option<u32>,
-    /// How it may be called.
+    /// The inputs from which the interface name is chosen.
     pub wish: NameWish,
 }
 
-/// The two kinds of interface.
+/// The type of an interface that the daemon creates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OwnKind {
     /// A macvlan in private mode with this Ethernet address.
     Vmac(MacAddr),
     /// An ipvlan in L2 mode.
     Ipvlan {
-        /// `bridge`, `private`, `vepa`.
+        /// The isolation mode: `bridge`, `private` or `vepa`.
         mode: IpvlanMode,
-        /// The address that it holds and that adverts leave from.
+        /// The address of the ipvlan, which is the source address of adverts.
         address: Option<Prefix>,
     },
 }
 
-/// How the ipvlans over one interface see each other.
+/// Isolation between the ipvlans on one parent interface.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IpvlanMode {
-    /// They reach each other directly.
+    /// The ipvlans can reach each other directly.
     #[default]
     Bridge,
-    /// They do not reach each other.
+    /// The ipvlans cannot reach each other.
     Private,
-    /// They reach each other by way of the switch.
+    /// The ipvlans reach each other through the external switch.
     Vepa,
 }
 
-/// What a name is made of.
+/// The inputs from which the name of a VMAC or ipvlan is chosen.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameWish {
-    /// The name that was asked for.
+    /// The configured name, if any.
     pub given: Option<IfName>,
     /// `vmac_prefix` or `vmac_addr_prefix`.
     pub prefix: String,
-    /// `virtual_router_id`.
+    /// The instance's VRID, which ends a generated name.
     pub vrid: Vrid,
 }
 
@@ -67,8 +68,8 @@ impl OwnInterface {
     /// Default of `vmac_prefix`.
     pub const PREFIX: &str = "vrrp";
 
-    /// Names in the order in which they are tried: the one asked for, `vrrp.51`, for IPv6 `vrrp6.51`, `vrrp1.51`,
-    /// `vrrp2.51` and so on. The prefix is shortened to what fits.
+    /// Returns the interface names to try, in order: the configured name, `vrrp.51`, `vrrp6.51` for IPv6,
+    /// `vrrp1.51`, `vrrp2.51` and so on. The prefix is truncated to fit.
     pub fn candidates(&self) -> impl Iterator<Item = IfName> {
         let NameWish { given, prefix, vrid } = self.wish.clone();
         let special = (self.family == Family::V6).then(|| "6".to_owned());
@@ -87,7 +88,7 @@ impl OwnInterface {
         MacAddr([0, 0, 0x5e, 0, of_family, vrid.get()])
     }
 
-    /// Whether both are the same interface, however they are called.
+    /// Whether `self` and `other` describe the same interface, ignoring the chosen names.
     pub fn is_same_as(&self, other: &Self) -> bool {
         let kind = match (&self.kind, &other.kind) {
             (OwnKind::Vmac(one), OwnKind::Vmac(two)) => one == two,
@@ -98,10 +99,11 @@ impl OwnInterface {
     }
 }
 
+//=> generated_name
 fn assembled(prefix: &str, infix: &str, vrid: Vrid) -> Option<IfName> {
     let tail = format!("{infix}.{vrid}");
-    let room = IfName::MAX.saturating_sub(tail.len());
-    let mut end = prefix.len().min(room);
+    let max_prefix = IfName::MAX.saturating_sub(tail.len());
+    let mut end = prefix.len().min(max_prefix);
     while !prefix.is_char_boundary(end) {
         end -= 1;
     }
@@ -129,6 +131,7 @@ mod tests {
     }
 
     #[test]
+    //=> names_are_tried_in_the_same_order_as_keepalived
     fn names_are_tried_in_keepalived_s_order() {
         let v4 =
             ["vrrp.51", "vrrp1.51", "vrrp2.51", "vrrp3.51", "vrrp4.51", "vrrp5.51", "vrrp6.51", "vrrp7.51"];

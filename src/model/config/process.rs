@@ -1,4 +1,4 @@
-//! `global_defs` and root level: where the daemon runs, and how its processes are run.
+//! Process settings from `global_defs` and the top level: namespaces, names, scheduling and global scripts.
 
 use std::time::Duration;
 
@@ -6,57 +6,63 @@ use serde::{Deserialize, Serialize};
 
 use super::Command;
 
-/// Where the daemon runs and what tells it from others on this host. A reload cannot change it.
+/// The network namespaces and the instance name that distinguish this daemon from others on the host. A
+/// reload cannot change them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// `net_namespace`, or `-s`: the network namespace, as `ip netns` names it.
     pub net_namespace: Option<String>,
-    /// `net_namespace_ipvs`: that of virtual servers; an empty name is the default one.
+    /// `net_namespace_ipvs`: the network namespace for IPVS. An empty name means the default namespace.
     pub net_namespace_ipvs: Option<String>,
-    /// `instance`.
+    /// `instance`: a name that distinguishes several daemons in one namespace.
     pub instance: Option<String>,
-    /// `disable_local_igmp`: membership in groups of the link is not reported.
+    /// `disable_local_igmp`: send no IGMP reports for link-local multicast groups.
     pub disable_local_igmp: bool,
 }
 
 impl Place {
-    /// What is appended to the names by which a process is known: `_NAMESPACE_INSTANCE`, as far as there are such.
+    /// Returns the suffix for pid file names and syslog identifiers: `_NAMESPACE_INSTANCE`, omitting unset
+    /// parts.
     pub fn suffix(&self) -> String {
         self.net_namespace.iter().chain(&self.instance).map(|name| format!("_{name}")).collect()
     }
 }
 
-/// How the processes are run.
+/// Names, scheduling and shutdown behaviour of the daemon's processes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessOptions {
-    /// `process_name`: name of the supervisor, at most 15 bytes; the worker has it too where it has none of its own.
+    /// `process_name`: name of the supervisor, at most 15 bytes. Workers without a name of their own use it
+    /// too.
     pub name: Option<String>,
-    /// `vrrp_process_name` or `process_names`: name of the worker, at most 15 bytes.
+    /// `vrrp_process_name` or `process_names`: name of the VRRP worker, at most 15 bytes.
     pub worker_name: Option<String>,
-    /// `vrrp_rt_priority`: SCHED_RR priority of the worker, 1 to 99.
+    /// `vrrp_rt_priority`: `SCHED_RR` priority of the VRRP worker, 1 to 99.
     pub rt_priority: Option<u8>,
-    /// `vrrp_rlimit_rttime`: microseconds that a real-time worker may run without waiting, at least 2.
+    /// `vrrp_rlimit_rttime`: `RLIMIT_RTTIME` of the VRRP worker in microseconds, at least 2.
     pub rlimit_rttime: Option<u32>,
-    /// `vrrp_priority`: nice level of the worker, -20 to 19; it does not count in real time.
+    /// `vrrp_priority`: nice value of the VRRP worker, -20 to 19. It has no effect under real-time
+    /// scheduling.
     pub nice: i8,
-    /// `vrrp_no_swap`: lock the worker's memory.
+    /// `vrrp_no_swap`: lock the VRRP worker's memory.
     pub no_swap: bool,
-    /// `vrrp_cpu_affinity`: processors that the worker may use; empty for all.
+    /// `vrrp_cpu_affinity`: CPUs that the VRRP worker may run on. Empty means all.
     pub cpus: Vec<u32>,
-    /// `max_auto_priority`: SCHED_RR priority up to which a late worker is raised, 1 to 99; `None` for never.
+    /// `max_auto_priority`: highest `SCHED_RR` priority, 1 to 99, that the VRRP worker is raised to when its
+    /// timers fire late. `None` disables this.
     pub max_auto_priority: Option<u8>,
-    /// `min_auto_priority_delay`: lateness that raises it, 1 µs to 10 s; default 1 s.
+    /// `min_auto_priority_delay`: timer lateness that raises the VRRP worker's priority, 1 µs to 10 s. The
+    /// default is 1 s.
     pub min_auto_priority_delay: Option<Duration>,
-    /// `checker_process_name`, `checker_priority` and their like.
+    /// Settings of the checker process: `checker_process_name`, `checker_priority` and so on.
     pub checkers: Scheduling,
-    /// `bfd_process_name`, `bfd_priority` and their like.
+    /// Settings of the BFD process: `bfd_process_name`, `bfd_priority` and so on.
     #[serde(default)]
     pub bfd: Scheduling,
     /// `umask`: 0 to 0777; `-u` overrides it.
     pub umask: Option<u16>,
-    /// `-V`: what the worker holds stays at its end.
+    /// `-V`: leave VIPs and routes in place at shutdown.
     pub keep_at_stop: bool,
-    /// `-I`: the kernel goes on balancing when the daemon ends.
+    /// `-I`: leave the IPVS table in place at shutdown.
     pub keep_table: bool,
     /// `-C`: another daemon may run VRRP on this host, so its firewall table must not be removed.
     #[serde(default)]
@@ -65,9 +71,9 @@ pub struct ProcessOptions {
     /// it has nothing to check, because monitoring tools expect its pid file.
     #[serde(default)]
     pub runs_checker: bool,
-    /// `startup_script`: runs before the worker does.
+    /// `startup_script`: runs before the workers start.
     pub startup: Option<TimedCommand>,
-    /// `shutdown_script`: runs after the worker.
+    /// `shutdown_script`: runs after the workers have stopped.
     pub shutdown: Option<TimedCommand>,
 }
 
@@ -75,7 +81,7 @@ impl ProcessOptions {
     /// Default of `min_auto_priority_delay`.
     pub const MIN_AUTO_PRIORITY_DELAY: Duration = Duration::from_secs(1);
 
-    /// How the worker is run.
+    /// Returns the name and scheduling settings of the VRRP worker.
     pub fn of_worker(&self) -> Scheduling {
         Scheduling {
             name: self.worker_name.clone().or_else(|| self.name.clone()),
@@ -87,44 +93,45 @@ impl ProcessOptions {
         }
     }
 
-    /// How the process that balances is run.
+    /// Returns the name and scheduling settings of the checker process.
     pub fn of_checkers(&self) -> Scheduling {
         self.named_like_all(&self.checkers)
     }
 
-    /// How the process that speaks BFD is run.
+    /// Returns the name and scheduling settings of the BFD process.
     pub fn of_bfd(&self) -> Scheduling {
         self.named_like_all(&self.bfd)
     }
 
+    //=> with_default_name
     fn named_like_all(&self, own: &Scheduling) -> Scheduling {
         Scheduling { name: own.name.clone().or_else(|| self.name.clone()), ..own.clone() }
     }
 }
 
-/// How a process beside the VRRP worker is run.
+/// Name and scheduling settings of one worker process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scheduling {
-    /// Its name, at most 15 bytes; `None` for that of the supervisor.
+    /// Process name, at most 15 bytes. `None` means the supervisor's name.
     pub name: Option<String>,
     /// SCHED_RR priority, 1 to 99.
     pub rt_priority: Option<u8>,
-    /// Microseconds that it may run in real time without waiting, at least 2.
+    /// `RLIMIT_RTTIME` in microseconds, at least 2.
     pub rlimit_rttime: Option<u32>,
-    /// Nice level, -20 to 19; it does not count in real time.
+    /// Nice value, -20 to 19. It has no effect under real-time scheduling.
     pub nice: i8,
-    /// Lock its memory.
+    /// Lock the process's memory so that it is not swapped out.
     pub no_swap: bool,
-    /// Processors that it may use; empty for all.
+    /// CPUs that the process may run on. Empty means all.
     pub cpus: Vec<u32>,
 }
 
-/// A command that may not take for ever.
+/// A startup or shutdown script with its timeout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimedCommand {
-    /// The command.
+    /// The script's command line and account.
     pub command: Command,
-    /// 1 s to 1000 s.
+    /// Time after which the script is killed, 1 s to 1000 s.
     pub timeout: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! One line of `virtual_routes` or `static_routes`, in the words of `ip route`.
+//! The entries of `virtual_routes` and `static_routes`, which use the syntax of `ip route`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,57 +9,58 @@ use serde::{Deserialize, Serialize};
 use super::{Encap, Prefix};
 use crate::units::{Family, IfName};
 
-/// A route that the master holds, or that stands for as long as the daemon runs.
+/// A virtual route, installed while the instance is MASTER, or a static route, installed while the daemon
+/// runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Route {
-    /// Where to; `default` is the empty prefix of its family.
+    /// Destination prefix. `default` is the /0 prefix of the route's family.
     pub destination: Prefix,
-    /// `unicast`, `blackhole` and so on.
+    /// Route type: `unicast`, `blackhole` and so on.
     pub kind: RouteKind,
-    /// `from`: only packets from there, IPv6 only.
+    /// `from`: source prefix, IPv6 only.
     pub from: Option<Prefix>,
     /// `src`: preferred source address.
     pub source: Option<IpAddr>,
-    /// `via`.
+    /// `via`: gateway address.
     pub gateway: Option<IpAddr>,
-    /// `dev`.
+    /// `dev`: output interface.
     pub dev: Option<IfName>,
-    /// `onlink`: the gateway is reachable on `dev` whatever the table says.
+    /// `onlink`: treat the gateway as directly reachable on `dev`, even if no prefix matches it.
     pub onlink: bool,
-    /// `table`, or that of a VRF.
+    /// `table` or `vrf`: the routing table.
     pub table: RouteTable,
-    /// `protocol`; 18 is keepalived, and the only one that is tracked.
+    /// `protocol`: routing protocol ID. Only routes with keepalived's ID, 18, are tracked.
     pub protocol: u8,
-    /// `scope`: the kernel's number; `None` leaves it to the kernel.
+    /// `scope`, as the kernel's number. `None` selects the kernel's default.
     pub scope: Option<u8>,
-    /// `metric`; `None` leaves it to the kernel, which has 0 for IPv4 and 1024 for IPv6.
+    /// `metric`. `None` selects the kernel's default: 0 for IPv4 and 1024 for IPv6.
     pub metric: Option<u32>,
-    /// `tos`.
+    /// `tos`: type of service to match.
     pub tos: u8,
     /// `realms`, IPv4 only.
     pub realms: Option<Realms>,
-    /// `encap`.
+    /// `encap`: lightweight tunnel encapsulation.
     pub encap: Option<Encap>,
     /// `expires` in seconds, IPv6 only.
     pub expires: Option<u32>,
     /// `pref`: the kernel's number for `low`, `medium`, `high`; IPv6 only.
     pub preference: Option<u8>,
-    /// `ttl-propagate`, of MPLS.
+    /// `ttl-propagate`: whether MPLS propagates the TTL.
     pub ttl_propagate: Option<bool>,
-    /// `mtu`, `advmss` and so on; the last of a kind counts.
+    /// Route metrics such as `mtu` and `advmss`. If one is repeated, the last value applies.
     pub metrics: BTreeMap<RouteMetric, MetricValue>,
-    /// `congctl`.
+    /// `congctl`: TCP congestion control algorithm.
     pub congestion_control: Option<CongestionControl>,
     /// `nexthop`, in file order.
     pub next_hops: Vec<NextHop>,
-    /// `add`, `append`, `prepend`.
+    /// `add`, `append` or `prepend`: position among routes with the same destination and metric.
     pub placing: Placing,
-    /// `no_track`: neither the loss of the route nor the state of its `dev` concerns anybody.
+    /// `no_track`: ignore removal of the route and the state of its `dev`.
     pub no_track: bool,
 }
 
 impl Route {
-    /// Routing protocol of what keepalived installs.
+    /// The routing protocol ID that keepalived uses (`RTPROT_KEEPALIVED`).
     pub const KEEPALIVED: u8 = 18;
     /// The table `main`.
     pub const MAIN: u32 = 254;
@@ -98,7 +99,7 @@ impl Route {
     }
 }
 
-/// As an operator knows it: where to and by what.
+/// Formats the destination, gateway, interface and table in the style of `ip route`.
 impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "route {}", self.destination)?;
@@ -125,23 +126,23 @@ impl RouteKind {
     pub const UNICAST: Self = Self(1);
 }
 
-/// Where a route goes.
+/// The routing table that a route is added to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RouteTable {
     /// `table`; 0 means `main` to the kernel.
     Number(u32),
-    /// `vrf`: the table of that interface.
+    /// `vrf`: the table of the named VRF interface.
     Vrf(IfName),
 }
 
-/// `add`, `append`, `prepend`: beside others with the same destination and metric.
+/// How a route is inserted relative to existing routes with the same destination and metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Placing {
-    /// Only if there is none.
+    /// `add`: insert the route only if no such route exists.
     Add,
-    /// After them.
+    /// `append`: insert the route after the existing ones.
     Append,
-    /// Before them, the default.
+    /// `prepend`, the default: insert the route before the existing ones.
     Prepend,
 }
 
@@ -154,7 +155,7 @@ pub struct Realms {
     pub to: u16,
 }
 
-/// What the kernel keeps as metrics of a route, with its number for each (`RTAX_*`).
+/// A route metric. The discriminant is the kernel's `RTAX_*` number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RouteMetric {
     /// `mtu`, bytes.
@@ -171,9 +172,9 @@ pub enum RouteMetric {
     Cwnd = 7,
     /// `advmss`, bytes.
     AdvMss = 8,
-    /// `reordering`.
+    /// `reordering`, packets.
     Reordering = 9,
-    /// `hoplimit`.
+    /// `hoplimit`, hops.
     HopLimit = 10,
     /// `initcwnd`, packets.
     InitCwnd = 11,
@@ -197,9 +198,9 @@ impl RouteMetric {
 /// A metric with its `lock`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricValue {
-    /// In the unit of its kind.
+    /// The value, in the unit that [`RouteMetric`] documents.
     pub value: u32,
-    /// `lock`: the kernel does not learn another.
+    /// `lock`: the kernel must not update the value.
     pub locked: bool,
 }
 
@@ -208,23 +209,23 @@ pub struct MetricValue {
 pub struct CongestionControl {
     /// The kernel's name of the algorithm.
     pub name: String,
-    /// `lock`.
+    /// `lock`: applications cannot override the algorithm.
     pub locked: bool,
 }
 
-/// One `nexthop` of a route with several.
+/// One `nexthop` of a multipath route.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextHop {
-    /// `via`.
+    /// `via`: gateway address.
     pub gateway: Option<IpAddr>,
-    /// `dev`.
+    /// `dev`: output interface.
     pub dev: Option<IfName>,
-    /// `weight` less 1, as the kernel has it: 0 to 255.
+    /// `weight` minus 1, as the kernel stores it: 0 to 255.
     pub weight: u8,
-    /// `onlink`.
+    /// `onlink`: treat the gateway as directly reachable.
     pub onlink: bool,
-    /// `encap`.
+    /// `encap`: lightweight tunnel encapsulation.
     pub encap: Option<Encap>,
-    /// `realms`.
+    /// `realms`: source and destination realm.
     pub realms: Option<Realms>,
 }

@@ -1,4 +1,4 @@
-//! One line of `virtual_rules` or `static_rules`, in the words of `ip rule`.
+//! The entries of `virtual_rules` and `static_rules`, which use the syntax of `ip rule`.
 
 use std::fmt;
 
@@ -7,50 +7,52 @@ use serde::{Deserialize, Serialize};
 use super::{Prefix, Realms};
 use crate::units::{Family, IfName};
 
-/// A rule that the master holds, or that stands for as long as the daemon runs.
+/// A virtual routing rule, installed while the instance is MASTER, or a static one, installed while the
+/// daemon runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// Whose packets it judges.
+    /// Address family of the rule.
     pub family: Family,
-    /// `not`: what the selectors do not select.
+    /// `not`: invert the match.
     pub invert: bool,
-    /// `from`.
+    /// `from`: source prefix to match.
     pub from: Option<Prefix>,
-    /// `to`.
+    /// `to`: destination prefix to match.
     pub to: Option<Prefix>,
-    /// `preference`: lower ones are asked first. Without the word 16384, and one less for each further rule.
+    /// `preference`: rules with lower values are evaluated first. The default is 16384 and decreases by one
+    /// for each further rule.
     pub priority: u32,
-    /// `tos`.
+    /// `tos`: type of service to match.
     pub tos: u8,
-    /// `fwmark`.
+    /// `fwmark`: firewall mark to match.
     pub mark: Option<u32>,
     /// The mask of `fwmark`; `None` is all bits.
     pub mask: Option<u32>,
-    /// `dev` or `iif`.
+    /// `dev` or `iif`: input interface to match.
     pub incoming: Option<IfName>,
-    /// `oif`.
+    /// `oif`: output interface to match.
     pub outgoing: Option<IfName>,
-    /// `tunnel-id`.
+    /// `tunnel-id`: tunnel ID to match.
     pub tunnel_id: Option<u64>,
     /// `uidrange`, both ends included.
     pub users: Option<(u32, u32)>,
-    /// `ipproto`.
+    /// `ipproto`: IP protocol number to match.
     pub ip_protocol: Option<u8>,
     /// `sport`, both ends included.
     pub source_ports: Option<(u16, u16)>,
     /// `dport`, both ends included.
     pub destination_ports: Option<(u16, u16)>,
-    /// What a selected packet meets.
+    /// The action for matching packets.
     pub action: RuleAction,
     /// `realms`, IPv4 only.
     pub realms: Option<Realms>,
-    /// `suppress_prefixlength`: routes with so short a prefix do not count.
+    /// `suppress_prefixlength`: reject routes whose prefix length is at most this value.
     pub suppress_prefix_length: Option<u32>,
-    /// `suppress_ifgroup`: routes by interfaces of that group do not count.
+    /// `suppress_ifgroup`: reject routes through interfaces in this group.
     pub suppress_group: Option<u32>,
-    /// `protocol`; 18 is keepalived, and the only one that is tracked.
+    /// `protocol`: routing protocol ID. Only rules with keepalived's ID, 18, are tracked.
     pub protocol: u8,
-    /// `no_track`: neither the loss of the rule nor the state of its interfaces concerns anybody.
+    /// `no_track`: ignore removal of the rule and the state of its interfaces.
     pub no_track: bool,
 }
 
@@ -83,26 +85,26 @@ impl Rule {
     }
 }
 
-/// What a packet meets that a rule selects.
+/// The action of a routing rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RuleAction {
-    /// `table`: is looked up there; never 0.
+    /// `table`: look up the route in this table, which is never 0.
     Table(u32),
-    /// `l3mdev`: is looked up in the table of its interface's master.
+    /// `l3mdev`: look up the route in the table of the interface's L3 master device.
     L3mdev,
-    /// `goto`: the rule of that preference comes next.
+    /// `goto`: continue at the rule with this preference.
     Goto(u32),
-    /// `nop`.
+    /// `nop`: continue with the next rule.
     Nop,
-    /// `blackhole`.
+    /// `blackhole`: drop the packet silently.
     Blackhole,
-    /// `unreachable`.
+    /// `unreachable`: reject the packet as "network unreachable".
     Unreachable,
-    /// `prohibit`.
+    /// `prohibit`: reject the packet as "administratively prohibited".
     Prohibit,
 }
 
-/// As an operator knows it: its preference and its main selectors.
+/// Formats the preference and the address selectors in the style of `ip rule`.
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "rule {}:", self.priority)?;

@@ -1,17 +1,18 @@
-//! Commands that a configuration names: checks and notify hooks.
+//! Commands in the configuration: track scripts and notify scripts.
 
 use serde::{Deserialize, Serialize};
 
-/// A program with its arguments, as the file gives them.
+/// A configured command line and the account to run it as.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Command {
-    /// The words of the command line, never empty; a first word without `/` is searched in `PATH`.
+    /// The program and its arguments. Never empty. A program name without `/` is searched in `PATH`.
     pub argv: Vec<String>,
-    /// User and group words; `None` means the default script user.
+    /// The configured user and group. `None` means the default script user.
     pub account: Option<Account>,
 }
 
-/// Who a script runs as, by name or number as written; resolved on the host.
+/// The user and group that a script runs as, as written in the configuration. They are resolved on the host
+/// later.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Account {
     /// User name or number.
@@ -27,30 +28,33 @@ impl Account {
     }
 }
 
-/// The `notify*` keywords of an instance or a group, and whether its changes are told in other ways. Most have few hooks
-/// or none, so each takes room of its own.
+/// The notification settings of an instance or sync group. The scripts are boxed because most of them are
+/// usually unset.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotifyScripts {
-    /// `notify_master`.
+    /// `notify_master`: runs on entering MASTER.
     pub master: Option<Box<Command>>,
-    /// `notify_backup`.
+    /// `notify_backup`: runs on entering BACKUP.
     pub backup: Option<Box<Command>>,
-    /// `notify_fault`.
+    /// `notify_fault`: runs on entering FAULT.
     pub fault: Option<Box<Command>>,
-    /// `notify_stop`.
+    /// `notify_stop`: runs at shutdown.
     pub stop: Option<Box<Command>>,
-    /// `notify_deleted` with a script.
+    /// The script of `notify_deleted`: runs when a reload removes the instance.
     pub deleted: Option<Box<Command>>,
-    /// `notify_deleted` given at all: a removed instance is reported as DELETED instead of FAULT.
+    /// Whether `notify_deleted` is present. If so, a removed instance is reported as DELETED instead of
+    /// FAULT.
     pub reports_deleted: bool,
     /// `notify`: run at every transition, with four arguments appended.
     pub every: Option<Box<Command>>,
-    /// `notify_master_rx_lower_pri`.
+    /// `notify_master_rx_lower_pri`: runs when the MASTER receives a lower-priority advert.
     pub master_rx_lower_pri: Option<Box<Command>>,
-    /// `notify_alert`, or that of `global_defs`: somebody does not agree with us.
+    /// `notify_alert`, or its default from `global_defs`: runs when another router's adverts conflict with
+    /// this node's configuration or state.
     pub alert: Option<Box<Command>>,
-    /// `notify_priority_changes`, or what stands for it: FIFOs hear of each change of the effective priority.
+    /// `notify_priority_changes`, or its global default: write each change of the effective priority to the
+    /// notify FIFOs.
     pub priority_changes: bool,
-    /// `smtp_alert`, or what stands for it: changes are told by mail.
+    /// `smtp_alert`, or its global default: send mail on state changes.
     pub smtp_alert: bool,
 }

@@ -1,13 +1,13 @@
-//! `snmp_socket`, `enable_snmp_*`, `enable_traps`: what managers may ask for, and by whom.
+//! SNMP settings: `snmp_socket`, `enable_snmp_*` and `enable_traps`.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// How this node appears in SNMP.
+/// Settings of the SNMP subagent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snmp {
-    /// `snmp_socket`: where the agent listens for those who know more than it; `None` is net-snmp's own place.
+    /// `snmp_socket`: address of the AgentX master agent. `None` means net-snmp's default.
     pub socket: Option<String>,
     /// `enable_snmp_vrrp`: instances in KEEPALIVED-MIB.
     pub vrrp: bool,
@@ -17,29 +17,32 @@ pub struct Snmp {
     pub rfc_v2: bool,
     /// `enable_snmp_rfcv3`: VRRPV3-MIB (RFC 6527).
     pub rfc_v3: bool,
-    /// `enable_traps`.
+    /// `enable_traps`: send SNMP traps.
     pub traps: bool,
-    /// `snmp_vs_stats_update_interval`: how old counters of virtual servers may be; `None` for [`Self::STATISTICS`].
+    /// `snmp_vs_stats_update_interval`: maximum age of cached virtual server counters. `None` means
+    /// [`Self::STATISTICS`].
     pub server_statistics: Option<Duration>,
-    /// `snmp_rs_stats_update_interval`: the same for real servers; `None` for that of virtual servers.
+    /// `snmp_rs_stats_update_interval`: maximum age of cached real server counters. `None` means the value
+    /// for virtual servers.
     pub real_server_statistics: Option<Duration>,
-    /// `smtp_alert`, `smtp_alert_vrrp`, `smtp_alert_checker`, as far as they are given: it is shown.
+    /// The configured values of `smtp_alert`, `smtp_alert_vrrp` and `smtp_alert_checker`, kept only to be
+    /// reported by SNMP.
     pub mail_alerts: [Option<bool>; 3],
 }
 
 impl Snmp {
-    /// Where net-snmp listens.
+    /// net-snmp's default AgentX socket.
     pub const SOCKET: &str = "/var/agentx/master";
     /// Default of `snmp_vs_stats_update_interval`.
     pub const STATISTICS: Duration = Duration::from_secs(5);
 
-    /// Whether anything is to be seen.
+    /// Whether any MIB is enabled.
     pub fn is_on(&self) -> bool {
         self.vrrp || self.checkers || self.rfc_v2 || self.rfc_v3
     }
 
-    /// `-x`: all of it.
+    /// Enables all MIBs, as the `-x` option does.
     pub fn show_everything(&mut self) {
-        (self.vrrp, self.checkers, self.rfc_v2, self.rfc_v3) = (true, true, true, true);
+        self.vrrp = true; self.checkers = true; self.rfc_v2 = true; self.rfc_v3 = true;
     }
 }

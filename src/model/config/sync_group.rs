@@ -24,7 +24,7 @@ pub struct SyncGroup {
     /// `track_bfd`, for all members.
     #[serde(default)]
     pub track_bfds: Vec<Tracked>,
-    /// `sync_group_tracking_weight`: what members track by themselves keeps its weight.
+    /// `sync_group_tracking_weight`: keep the weights of objects that individual members track.
     pub tracking_weight: bool,
     /// The `notify*` keywords of the group.
     pub notify: Arc<NotifyScripts>,

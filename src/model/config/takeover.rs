@@ -1,4 +1,5 @@
-//! `vrrp_service` and `vrrp_takeover`: what has to run before an address comes, and after.
+//! `vrrp_service` and `vrrp_takeover`: services that are started before or after the VIPs are added, with
+//! their lease settings.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -10,27 +11,27 @@ use serde::{Deserialize, Serialize};
 use super::{Fences, TlsClient};
 use crate::units::stable_hash;
 
-/// Where resource agents stand.
+/// Directory of the OCF resource agents.
 const AGENTS: &str = "/usr/lib/ocf/resource.d";
 
-/// Who starts, stops and watches a service.
+/// The agent that starts, stops and monitors a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Agent {
     /// `ocf:PROVIDER:TYPE`.
     Ocf {
-        /// Whose agent it is.
+        /// The OCF provider, such as `heartbeat`.
         provider: String,
-        /// Its name.
+        /// The OCF resource type, such as `Filesystem`.
         kind: String,
     },
     /// `systemd:UNIT`.
     Systemd(String),
-    /// A path, which is called like an OCF agent.
+    /// The path of a program that is invoked like an OCF agent.
     Program(String),
 }
 
 impl Agent {
-    /// What is executed.
+    /// Path of the executable that implements this agent.
     pub fn program(&self) -> PathBuf {
         match self {
             Self::Ocf { provider, kind } => [AGENTS, provider, kind].iter().collect(),
@@ -45,19 +46,23 @@ impl Agent {
 pub struct VrrpService {
     /// Block name.
     pub name: String,
-    /// `agent`.
+    /// `agent`: the program that manages the service.
     pub agent: Agent,
     /// `params`: names and values, in file order.
     pub params: Vec<(String, String)>,
-    /// `start_timeout`; default the agent's advice, else 20 s. A start that takes longer has failed.
+    /// `start_timeout`: a start that takes longer has failed. Defaults to the value in the agent's meta-data,
+    /// or else 20 s.
     pub start_timeout: Duration,
-    /// `stop_timeout`; the same.
+    /// `stop_timeout`: a stop that takes longer has failed. Defaults to the value in the agent's meta-data,
+    /// or else 20 s.
     pub stop_timeout: Duration,
-    /// `timeout` of a look whether it runs; the same.
+    /// `timeout`: time limit for one monitor operation. Defaults to the value in the agent's meta-data, or
+    /// else 20 s.
     pub timeout: Duration,
-    /// `interval`: time between such looks, 0 for none; default the agent's advice, else 20 s.
+    /// `interval`: time between monitor operations, or 0 for none. Defaults to the value in the agent's
+    /// meta-data, or else 20 s.
     pub interval: Duration,
-    /// `on_fail`.
+    /// `on_fail`: the response to a failure of the service.
     #[serde(default)]
     pub on_fail: OnFail,
 }
@@ -65,20 +70,21 @@ pub struct VrrpService {
 /// `on_fail`: what follows when a service fails to start or its monitor fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnFail {
-    /// Restart it and the services after it, and fail over when it does not start or reaches `fail_limit`.
+    /// Restart the service and those after it. Fail over if it does not start or reaches `fail_limit`.
     #[default]
     Failover,
-    /// Retry it with backoff. The VIPs and the other services are not affected.
+    /// Retry the service with backoff. The VIPs and the other services are not affected.
     Retry,
 }
 
 impl VrrpService {
-    /// Whether both are the same service: how long one waits for it does not matter.
+    /// Whether both blocks describe the same service. Timeouts and intervals are ignored.
     pub fn is_same(&self, other: &Self) -> bool {
         (&self.name, &self.agent, &self.params) == (&other.name, &other.agent, &other.params)
     }
 
-    /// A number that the [same](Self::is_same) service has in every version (FNV-1a), for a successor without its settings.
+    /// Returns a hash (FNV-1a) of the fields that [`Self::is_same`] compares. It is stable across versions,
+    /// so a restarted worker can identify a service without its settings.
     pub fn number(&self) -> u64 {
         let agent = match &self.agent {
             Agent::Ocf { provider, kind } => ["ocf", provider, kind],
@@ -94,33 +100,33 @@ impl VrrpService {
 /// A `vrrp_takeover` block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VrrpTakeover {
-    /// The sync group or instance that it is for.
+    /// Name of the sync group or instance that the takeover belongs to.
     pub name: String,
-    /// The instances that it concerns.
+    /// Names of the instances in the takeover.
     pub members: Vec<String>,
-    /// What runs before the addresses come, in this order.
+    /// Services that are started, in this order, before the VIPs are added.
     pub above: Vec<Arc<VrrpService>>,
-    /// What is started after them.
+    /// Services that are started after the VIPs are added.
     pub below: Vec<Arc<VrrpService>>,
-    /// `fail_limit`: so many failures
+    /// `fail_limit`: number of failures within [`Self::fail_time`] that causes a failover.
     pub fail_limit: u32,
-    /// in this time are too many.
+    /// The time window of `fail_limit`.
     pub fail_time: Duration,
-    /// `lease`: the addresses are here only while this store permits it.
+    /// `lease`: the node may hold the VIPs only while it holds this etcd lease.
     pub lease: Option<Arc<LeaseStore>>,
-    /// `fence`: who may still run its services is switched off first.
+    /// `fence`: a node that may still run the services is fenced before they start here.
     pub fence: Option<Arc<Fences>>,
 }
 
-/// `on_store_loss`: who has the addresses while the store does not answer.
+/// `on_store_loss`: which node holds the VIPs while etcd is unreachable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StoreLoss {
-    /// Nobody.
+    /// No node holds the VIPs.
     #[default]
     Release,
-    /// Who has them already.
+    /// The current holder keeps the VIPs.
     Keep,
-    /// Whom VRRP elects.
+    /// The node that VRRP elects holds the VIPs.
     Vrrp,
 }
 
@@ -132,18 +138,18 @@ pub struct LeaseStore {
     /// `etcd`: the endpoints given as host names.
     #[serde(default)]
     pub hosts: Vec<HostPort>,
-    /// `ttl`: how long after the last sign of a node others may take over, 4 to 60 s.
+    /// `ttl`: time after the holder's last renewal until another node may take over, 4 to 60 s.
     pub ttl: Duration,
-    /// `on_store_loss`.
+    /// `on_store_loss`: the behaviour while etcd is unreachable.
     #[serde(default)]
     pub on_loss: StoreLoss,
-    /// How both sides know each other.
+    /// TLS and authentication settings for etcd.
     #[serde(default)]
     pub access: StoreAccess,
 }
 
 impl LeaseStore {
-    /// Seconds of the longest `ttl`.
+    /// Maximum `ttl` in seconds.
     pub const LONGEST: u8 = 60;
 }
 
@@ -156,23 +162,23 @@ pub struct HostPort {
     pub port: u16,
 }
 
-/// How a store and those who ask it know each other.
+/// TLS and authentication settings for etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreAccess {
-    /// `https://`: the servers have to prove who they are.
+    /// The endpoints use `https://`, so server certificates are verified.
     pub is_encrypted: bool,
-    /// `ca_file`, else whom the host trusts; `cert_file` and `key_file`.
+    /// `ca_file`, `cert_file` and `key_file`. Without `ca_file`, the host's trust store is used.
     pub tls: TlsClient,
-    /// Who asks, where the store has users.
+    /// The credentials, if etcd has authentication enabled.
     pub user: Option<StoreUser>,
 }
 
-/// Who asks a store.
+/// Credentials for etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreUser {
-    /// `user`.
+    /// `user`: the etcd user name.
     pub name: String,
-    /// `password_file`.
+    /// `password_file`: path of the file that holds the password.
     pub password_file: String,
 }
 
@@ -182,16 +188,19 @@ impl VrrpTakeover {
         self.above.iter().chain(&self.below)
     }
 
-    /// How long it may take to stop everything: a start in progress is waited for, and a service may be probed first.
+    /// Upper bound on the time to stop all services. It includes waiting for a start in progress and probing
+    /// each service first.
     pub fn longest_stop(&self) -> Duration {
-        /// Until a process that does not end is given up.
+        /// Time allowed for killing an agent that has timed out.
+        //=> KILL_TIMEOUT
         const KILLING: Duration = Duration::from_secs(3);
         let start = self.services().map(|service| service.start_timeout + KILLING).max().unwrap_or_default();
         let stops = self.services().map(|service| service.timeout + service.stop_timeout + 2 * KILLING);
         start + stops.sum::<Duration>()
     }
 
-    /// How long a store may take to hear that nothing runs here any more, so that nobody switches this node off.
+    /// Time allowed at shutdown for recording in etcd that the services have stopped, which prevents this
+    /// node from being fenced.
     pub fn longest_farewell(&self) -> Duration {
         let lease = self.lease.as_ref().filter(|_| self.fence.is_some());
         lease.map(|lease| lease.ttl).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! What is tracked beside interfaces and scripts: numbers in files, processes that run, and who tracks them or a session.
+//! Tracked files, processes and BFD sessions, and the settings for tracking link state.
 
 use std::time::Duration;
 
@@ -6,15 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::units::{IfName, Weight};
 
-/// A line of `track_file`, `track_process` or `track_bfd`, completed from the block that it names.
+/// An entry of `track_file`, `track_process` or `track_bfd`, with defaults taken from the block that it
+/// names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tracked {
     /// Name of a block in [`super::Model::track_files`], [`super::Model::track_processes`] or
     /// [`super::Model::bfd_instances`].
     pub name: String,
-    /// `weight`, or the block's.
+    /// The entry's `weight`, or else that of the named block.
     pub weight: Weight,
-    /// `reverse`, `noreverse`, or the block's.
+    /// The entry's `reverse` or `noreverse`, or else the setting of the named block.
     pub reverse: bool,
 }
 
@@ -23,22 +24,22 @@ pub struct Tracked {
 pub struct TrackFile {
     /// Block name.
     pub name: String,
-    /// `weight`, for whoever tracks it without one.
+    /// `weight`: the default for `track_file` entries that name this block.
     pub weight: Weight,
     /// `weight N reverse`.
     pub reverse: bool,
-    /// `file`: the path, in a directory that existed when the file was read.
+    /// `file`: path of the tracked file. Its directory existed when the configuration was read.
     pub path: String,
-    /// `init_file`: what to write at the start of the daemon.
+    /// `init_file`: the value to write to the file at startup.
     pub initial: Option<InitialContent>,
 }
 
-/// `init_file`.
+/// `init_file`: the initial content of a tracked file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InitialContent {
-    /// The number; default 0.
+    /// The number to write. The default is 0.
     pub value: i32,
-    /// `overwrite`: also when the file exists.
+    /// `overwrite`: write the number even if the file exists.
     pub overwrite: bool,
 }
 
@@ -47,66 +48,68 @@ pub struct InitialContent {
 pub struct TrackProcess {
     /// Block name.
     pub name: String,
-    /// `weight`, for whoever tracks it without one.
+    /// `weight`: the default for `track_process` entries that name this block.
     pub weight: Weight,
     /// `weight N reverse`.
     pub reverse: bool,
-    /// First word of `process`: a name, or the path with which it was started.
+    /// First argument of `process`: the process name, or the path that the process was started with.
     pub process: String,
-    /// The other words of `process`.
+    /// The remaining arguments of `process`, which are matched against the process's command line.
     pub parameters: Vec<String>,
-    /// How the parameters are compared; `None` while they do not matter.
+    /// How the parameters are compared. `None` ignores them.
     pub parameter_match: Option<ParameterMatch>,
-    /// `full_command`, implied by parameters: the first word is compared with the command line, not with the name.
+    /// `full_command`: match against the command line instead of the process name. Parameters imply this.
     pub full_command: bool,
-    /// `quorum`: as many must run; default 1. 0 with a `quorum_max` of 0: none may run.
+    /// `quorum`: minimum number of matching processes, 1 by default. If this and `quorum_max` are 0, none may
+    /// run.
     pub quorum: u32,
-    /// `quorum_max`: no more may run.
+    /// `quorum_max`: maximum number of matching processes.
     pub quorum_max: Option<u32>,
-    /// `terminate_delay`: how long the quorum must be missed to count as lost.
+    /// `terminate_delay`: how long the quorum must be missed before it is reported as lost.
     pub terminate_delay: Duration,
-    /// `fork_delay`: how long it must be met to count as reached.
+    /// `fork_delay`: how long the quorum must be met before it is reported as reached.
     pub fork_delay: Duration,
 }
 
-/// `param_match`.
+/// `param_match`: how the configured parameters are compared with a process's arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParameterMatch {
-    /// Without a word, and the default where parameters are given: these and no others.
+    /// The arguments must equal the parameters. This is the default when parameters are given.
     Exact,
-    /// `partial`: these come first.
+    /// `partial`: the arguments must start with the parameters.
     Partial,
-    /// `initial`: these come first, and the last one may go on.
+    /// `initial`: like `partial`, but the last parameter only has to be a prefix of its argument.
     Initial,
 }
 
 /// One interface in `interface_up_down_delays`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpDownDelay {
-    /// The interface.
+    /// Interface name.
     pub name: IfName,
-    /// How long it must be down to count as down; at most 255 s.
+    /// How long the link must stay down before it is treated as down, at most 255 s.
     pub down: Duration,
-    /// How long it must be up to count as up; at most 255 s.
+    /// How long the link must stay up before it is treated as up, at most 255 s.
     pub up: Duration,
 }
 
-/// How the state of an interface is asked for each second, instead of waiting for the kernel's word.
+/// The method for polling an interface's link state every second, instead of waiting for netlink
+/// notifications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Linkbeat {
-    /// The first of the others that the interface answers to.
+    /// Use the first of the other methods that the interface supports.
     Any,
     /// `MII`: the link bit of the PHY's status register.
     Mii,
-    /// `ETHTOOL`: the driver's own word.
+    /// `ETHTOOL`: the link status that the driver reports.
     Ethtool,
     /// `IOCTL`: the flags of the interface.
     Ioctl,
 }
 
 impl TrackProcess {
-    /// Whether `count` processes are as many as there should be.
+    /// Whether `count` matching processes satisfy `quorum` and `quorum_max`.
     pub fn is_met_by(&self, count: u32) -> bool {
-        count >= self.quorum && self.quorum_max.is_none_or(|most| count <= most)
+        count >= self.quorum && self.quorum_max.is_none_or(|max| count <= max)
     }
 }

@@ -15,24 +15,24 @@ use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, Weig
 pub struct VrrpInstance {
     /// Block name.
     pub name: String,
-    /// `virtual_router_id`.
+    /// `virtual_router_id`: the VRID.
     pub vrid: Vrid,
     /// Family of the adverts: that of the first address, source or peer in the file; IPv4 without any.
     pub family: Family,
     /// `interface`; `None` only with unicast peers and a configured source address.
     pub interface: Option<IfName>,
-    /// `use_vmac` or `use_ipvlan`: what lies over `interface`.
+    /// The VMAC or ipvlan on top of `interface`, from `use_vmac` or `use_ipvlan`.
     pub own_interface: Option<Box<OwnInterface>>,
-    /// `vmac_xmit_base`: adverts leave and come in by `interface` itself.
+    /// `vmac_xmit_base`: send and receive adverts on `interface` instead of the VMAC.
     pub xmit_base: bool,
-    /// `use_vmac_addr`.
+    /// `use_vmac_addr`: put every VIP on a VMAC.
     pub vmac_for_addresses: bool,
     /// VMACs that only hold addresses.
     pub address_interfaces: Vec<OwnInterface>,
-    /// `vrf`: where unicast without `interface` is spoken.
+    /// `vrf`: the VRF for unicast adverts when there is no `interface`.
     pub vrf: Option<IfName>,
-    /// `state`: an owner that wishes to be BACKUP listens before it claims; for others it changes nothing but what it
-    /// cleared while the file was read.
+    /// `state`: with BACKUP, an address owner waits for adverts before it becomes MASTER. For other instances
+    /// it only affects which conflicting options were cleared during validation.
     pub initial_state: InitialState,
     /// `priority`, before any tracker changes it.
     pub priority: Priority,
@@ -42,7 +42,7 @@ pub struct VrrpInstance {
     pub down_timer_adverts: u8,
     /// `preempt`, `nopreempt`, `preempt_delay`.
     pub preemption: Preemption,
-    /// Multicast or unicast, and to whom.
+    /// Whether adverts are multicast or unicast, and their destinations.
     pub transport: Transport,
     /// `mcast_src_ip` / `unicast_src_ip`; `None` means the interface's primary or link-local address.
     pub source: Option<IpAddr>,
@@ -59,11 +59,11 @@ pub struct VrrpInstance {
     pub addresses: Vec<VirtualAddress>,
     /// `virtual_ipaddress_excluded`, of either family: held but not listed.
     pub excluded: Vec<VirtualAddress>,
-    /// `promote_secondaries`: of its own interface.
+    /// `promote_secondaries`: set this sysctl on the instance's interface.
     pub promote_secondaries: bool,
-    /// `virtual_routes`, in file order: held after the addresses.
+    /// `virtual_routes`, in file order. They are added after the VIPs.
     pub routes: Vec<Route>,
-    /// `virtual_rules`, in file order: held after the routes.
+    /// `virtual_rules`, in file order. They are added after the routes.
     pub rules: Vec<Rule>,
     /// `dont_track_primary`: the instance's own interface cannot put it in FAULT.
     pub dont_track_primary: bool,
@@ -78,38 +78,40 @@ pub struct VrrpInstance {
     /// `track_bfd`, of the instance and of its sync group.
     #[serde(default)]
     pub track_bfds: Vec<Tracked>,
-    /// `notify*`.
+    /// The notify scripts and related settings.
     pub notify: Arc<NotifyScripts>,
-    /// `garp_*`.
+    /// The `garp_*` settings: when VIPs are announced.
     pub announce: AnnounceSchedule,
     /// `skip_check_adv_addr`: compare the address list only for a new master.
     pub skip_check_adv_addr: bool,
-    /// `lower_prio_no_advert`: do not answer an advert that loses.
+    /// `lower_prio_no_advert`: as MASTER, send no advert in response to a lower-priority one.
     pub lower_prio_no_advert: bool,
-    /// `higher_prio_send_advert`: send once more before yielding.
+    /// `higher_prio_send_advert`: as MASTER, send one more advert before yielding to a higher-priority
+    /// router.
     pub higher_prio_send_advert: bool,
-    /// `owner_ignore_adverts`: an owner drops what it hears.
+    /// `owner_ignore_adverts`: an address owner discards received adverts.
     pub owner_ignore_adverts: bool,
-    /// `timer_expired_backup`: the priority of the best other router, 1 to 254; a master that could not run for as
-    /// long as that one waits goes to BACKUP.
+    /// `timer_expired_backup`: the highest priority among the other routers, 1 to 254. A MASTER that was
+    /// stalled for that router's master-down interval goes to BACKUP.
     pub timer_expired_backup: Option<Priority>,
-    /// `strict_mode`: what it demands has been applied.
+    /// `strict_mode`. Its restrictions have already been applied to the other fields.
     pub strict: bool,
-    /// `accept`: whether a master takes packets to the addresses; see [`Self::blocks_packets`].
+    /// `accept`: whether the MASTER accepts packets addressed to the VIPs. See [`Self::blocks_packets`].
     pub accept: bool,
-    /// Receive buffer that this instance asks for, in bytes (`kernel_rx_buf_size`, `vrrp_rx_bufs_policy`); those of
-    /// the instances of one socket add up. `None` is the kernel's default.
+    /// Receive buffer size for this instance in bytes (`kernel_rx_buf_size`, `vrrp_rx_bufs_policy`). The
+    /// sizes of instances that share a socket are added up. `None` means the kernel's default.
     pub receive_buffer: Option<u32>,
 }
 
 impl VrrpInstance {
-    /// Whether packets to its addresses are dropped while it is master: an owner takes them whatever is configured
-    /// (RFC 9568 §6.1, Accept_Mode).
+    /// Whether packets to the VIPs are dropped while the instance is MASTER. An address owner always accepts
+    /// them (RFC 9568 §6.1, Accept_Mode).
     pub fn blocks_packets(&self) -> bool {
         !self.accept && !self.priority.is_owner()
     }
 
-    /// An instance with keepalived's defaults for all keywords but these: IPv4 on `eth0` to 224.0.0.18, no addresses.
+    /// Creates an IPv4 multicast instance on `eth0` with no VIPs and keepalived's defaults for all other
+    /// settings.
     pub fn with_defaults(name: &str, vrid: Vrid, advert_interval: AdvertInterval) -> Self {
         Self {
             name: name.to_owned(),
@@ -156,12 +158,12 @@ impl VrrpInstance {
         }
     }
 
-    /// `version`, as its interval has it.
+    /// The VRRP version, which is stored in the advert interval.
     pub const fn version(&self) -> Version {
         self.advert_interval.version()
     }
 
-    /// What makes this the same instance in another configuration; its name is no part of it.
+    /// Returns the key that identifies this instance across reloads. The instance name is not part of it.
     pub fn key(&self) -> InstanceKey {
         let link = match (&self.transport, self.source) {
             (Transport::Multicast { group }, _) => Some(*group),
@@ -180,16 +182,17 @@ impl VrrpInstance {
         }
     }
 
-    /// The interface that adverts leave and come in by; `None` for unicast by the routing table.
+    /// The interface on which adverts are sent and received. `None` for unicast that follows the routing
+    /// table.
     pub fn advert_interface(&self) -> Option<&IfName> {
         let own = self.own_interface.as_ref().filter(|_| !self.xmit_base).map(|own| &own.name);
         own.or(self.interface.as_ref()).or(self.vrf.as_ref())
     }
 
-    /// The interface that an address belongs on: the one it names, or a VMAC over that, else the instance's VMAC or
-    /// `interface`.
+    /// Returns the interface that a VIP is added to: its `dev` or the instance's `interface`, or a VMAC on
+    /// top of that.
     ///
-    /// A VMAC holds addresses of its own family, an ipvlan no virtual ones.
+    /// A VMAC holds only addresses of its own family, and an ipvlan holds no VIPs.
     pub fn device_of<'a>(&'a self, address: &'a VirtualAddress) -> Option<&'a IfName> {
         let base = address.dev.as_ref().or(self.interface.as_ref())?;
         let (family, here) = (address.prefix.family(), self.interface.as_ref() == Some(base));
@@ -203,17 +206,17 @@ impl VrrpInstance {
         Some(own.or_else(for_addresses).map_or(base, |own| &own.name))
     }
 
-    /// Whether an address asks for a VMAC, whatever the instance has.
+    /// Whether `use_vmac` on the address or `use_vmac_addr` on the instance requests a VMAC for this VIP.
     pub fn has_vmac_of_its_own(&self, address: &VirtualAddress) -> bool {
         address.on_vmac || self.vmac_for_addresses
     }
 
-    /// Every interface that is made for this instance.
+    /// Returns the VMAC and ipvlan interfaces that are created for this instance.
     pub fn own_interfaces(&self) -> impl Iterator<Item = &OwnInterface> {
         self.own_interface.iter().map(Box::as_ref).chain(&self.address_interfaces)
     }
 
-    /// The same, to be renamed.
+    /// Mutable version of [`Self::own_interfaces`], for assigning names.
     pub fn own_interfaces_mut(&mut self) -> impl Iterator<Item = &mut OwnInterface> {
         self.own_interface.iter_mut().map(Box::as_mut).chain(&mut self.address_interfaces)
     }
@@ -224,8 +227,8 @@ impl VrrpInstance {
     }
 }
 
-/// Identity of an instance over a reload: VRID, family, interface and, for multicast, the group or, for unicast, the
-/// source address; for multicast also whether there are VMACs.
+/// Identifies an instance across reloads by its VRID, family and interface. A multicast instance also
+/// includes the group and whether it uses VMACs, and a unicast instance its source address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct InstanceKey {
     vrid: Vrid,
@@ -233,7 +236,7 @@ pub struct InstanceKey {
     interface: Option<IfName>,
     unicast: bool,
     link: Option<IpAddr>,
-    /// Of the instance, of its addresses.
+    /// Whether the instance has `use_vmac` or `use_ipvlan`, and whether it has `use_vmac_addr`.
     vmacs: (bool, bool),
 }
 
@@ -246,50 +249,53 @@ pub enum InitialState {
     Backup,
 }
 
-/// Whether a better router takes over from a worse one that serves.
+/// Whether a higher-priority BACKUP takes over from a lower-priority MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Preemption {
-    /// At once (RFC 9568 §6.1, the default).
+    /// Preempt immediately. This is the default (RFC 9568 §6.1).
     Immediate,
-    /// `preempt_delay`: only after hearing the worse one for this long, above zero and at most 1000 s.
+    /// `preempt_delay`: preempt after receiving lower-priority adverts for this long. Above zero and at most
+    /// 1000 s.
     Delayed(Duration),
-    /// `nopreempt`.
+    /// `nopreempt`: never preempt.
     Never,
 }
 
-/// Where adverts go.
+/// How adverts are delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transport {
-    /// To a group on the instance's interface.
+    /// Multicast on the instance's interface.
     Multicast {
         /// 224.0.0.18, ff02::12, or as configured.
         group: IpAddr,
     },
-    /// To each peer.
+    /// Unicast to each peer.
     Unicast(UnicastPeers),
 }
 
-/// `unicast_peer` and what goes with it.
+/// The `unicast_peer` list and the related keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnicastPeers {
-    /// Peers in file order; empty only with `unicast_fault_no_peer`, and then the instance is in FAULT for ever.
+    /// Peers in file order. The list is empty only with `unicast_fault_no_peer`, which keeps the instance in
+    /// FAULT.
     pub peers: Vec<UnicastPeer>,
     /// `unicast_ttl`; `None` means 255 for IPv4 and the system's hop limit for IPv6.
     pub ttl: Option<u8>,
-    /// `check_unicast_src`, also implied by a TTL range of any peer: only peers are heard.
+    /// `check_unicast_src`: accept adverts only from the listed peers. A TTL range on any peer implies this.
     pub check_source: bool,
-    /// `old_unicast_checksum`.
+    /// `old_unicast_checksum`: compatibility with the checksum of old keepalived versions.
     pub old_checksum: OldChecksum,
 }
 
-/// The VRRPv3 checksum of keepalived up to 1.3.6 over IPv4: its pseudo-header names the multicast group.
+/// Handling of the IPv4 VRRPv3 unicast checksum of keepalived 1.3.6 and earlier, whose pseudo-header contains
+/// the multicast group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OldChecksum {
-    /// Without the keyword: it is accepted beside the right one, but never sent.
+    /// The default: accept both the old and the correct checksum, and send the correct one.
     Accepted(Ipv4Addr),
-    /// `old_unicast_checksum`: it is sent, and accepted beside the right one.
+    /// `old_unicast_checksum`: accept both checksums, and send the old one.
     Sent(Ipv4Addr),
-    /// `old_unicast_checksum never`.
+    /// `old_unicast_checksum never`: accept and send only the correct checksum.
     Never,
 }
 
@@ -307,22 +313,22 @@ pub struct UnicastPeer {
 /// One line of `track_interface`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackInterface {
-    /// The interface.
+    /// Name of the tracked interface.
     pub name: IfName,
-    /// `weight`.
+    /// `weight`: the priority adjustment, or 0 to enter FAULT while the interface is down.
     pub weight: Weight,
-    /// `reverse`.
+    /// `reverse`: invert the effect of the interface's state.
     pub reverse: bool,
 }
 
-/// One line of `track_script`, completed from the script it names.
+/// An entry of `track_script`, with defaults taken from the script that it names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackScript {
     /// Name of a script in [`super::Model::scripts`].
     pub name: String,
-    /// `weight`, or the script's.
+    /// The entry's `weight`, or else that of the `vrrp_script`.
     pub weight: Weight,
-    /// `reverse`, `noreverse`, or the script's.
+    /// The entry's `reverse` or `noreverse`, or else the setting of the `vrrp_script`.
     pub reverse: bool,
 }
 
@@ -337,25 +343,29 @@ pub struct AnnounceSchedule {
     pub refresh: Duration,
     /// `garp_master_refresh_repeat`: messages per address in a refresh; 0 under `vrrp_min_garp`.
     pub refresh_repeat: u32,
-    /// `garp_lower_prio_repeat`: messages per address after an advert that loses; 0 for none.
+    /// `garp_lower_prio_repeat`: messages per address after a lower-priority advert is received. 0 means
+    /// none.
     pub lower_prio_repeat: u32,
-    /// `garp_lower_prio_delay`: time to the second such burst; zero for none.
+    /// `garp_lower_prio_delay`: time until the second burst after a lower-priority advert. Zero means no
+    /// second burst.
     pub lower_prio_delay: Duration,
-    /// `garp_extra_if`.
+    /// `garp_extra_if`: periodic announcements on the other interfaces that hold VIPs.
     pub extra: Option<ExtraAnnouncements>,
 }
 
-/// Announcements on other interfaces than the one that adverts leave by, so that switches do not forget them.
+/// Periodic announcements on VIP interfaces that carry no adverts, so that switches keep their MAC addresses
+/// cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExtraAnnouncements {
-    /// One for each interface after every such time, at least 1 s.
+    /// Interval between announcements on each interface, at least 1 s.
     pub every: Duration,
-    /// `all`: not only on VMACs.
+    /// `all`: announce on all such interfaces, not only on VMACs.
     pub all: bool,
 }
 
 impl Default for AnnounceSchedule {
-    /// keepalived's: 5 at once, 5 more after 5 s, the same after a losing advert, no refresh.
+    /// keepalived's defaults: a burst of 5 and another after 5 s, both on becoming MASTER and after a
+    /// lower-priority advert. No refresh.
     fn default() -> Self {
         const FIVE: NonZeroU32 = NonZeroU32::new(5).expect("5 is not 0");
         Self {

@@ -1,4 +1,4 @@
-//! `vrrp_script`: a periodic check.
+//! `vrrp_script`: a periodic health check that instances can track.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Command;
 use crate::units::Weight;
 
-/// What one run of a check does.
+/// What one run of a `vrrp_script` does.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Test {
     /// Run a command; exit status 0 is success.
@@ -22,7 +22,7 @@ pub enum Test {
 pub struct VrrpScript {
     /// Block name.
     pub name: String,
-    /// `script`.
+    /// `script`: the command to run or the file to test.
     pub test: Test,
     /// `interval`: time between starts; default 1 s.
     pub interval: Duration,
@@ -36,15 +36,15 @@ pub struct VrrpScript {
     pub rise: NonZeroU32,
     /// `fall`: failures in a row from up to down; default 1.
     pub fall: NonZeroU32,
-    /// `init_fail`: counts as failed until the first success.
+    /// `init_fail`: treat the script as failed until it first succeeds.
     pub init_fail: bool,
-    /// It counts from its first success on: keepalived leaves it out, or it was written for a shell that nobody starts.
-    /// Not a part of what was asked for, so a check stays the same whether it is set or not.
+    /// Failures are ignored until the first success, because keepalived would disable this script or because
+    /// it uses shell syntax although no shell runs it. [`Self::is_same`] ignores this derived flag.
     pub unproven: bool,
 }
 
 impl VrrpScript {
-    /// Whether both ask for the same.
+    /// Whether both blocks have the same configured settings.
     pub fn is_same(&self, other: &Self) -> bool {
         *self == Self { unproven: self.unproven, ..other.clone() }
     }

@@ -1,8 +1,9 @@
-//! "Did you mean": the nearest name by edit distance, however it is capitalised.
+//! "Did you mean" suggestions, by case-insensitive edit distance.
 
-/// The nearest of `names`, if it is near enough to have been meant.
+/// Returns the entry of `names` that is closest to `word`, if it is close enough for `word` to be a typo of
+/// it.
 pub fn nearest<'n>(word: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
-    let most = match word.chars().count() {
+    let max_distance = match word.chars().count() {
         0..=2 => return None,
         3..=5 => 1,
         6..=9 => 2,
@@ -10,14 +11,14 @@ pub fn nearest<'n>(word: &str, names: impl IntoIterator<Item = &'n str>) -> Opti
         _ => return None,
     };
     let word = word.to_lowercase();
-    let near = names
+    let candidates = names
         .into_iter()
         .map(|name| (distance(&word, &name.to_lowercase()), name))
-        .filter(|(far, _)| *far <= most);
-    near.min_by_key(|(far, _)| *far).map(|(_, name)| name)
+        .filter(|(edits, _)| *edits <= max_distance);
+    candidates.min_by_key(|(edits, _)| *edits).map(|(_, name)| name)
 }
 
-/// Insertions, deletions, replacements and swaps of neighbours from `a` to `b`.
+/// Edit distance from `a` to `b`, counting insertions, deletions, substitutions and adjacent transpositions.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let mut before: Vec<usize> = Vec::new();
@@ -41,6 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> suggests_the_closest_name_for_a_typo
     fn a_slip_of_the_finger_is_recognised() {
         let names = ["virtual_router_id", "virtual_ipaddress", "priority", "state", "preempt", "nopreempt"];
         let cases = [

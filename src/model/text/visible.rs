@@ -1,4 +1,5 @@
-//! Text of a file or a path as it may stand in a message: nothing in it steers a terminal, hides or begins a line.
+//! Escapes untrusted text for messages, so that it cannot control a terminal, hide characters or start a new
+//! line.
 
 use std::borrow::Cow;
 use std::fmt::Write;
@@ -7,35 +8,37 @@ use std::path::Path;
 
 use crate::units::any_bytes::{byte_of, text_of};
 
-/// `text` with escapes for all that does not show as a letter: `\x1b`, `\u{202e}`.
+/// Returns `text` with non-printing characters escaped, for example as `\x1b` or `\u{202e}`.
 #[must_use]
 pub fn visible(text: &str) -> Cow<'_, str> {
     if !text.contains(hides) {
         return Cow::Borrowed(text);
     }
-    let mut shown = String::with_capacity(text.len() + 8);
+    let mut escaped = String::with_capacity(text.len() + 8);
     for character in text.chars() {
         // Writing to a string cannot fail.
         let _ = match (character, byte_of(character)) {
-            (_, Some(byte)) => write!(shown, "\\x{byte:02x}"),
-            (c, None) if c.is_ascii_control() => write!(shown, "\\x{:02x}", u32::from(c)),
-            (c, None) if hides(c) => write!(shown, "\\u{{{:x}}}", u32::from(c)),
+            (_, Some(byte)) => write!(escaped, "\\x{byte:02x}"),
+            (c, None) if c.is_ascii_control() => write!(escaped, "\\x{:02x}", u32::from(c)),
+            (c, None) if hides(c) => write!(escaped, "\\u{{{:x}}}", u32::from(c)),
             (c, None) => {
-                shown.push(c);
+                escaped.push(c);
                 Ok(())
             }
         };
     }
-    Cow::Owned(shown)
+    Cow::Owned(escaped)
 }
 
-/// A path for people.
+/// Formats a path with non-printing characters and invalid UTF-8 escaped.
 #[must_use]
 pub fn visible_path(path: &Path) -> String {
     visible(&text_of(path.as_os_str().as_bytes().to_vec())).into_owned()
 }
 
-/// Controls, marks of writing direction, what has no width, and bytes that are no text.
+/// Whether `c` is a control character, a bidirectional or zero-width character, or stands for a non-UTF-8
+/// byte.
+//=> needs_escape
 fn hides(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
@@ -49,6 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> non_printing_characters_are_escaped
     fn what_does_not_show_is_escaped() {
         for (text, want) in [
             ("priority grüße 漢字", "priority grüße 漢字"),

@@ -1,20 +1,21 @@
-//! Bytes that are not UTF-8, in a `str`: names, paths and secrets of files in older encodings reach the wire, programs
-//! and the file system as they were written.
+//! Lossless storage of non-UTF-8 bytes in a `str`, so that names, paths and secrets in legacy encodings reach
+//! the network, programs and the file system unchanged.
 //!
-//! Each such byte stands as one character of the private range U+10FF80 to U+10FFFF. Where a text has one of these
-//! characters itself, its four bytes are taken one by one, so that every text gives back exactly the bytes it was made of.
+//! Each such byte is mapped to a character in the private-use range U+10FF80 to U+10FFFF. If the input itself
+//! contains one of these characters, its four bytes are mapped individually, so that every input round-trips.
 
 use std::borrow::Cow;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-/// The character for byte 0; those for 0x80 and above are in use.
+/// Code point to which a byte value is added. Only bytes from 0x80 are mapped.
 const BASE: u32 = 0x10_ff00;
-/// First byte of each of these characters in UTF-8.
+/// First UTF-8 byte of every character that represents a raw byte.
 const MARK: u8 = 0xf4;
 
-/// The character for a byte: itself in ASCII, else one that [`bytes_of`] makes that byte again.
+/// Maps a byte to a character. ASCII maps to itself, and other bytes to characters that [`bytes_of`] converts
+/// back.
 #[must_use]
 pub fn character_of(byte: u8) -> char {
     if byte.is_ascii() {
@@ -24,14 +25,14 @@ pub fn character_of(byte: u8) -> char {
     }
 }
 
-/// The byte that a character stands for; `None` for one that stands for itself.
+/// Returns the raw byte that `character` represents, or `None` for an ordinary character.
 #[must_use]
 pub fn byte_of(character: char) -> Option<u8> {
     let byte = u32::from(character).checked_sub(BASE).and_then(|byte| u8::try_from(byte).ok());
     byte.filter(|byte| !byte.is_ascii())
 }
 
-/// Any bytes as a text.
+/// Converts arbitrary bytes to a string without loss.
 #[must_use]
 pub fn text_of(bytes: Vec<u8>) -> String {
     let bytes = match String::from_utf8(bytes) {
@@ -53,7 +54,7 @@ pub fn text_of(bytes: Vec<u8>) -> String {
     text
 }
 
-/// The bytes that a text was made of.
+/// Recovers the original bytes of a string made by [`text_of`].
 #[must_use]
 pub fn bytes_of(text: &str) -> Cow<'_, [u8]> {
     if !holds_bytes(text) {
@@ -69,7 +70,7 @@ pub fn bytes_of(text: &str) -> Cow<'_, [u8]> {
     Cow::Owned(bytes)
 }
 
-/// A word for a program.
+/// Converts a string made by [`text_of`] to an `OsStr`, such as a program argument.
 #[must_use]
 pub fn word_of(text: &str) -> Cow<'_, OsStr> {
     match bytes_of(text) {
@@ -78,7 +79,7 @@ pub fn word_of(text: &str) -> Cow<'_, OsStr> {
     }
 }
 
-/// A path that a text names.
+/// Converts a string made by [`text_of`] to a path.
 #[must_use]
 pub fn path_of(text: &str) -> Cow<'_, Path> {
     match word_of(text) {
@@ -87,7 +88,7 @@ pub fn path_of(text: &str) -> Cow<'_, Path> {
     }
 }
 
-/// The text where only UTF-8 is understood: U+FFFD for each byte that is none.
+/// Replaces each raw byte in `text` with U+FFFD, for consumers that require real UTF-8.
 #[must_use]
 pub fn readable(text: &str) -> Cow<'_, str> {
     if !holds_bytes(text) {
@@ -97,7 +98,8 @@ pub fn readable(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(shown).collect())
 }
 
-/// Whether a text has any of these characters; most have none, and the look is quick.
+/// Whether `text` contains a character that represents a raw byte. The common negative case is fast.
+//=> contains_raw_bytes
 fn holds_bytes(text: &str) -> bool {
     text.as_bytes().contains(&MARK) && text.chars().any(|character| byte_of(character).is_some())
 }
@@ -109,6 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> valid_utf8_is_unchanged
     fn what_is_utf8_stays_as_it_is() {
         for text in ["", "priority 100", "grüße 漢字 😀"] {
             assert_eq!(text_of(text.as_bytes().to_vec()), text);
@@ -117,6 +120,7 @@ mod tests {
     }
 
     #[test]
+    //=> legacy_encodings_round_trip_and_display_as_replacement_characters
     fn older_encodings_keep_their_bytes_and_are_shown_with_a_mark() {
         let text = text_of(b"gr\xfc\xdfe".to_vec());
         assert_eq!(text.chars().count(), 5);

@@ -1,51 +1,51 @@
-//! How long to wait before something that failed is tried again: twice as long each time.
+//! Exponential backoff for retries.
 
 use std::time::Duration;
 
-/// Pauses between attempts.
+/// A retry delay that doubles after each failure, up to a maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backoff {
     first: Duration,
     longest: Duration,
-    /// The last one; zero before the first.
+    /// The most recent delay, or zero before the first failure.
     pause: Duration,
 }
 
 impl Backoff {
-    /// For what the kernel or a server refuses: after 1, 2, 4 s and so on, then once a minute.
+    /// The default for operations that the kernel or a server rejects: 1, 2, 4 s and so on, up to one minute.
     pub const RETRY: Self = Self::new(Duration::from_secs(1), Duration::from_secs(60));
 
-    /// The first pause, and the one that it stays at.
+    /// Creates a backoff with the given initial and maximum delay.
     #[must_use]
     pub const fn new(first: Duration, longest: Duration) -> Self {
         Self { first, longest, pause: Duration::ZERO }
     }
 
-    /// The pause before the next attempt, which is taken to fail as well.
+    /// Records a failure and returns the delay before the next attempt.
     pub fn next_pause(&mut self) -> Duration {
         self.pause = self.pause.saturating_mul(2).clamp(self.first, self.longest);
         self.pause
     }
 
-    /// The last pause; zero before the first.
+    /// Returns the most recent delay, or zero before the first failure.
     #[must_use]
     pub const fn pause(&self) -> Duration {
         self.pause
     }
 
-    /// Whether nothing has failed yet, or not since [`Self::reset`]: what fails now is news.
+    /// Whether no failure has been recorded since creation or the last [`Self::reset`].
     #[must_use]
     pub const fn is_fresh(&self) -> bool {
         self.pause.is_zero()
     }
 
-    /// Whether pauses grow no more.
+    /// Whether the delay has reached its maximum.
     #[must_use]
     pub fn is_longest(&self) -> bool {
         self.pause == self.longest
     }
 
-    /// It worked: the next failure is the first one again.
+    /// Records a success, so that the next failure gets the initial delay.
     pub const fn reset(&mut self) {
         self.pause = Duration::ZERO;
     }
@@ -62,6 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> delay_doubles_up_to_the_maximum_and_resets_after_a_success
     fn pauses_double_up_to_the_longest_and_begin_anew_after_a_success() {
         let mut backoff = Backoff::RETRY;
         assert!(backoff.is_fresh());

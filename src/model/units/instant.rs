@@ -1,4 +1,4 @@
-//! A point in time that can be printed, stored and handed to a successor process.
+//! A monotonic timestamp that can be printed, stored and passed to another process.
 
 use std::fmt;
 use std::ops::{Add, Sub};
@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Monotonic time: since boot in the daemon (`CLOCK_MONOTONIC`), since its start in a simulation.
+/// Monotonic time: since boot in the daemon (`CLOCK_MONOTONIC`), and since the start of the run in a
+/// simulation.
 ///
-/// Only the driver reads a clock; everything else is handed the instant at which a thing happened.
+/// Only the event loops read a clock. Protocol code receives the time of each event as an argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Instant(u64);
 
@@ -28,11 +29,12 @@ impl Instant {
         self.0
     }
 
-    /// The earliest of these.
+    /// Returns the earliest of `times`, ignoring `None`.
     #[inline]
     pub fn earliest(times: &[Option<Self>]) -> Option<Self> {
         let mut first: Option<Self> = None;
-        // Asked for with each advert: the iterators that say the same take four times as many instructions.
+        // This runs for every advert, and the equivalent iterator chain takes four times as many
+        // instructions.
         for &time in times {
             let Some(time) = time else { continue };
             first = Some(first.map_or(time, |first| first.min(time)));
@@ -84,6 +86,7 @@ mod tests {
     }
 
     #[test]
+    //=> earliest_ignores_none
     fn the_earliest_of_those_that_are_there() {
         let [one, two] = [1, 2].map(|nanos| Some(Instant::from_nanos(nanos)));
         assert_eq!(Instant::earliest(&[None, two, None, one, two]), one);

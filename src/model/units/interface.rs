@@ -1,10 +1,10 @@
-//! How the kernel names an interface.
+//! Interface indexes, interface names and MAC addresses.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The kernel's number of an interface; never 0.
+/// A kernel interface index. Never 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IfIndex(u32);
 
@@ -14,7 +14,7 @@ impl IfIndex {
         if index == 0 { None } else { Some(Self(index)) }
     }
 
-    /// The number as the kernel knows it.
+    /// Returns the raw interface index.
     pub const fn get(self) -> u32 {
         self.0
     }
@@ -36,7 +36,7 @@ impl IfName {
         (fits && clean).then(|| Self(name.into()))
     }
 
-    /// The name itself.
+    /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }

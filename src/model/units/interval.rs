@@ -13,7 +13,7 @@ use super::Version;
 pub struct Seconds(NonZeroU8);
 
 impl Seconds {
-    /// One second, the least that VRRPv2 can say.
+    /// One second, the shortest VRRPv2 interval.
     pub const ONE: Self = Self(NonZeroU8::MIN);
 
     /// `None` for 0.
@@ -37,7 +37,7 @@ pub struct Centiseconds(NonZeroU16);
 impl Centiseconds {
     /// The largest value that 12 bits hold: 40.95 s.
     pub const MAX: u16 = 4095;
-    /// One hundredth of a second, the least that VRRPv3 can say.
+    /// One centisecond, the shortest VRRPv3 interval.
     pub const MIN: Self = Self(NonZeroU16::MIN);
 
     /// `None` for 0 and above [`Self::MAX`].
@@ -71,7 +71,7 @@ pub enum AdvertInterval {
 }
 
 impl AdvertInterval {
-    /// The version whose unit this is.
+    /// Returns the VRRP version that uses this unit.
     pub const fn version(self) -> Version {
         match self {
             Self::V2(_) => Version::V2,
@@ -79,7 +79,7 @@ impl AdvertInterval {
         }
     }
 
-    /// The same interval as a length of time.
+    /// Converts the interval to a `Duration`.
     pub const fn duration(self) -> Duration {
         match self {
             Self::V2(seconds) => Duration::from_secs(seconds.get() as u64),

@@ -1,5 +1,5 @@
-//! Which log lines are written of those that somebody else can cause: nothing may fill the log, and nothing that goes on
-//! may fall silent.
+//! Rate limiting for log messages that outside events can trigger. The log cannot be flooded, and a
+//! persistent condition is still logged periodically.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -8,14 +8,15 @@ use std::time::Duration;
 
 use super::Instant;
 
-/// Lets a line of each kind through, then one after each interval for as long as the kind goes on.
+/// Admits the first log message of each kind, and then one per interval while that kind recurs.
 #[derive(Clone, Debug)]
 pub struct LogLimit<K> {
     interval: Duration,
     kinds: HashMap<K, Kind>,
-    /// Until when none of the kinds makes room for another one.
+    /// Earliest time at which an entry of a full `kinds` map can be evicted.
     full_until: Instant,
-    /// Lines of all kinds together: how many in which time.
+    /// Overall limit across all kinds: a number of messages per time window.
+    //=> overall_limit
     most: Option<(u32, Duration)>,
     window_ends: Instant,
     in_window: u32,
@@ -24,10 +25,12 @@ pub struct LogLimit<K> {
 #[derive(Clone, Copy, Debug)]
 struct Kind {
     next_at: Instant,
+    //=> suppressed
     left_out: u64,
 }
 
-/// How many lines of a kind were not written since its last one. Shown behind a line it says so, or nothing.
+/// The number of suppressed log messages of one kind. It displays as a suffix for the next message, or as
+/// nothing if it is 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeftOut(pub u64);
 
@@ -41,10 +44,10 @@ impl fmt::Display for LeftOut {
 }
 
 impl<K: Clone + Eq + Hash> LogLimit<K> {
-    /// Most kinds that are told apart at a time; lines of further ones are not written.
+    /// Maximum number of kinds tracked at once. Messages of further kinds are suppressed.
     pub const MAX_KINDS: usize = 1024;
 
-    /// One line of a kind in `interval`.
+    /// Creates a limiter that admits one message of each kind per `interval`.
     #[must_use]
     pub fn new(interval: Duration) -> Self {
         Self {
@@ -57,17 +60,18 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
         }
     }
 
-    /// Never more than `lines` of all kinds together within `window`, however often kinds are forgotten.
+    /// Adds an overall limit of `lines` messages per `window`, which [`Self::forget`] does not reset.
     #[must_use]
     pub fn at_most(self, lines: u32, window: Duration) -> Self {
         Self { most: Some((lines, window)), ..self }
     }
 
-    /// Whether a line of this kind is to be written now; if so, how many were not since the last one.
+    /// Returns `None` if a message of this kind must be suppressed, or else the number suppressed since the
+    /// last one.
     pub fn admit(&mut self, now: Instant, kind: &K) -> Option<LeftOut> {
         let known = self.kinds.get_mut(kind);
-        if let Some(waits) = known.filter(|known| now < known.next_at) {
-            waits.left_out += 1;
+        if let Some(throttled) = known.filter(|known| now < known.next_at) {
+            throttled.left_out += 1;
             return None;
         }
         if self.kinds.len() >= Self::MAX_KINDS && now >= self.full_until {
@@ -75,7 +79,7 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
             self.full_until = self.kinds.values().map(|known| known.next_at).min().unwrap_or(now);
         }
         if self.kinds.len() >= Self::MAX_KINDS || !self.has_room(now) {
-            self.kinds.get_mut(kind).into_iter().for_each(|known| known.left_out += 1);
+            if let Some(known) = self.kinds.get_mut(kind) { known.left_out += 1; }
             return None;
         }
         let next = Kind { next_at: now + self.interval, left_out: 0 };
@@ -83,11 +87,12 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
         Some(LeftOut(before.map_or(0, |before| before.left_out)))
     }
 
-    /// What was said is over: each kind may be told again at once.
+    /// Resets the per-kind limits, so that the next message of each kind is admitted immediately.
     pub fn forget(&mut self) {
         self.kinds.clear();
     }
 
+    //=> take_overall_slot
     fn has_room(&mut self, now: Instant) -> bool {
         let Some((lines, window)) = self.most else { return true };
         if now >= self.window_ends {
@@ -109,16 +114,18 @@ mod tests {
     }
 
     #[test]
+    //=> a_recurring_message_is_logged_once_per_interval_with_a_count
     fn what_goes_on_for_an_hour_is_told_in_each_interval_with_what_was_left_out() {
         let mut limit = LogLimit::new(Duration::from_secs(10));
-        let told: Vec<LeftOut> = (0..3_600).filter_map(|second| limit.admit(at(second), &"send")).collect();
-        assert_eq!(told.len(), 360);
-        assert!(told[0] == LeftOut(0) && told[1..].iter().all(|left_out| *left_out == LeftOut(9)));
+        let logged: Vec<LeftOut> = (0..3_600).filter_map(|second| limit.admit(at(second), &"send")).collect();
+        assert_eq!(logged.len(), 360);
+        assert!(logged[0] == LeftOut(0) && logged[1..].iter().all(|left_out| *left_out == LeftOut(9)));
         assert!(limit.admit(at(3_599), &"other").is_some(), "kinds are independent");
         assert_eq!([LeftOut(0), LeftOut(9)].map(|left_out| left_out.to_string().is_empty()), [true, false]);
     }
 
     #[test]
+    //=> the_number_of_kinds_is_bounded_and_expired_ones_are_evicted
     fn a_flood_of_kinds_takes_no_more_memory_and_old_ones_make_room() {
         let mut limit = LogLimit::new(Duration::from_secs(1));
         let admitted = (0..100_000).filter(|kind| limit.admit(at(0), kind).is_some()).count();
@@ -127,15 +134,16 @@ mod tests {
     }
 
     #[test]
+    //=> forget_does_not_reset_the_overall_limit
     fn forgetting_often_does_not_open_the_flood_gate() {
         let mut limit = LogLimit::new(Duration::from_secs(3_600)).at_most(10, Duration::from_secs(10));
-        let mut said = |second| {
+        let mut admitted_at = |second| {
             let mut each = || {
                 limit.forget();
                 limit.admit(at(second), &1).is_some()
             };
             (0..1_000).filter(|_| each()).count()
         };
-        assert_eq!([said(0), said(9), said(10)], [10, 0, 10]);
+        assert_eq!([admitted_at(0), admitted_at(9), admitted_at(10)], [10, 0, 10]);
     }
 }

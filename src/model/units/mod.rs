@@ -1,7 +1,6 @@
-//! Values with their meaning: the numbers of VRRP and of the kernel as types that cannot be confused.
+//! Newtypes for the numbers and names of VRRP and the kernel. Every value of these types is valid.
 //!
-//! In: bare integers and words, once, at the edges. Out: types whose every value is valid.
-//! Never here: I/O, clocks (an [`Instant`] is made by the driver), rules about what a value leads to.
+//! This module performs no I/O and reads no clock.
 
 pub mod any_bytes;
 mod backoff;

@@ -1,4 +1,4 @@
-//! Priority of a router and what stands in its place on the wire.
+//! VRRP priorities and their encoding in adverts.
 
 use std::fmt;
 use std::num::NonZeroU8;
@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 /// Election priority, 1 to 255; 255 is the address owner (RFC 9568 §5.2.4).
 ///
-/// The wire value 0, "I am leaving", is [`WirePriority::Release`] and never a `Priority`.
+/// The wire value 0, which a resigning MASTER sends, is [`WirePriority::Release`] and never a `Priority`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Priority(NonZeroU8);
 
 impl Priority {
-    /// The owner of the addresses.
+    /// Priority of the address owner, 255.
     pub const OWNER: Self = Self(NonZeroU8::MAX);
-    /// The best that a router which is not the owner can have.
+    /// Highest priority of a router that is not the address owner, 254.
     pub const MAX_BACKUP: Self = match Self::new(254) {
         Some(priority) => priority,
         None => Self::OWNER,
@@ -33,7 +33,7 @@ impl Priority {
         }
     }
 
-    /// 1 to 255.
+    /// Returns the priority as a number from 1 to 255.
     pub const fn get(self) -> u8 {
         self.0.get()
     }
@@ -43,7 +43,7 @@ impl Priority {
         self.get() == 255
     }
 
-    /// The priority that `sum` comes to for a router that is not the owner: limited to 1..=254.
+    /// Clamps a base priority plus weights to 1..=254, the range for routers other than the address owner.
     pub fn clamped(sum: i64) -> Self {
         let limited = u8::try_from(sum.clamp(1, 254)).unwrap_or(254);
         Self::new(limited).unwrap_or(Self::MAX_BACKUP)
@@ -66,7 +66,7 @@ pub enum WirePriority {
 }
 
 impl WirePriority {
-    /// What the byte on the wire means.
+    /// Decodes the priority field of an advert.
     pub const fn from_byte(byte: u8) -> Self {
         match Priority::new(byte) {
             Some(priority) => Self::Is(priority),
@@ -74,7 +74,7 @@ impl WirePriority {
         }
     }
 
-    /// The byte on the wire.
+    /// Encodes the priority field of an advert.
     pub const fn byte(self) -> u8 {
         match self {
             Self::Release => 0,

@@ -1,4 +1,4 @@
-//! What identifies a virtual router on a link.
+//! The VRID, address family and protocol version of a virtual router.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -19,7 +19,7 @@ impl Vrid {
         }
     }
 
-    /// 1 to 255.
+    /// Returns the VRID as a number from 1 to 255.
     pub const fn get(self) -> u8 {
         self.0.get()
     }
@@ -49,7 +49,7 @@ impl Family {
         }
     }
 
-    /// The address all of whose bits are 0.
+    /// Returns the unspecified address of this family: `0.0.0.0` or `::`.
     pub const fn unspecified(self) -> IpAddr {
         match self {
             Self::V4 => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
@@ -57,7 +57,7 @@ impl Family {
         }
     }
 
-    /// Bytes of one address: 4 or 16.
+    /// Size of an address of this family in bytes: 4 or 16.
     pub const fn address_len(self) -> usize {
         match self {
             Self::V4 => 4,

@@ -1,8 +1,9 @@
-//! What a tracked object adds to a priority.
+//! The priority adjustment of a tracked object.
 
 use serde::{Deserialize, Serialize};
 
-/// Priority change of a tracked object, -254 to 254; 0 means that its failure is a fault (keyword `weight`).
+/// Priority adjustment of a tracked object, -254 to 254 (keyword `weight`). 0 means that a failure puts the
+/// instance in FAULT.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Weight(i16);
 
@@ -15,12 +16,12 @@ impl Weight {
         if weight >= -254 && weight <= 254 { Some(Self(weight)) } else { None }
     }
 
-    /// -254 to 254.
+    /// Returns the weight as a number from -254 to 254.
     pub const fn get(self) -> i16 {
         self.0
     }
 
-    /// Whether a failure is a fault rather than a change of priority.
+    /// Whether a failure puts the instance in FAULT instead of changing its priority.
     pub const fn is_fault(self) -> bool {
         self.0 == 0
     }

@@ -1,4 +1,4 @@
-//! Who may ask the daemon how it is, and where. Ours alone: keepalived passes over `@vrrpd metrics ...`.
+//! The `metrics` keywords. They are vrrpd extensions, which the `@vrrpd` condition hides from keepalived.
 
 use std::net::SocketAddr;
 
@@ -7,7 +7,7 @@ use vrrpd_model::config::{MetricNames, Metrics};
 use crate::draft::GlobalDraft;
 use crate::keyword::line::{Line, Set, expected};
 
-/// `metrics <address>:<port> ...`
+/// Parses `metrics <address>:<port> ...`.
 pub(super) fn metrics(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     line.first()?;
     let addresses = &mut draft.model.metrics.addresses;
@@ -26,7 +26,7 @@ pub(super) fn metrics(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// `metrics_names vrrpd|mehdy|gen2brain ...`
+/// Parses `metrics_names vrrpd|mehdy|gen2brain ...`.
 pub(super) fn metrics_names(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     line.first()?;
     let mut names = Vec::new();

@@ -1,4 +1,4 @@
-//! The values of `global_defs` that concern all virtual servers.
+//! The IPVS keywords of `global_defs`.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, address, expected, number};
 use crate::text::Word;
 
-/// Longest time that IPVS remembers, in seconds.
+/// Maximum IPVS connection timeout in seconds (31 days).
+//=> MAX_TIMEOUT_SECS
 const LONGEST: i64 = 2_678_400;
 
 pub(super) fn lvs_timeouts(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
@@ -27,7 +28,7 @@ pub(super) fn lvs_timeouts(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
             _ => return Err(line.unknown_option(key)),
         };
         let seconds = number::<u32>(value, 0, LONGEST)?;
-        // The kernel takes 0 for "as it is".
+        // The kernel treats 0 as "unchanged".
         *timeout = (seconds > 0).then(|| Duration::from_secs(seconds.into()));
     }
     Ok(())
@@ -42,7 +43,7 @@ pub(super) fn lvs_flush_on_stop(draft: &mut GlobalDraft, line: &mut Line<'_, '_>
     Ok(())
 }
 
-/// `INTERFACE [inst NAME] [id N] ...`, or of old `INTERFACE NAME [N]`.
+/// Parses `INTERFACE [inst NAME] [id N] ...`, or the old form `INTERFACE NAME [N]`.
 pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     let [interface, options @ ..] = line.arguments() else { return Err(line.missing("an interface")) };
     let Some(name) = IfName::new(interface) else {
@@ -96,7 +97,7 @@ fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> Se
     Ok(())
 }
 
-/// Name of the table in which marks are set.
+/// Parses `nftables_ipvs [<table>]`.
 pub(super) fn marks_table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     names(line, 254)?;
     let name = line.arguments().first().map_or(FirewallMarks::TABLE, |word| word);

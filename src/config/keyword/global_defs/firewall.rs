@@ -1,4 +1,5 @@
-//! The firewall of `no_accept` and strict mode: the table of nftables, and what iptables would have been told.
+//! The firewall keywords for `no_accept` and strict mode. The iptables keywords are accepted, but nftables is
+//! always used.
 
 use vrrpd_model::config::FirewallTable;
 
@@ -7,7 +8,7 @@ use super::value::names;
 use crate::draft::GlobalDraft;
 use crate::fault::Fault;
 
-/// `nftables [<table>]`.
+/// Parses `nftables [<table>]`.
 pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     names(line, 254)?;
     let name = line.arguments().first().map_or(FirewallTable::NAME.to_owned(), |word| word.to_string());
@@ -15,14 +16,14 @@ pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// `vrrp_iptables [<in> [<out>]]`.
+/// Parses `vrrp_iptables [<in> [<out>]]`.
 pub(super) fn iptables(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     names(line, 27)?;
     served_by_nftables(line, "vrrp_iptables");
     Ok(())
 }
 
-/// `vrrp_ipsets [<set> ...]`.
+/// Parses `vrrp_ipsets [<set> ...]`.
 pub(super) fn ipsets(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     names(line, 30)?;
     served_by_nftables(line, "vrrp_ipsets");

@@ -1,7 +1,4 @@
-//! `global_defs`: what concerns the whole daemon, and the defaults of instances.
-//!
-//! In: the statements of the block. Out: a draft, and problems.
-//! Never here: keywords of other blocks, what a value leads to.
+//! The `global_defs` block: daemon-wide settings and the defaults for instances.
 
 mod answers;
 mod balancing;
@@ -31,14 +28,15 @@ use crate::fault::Fault;
 
 type Row = Keyword<GlobalDraft>;
 
-/// Longest time in seconds that fits 32 bits of milliseconds, as keepalived limits it.
+/// keepalived's limit for delays in seconds: the most that fits in 32 bits of microseconds.
+//=> MAX_DELAY_SECS
 const LONG: i64 = 4294;
 
-/// The only list of this block's keywords.
+/// The keywords of the `global_defs` block.
 pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
     "global_defs",
     &[
-        // Names of things.
+        // Names.
         Row::words("router_id", "<name>", |g, l| {
             g.model.router_id = Some(l.first()?.to_string());
             Ok(())
@@ -290,7 +288,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.firewall.priority = l.number(-2_147_483_648, 2_147_483_647)?;
             Ok(())
         }),
-        // Names of interfaces change, numbers do not: they are always used.
+        // vrrpd always matches interfaces by index, because names can change.
         Row::flag("nftables_ifindex", nothing),
         Row::flag("nftables_counters", |g| g.model.firewall.counters = true),
         Row::words("vmac_prefix", "<name>", |g, l| {
@@ -330,7 +328,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         })
         .bare_is_error(),
-        // Reports.
+        // SNMP, D-Bus and dump files.
         Row::words("snmp_socket", "<socket>", |g, l| {
             l.at_most(1)?;
             g.model.snmp.socket = Some(l.first()?.to_string());
@@ -341,7 +339,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::flag("enable_traps", |g| g.model.snmp.traps = true),
         Row::flag("enable_snmp_vrrp", |g| g.model.snmp.vrrp = true),
         Row::flag("enable_snmp_keepalived", |g| g.model.snmp.vrrp = true),
-        Row::flag("enable_snmp_rfc", |g| (g.model.snmp.rfc_v2, g.model.snmp.rfc_v3) = (true, true)),
+        Row::flag("enable_snmp_rfc", |g| { g.model.snmp.rfc_v2 = true; g.model.snmp.rfc_v3 = true; }),
         Row::flag("enable_snmp_rfcv2", |g| g.model.snmp.rfc_v2 = true),
         Row::flag("enable_snmp_rfcv3", |g| g.model.snmp.rfc_v3 = true),
         Row::flag("enable_snmp_checker", |g| g.model.snmp.checkers = true),
@@ -377,7 +375,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::words("stats_dump_file", "<path>", |g, l| dump_file(&mut g.model.dumps.stats, l))
             .bare_is_error(),
         Row::words("json_dump_file", "<path>", |g, l| dump_file(&mut g.model.dumps.json, l)).bare_is_error(),
-        // Ours alone: keepalived passes over `@vrrpd control off`.
+        // vrrpd extensions. `@vrrpd control off` hides such a line from keepalived.
         Row::boolean("control", |g, yes| g.model.control = yes),
         Row::words("control_group", "<group>", |g, l| {
             g.model.control_group = Some(ControlGroup { name: l.first()?.to_string(), gid: None });
@@ -413,26 +411,26 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         })
         .bare_is_fine(),
-        Row::words("config_save_dir", "<folder>", |g, l| {
+        Row::words("config_save_dir", "<directory>", |g, l| {
             g.model.reload.copies = Some(l.first()?.to_string().into());
             Ok(())
         }),
-        // For the copy that keepalived's processes read; ours read none.
-        Row::words("tmp_config_directory", "<folder>", anything).first().bare_is_error(),
-        Row::words("iproute_usr_dir", "<folder>", |g, l| {
+        // keepalived's processes read a temporary copy of the configuration. vrrpd's do not.
+        Row::words("tmp_config_directory", "<directory>", anything).first().bare_is_error(),
+        Row::words("iproute_usr_dir", "<directory>", |g, l| {
             path(g, l)?;
-            l.context.defined.iproute.usr = l.context.defined.folder.join(&**l.first()?);
+            l.context.defined.iproute.usr = l.context.defined.directory.join(&**l.first()?);
             Ok(())
         })
         .bare_is_error(),
-        Row::words("iproute_etc_dir", "<folder>", |g, l| {
+        Row::words("iproute_etc_dir", "<directory>", |g, l| {
             path(g, l)?;
-            l.context.defined.iproute.etc = l.context.defined.folder.join(&**l.first()?);
+            l.context.defined.iproute.etc = l.context.defined.directory.join(&**l.first()?);
             Ok(())
         })
         .bare_is_error(),
         Row::words("umask", "<mask>", umask),
-        // Where it counts, the file layer has read it already.
+        // The preprocessor has already applied the seed, so only validate it here.
         Row::words("random_seed", "<number>", whole::<0, U32>),
     ],
 );

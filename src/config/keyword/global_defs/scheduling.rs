@@ -1,4 +1,5 @@
-//! How the processes beside the VRRP worker are run: `checker_*` and `bfd_*` have the same rows.
+//! The scheduling keywords that the checker process (`checker_*`) and the BFD process (`bfd_*`) have in
+//! common.
 
 use vrrpd_model::config::Scheduling;
 
@@ -6,7 +7,8 @@ use super::value::{U32, cpus, process_name, rt_priority};
 use crate::draft::GlobalDraft;
 use crate::keyword::line::{Line, Set};
 
-/// The process that a row is about.
+/// Selects the process whose scheduling settings a keyword changes.
+//=> Process
 pub(super) trait Whose {
     fn scheduling(draft: &mut GlobalDraft) -> &mut Scheduling;
 }
@@ -32,7 +34,7 @@ pub(super) fn name<P: Whose>(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -
     Ok(())
 }
 
-/// A number that is none leaves the default, not what an earlier line said.
+/// Parses a nice value. An invalid one resets the setting to its default instead of keeping an earlier value.
 pub(super) fn nice<P: Whose>(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     P::scheduling(draft).nice = 0;
     P::scheduling(draft).nice = line.number(-20, 19)?;
@@ -53,7 +55,7 @@ pub(super) fn affinity<P: Whose>(draft: &mut GlobalDraft, line: &mut Line<'_, '_
     Ok(())
 }
 
-/// The soft limit is half of it, so 1 is no limit that could be told of.
+/// Parses an `RLIMIT_RTTIME` value. The soft limit is half of it, so 1 is raised to 2.
 pub(super) fn rlimit_rttime<P: Whose>(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     P::scheduling(draft).rlimit_rttime = None;
     P::scheduling(draft).rlimit_rttime = Some(line.number::<u32>(1, U32)?.max(2));

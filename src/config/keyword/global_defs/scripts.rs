@@ -1,10 +1,10 @@
-//! Scripts of `global_defs`: before and after everything else, and those that read FIFOs.
+//! The scripts of `global_defs`: startup and shutdown scripts, and FIFO readers.
 
 use vrrpd_model::config::Command;
 
 use crate::draft::{GlobalDraft, GlobalScript, Located};
 
-/// Remembers a script, to be judged when everything has been read.
+/// Records a global script for validation after the whole configuration has been read.
 pub(super) fn remember(
     draft: &mut GlobalDraft,
     keyword: &'static str,
@@ -12,6 +12,6 @@ pub(super) fn remember(
 ) {
     let Some(command) = command.map(|command| *command) else { return };
     let unnamed = command.value.account.is_none() && draft.model.script_user.is_none();
-    let nobody = draft.model.script_security && unnamed;
-    draft.scripts.push(GlobalScript { keyword, command, nobody });
+    let lacks_user = draft.model.script_security && unnamed;
+    draft.scripts.push(GlobalScript { keyword, command, lacks_user });
 }

@@ -1,4 +1,4 @@
-//! The values of `global_defs` that need more than a number or a word.
+//! Parsers for the `global_defs` keywords that take more than a plain number or word.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,7 @@ use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address}
 use crate::keyword::vmac;
 use crate::source::Strictness;
 
-/// Largest number of 32 bits.
+/// `u32::MAX` as an `i64`, for range checks.
 pub(super) const U32: i64 = 4_294_967_295;
 
 pub(super) fn nothing(_: &mut GlobalDraft) {}
@@ -33,7 +33,7 @@ pub(super) fn path(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     if word.is_empty() { Err(expected(word, "a path")) } else { Ok(()) }
 }
 
-/// `vrrp_min_garp`: one message and no more, where nothing else was said before.
+/// Applies `vrrp_min_garp`: settings that still have their defaults are reduced to a single announcement.
 pub(super) fn minimise(garp: &mut GarpDefaults) {
     let default = GarpDefaults::default();
     if garp.delay == default.delay {
@@ -47,7 +47,7 @@ pub(super) fn minimise(garp: &mut GarpDefaults) {
     }
 }
 
-/// The path of a file that is written on request.
+/// Parses the path of a dump file.
 pub(super) fn dump_file(path: &mut Option<String>, line: &mut Line<'_, '_>) -> Set {
     line.at_most(1)?;
     let word = line.first()?;
@@ -58,7 +58,8 @@ pub(super) fn dump_file(path: &mut Option<String>, line: &mut Line<'_, '_>) -> S
     Ok(())
 }
 
-/// Bytes that the kernel keeps of the name of a process.
+/// Maximum length in bytes of a process name in the kernel.
+//=> MAX_PROCESS_NAME_LEN
 const PROCESS_NAME: usize = 15;
 
 pub(super) fn process_name(line: &mut Line<'_, '_>) -> Result<String, Rejected> {
@@ -139,21 +140,21 @@ pub(super) fn cpus(line: &mut Line<'_, '_>) -> Result<Vec<u32>, Rejected> {
     line.arguments().iter().map(|word| number::<u32>(word, 0, i64::from(i32::MAX))).collect()
 }
 
-/// The soft limit is half of it, so 1 is no limit that could be told of.
+/// Parses `vrrp_rlimit_rttime`. The soft limit is half of it, so 1 is raised to 2.
 pub(super) fn rlimit_rttime(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     draft.model.process.rlimit_rttime = None;
     draft.model.process.rlimit_rttime = Some(line.number::<u32>(1, U32)?.max(2));
     Ok(())
 }
 
-/// Without a number, up to the highest; -1 and 0 are never.
+/// Parses `max_auto_priority`. Without an argument it is 99, and -1 or 0 disables it.
 pub(super) fn max_auto_priority(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     const HIGHEST: i64 = 99;
-    let most = match line.arguments().first() {
+    let max = match line.arguments().first() {
         Some(word) => number::<i64>(word, -1, HIGHEST)?,
         None => HIGHEST,
     };
-    draft.model.process.max_auto_priority = u8::try_from(most).ok().filter(|most| *most > 0);
+    draft.model.process.max_auto_priority = u8::try_from(max).ok().filter(|max| *max > 0);
     Ok(())
 }
 
@@ -165,11 +166,11 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> S
             draft.script_user = Some(place);
             draft.unknown_script_user.take()
         }
-        // Whether that counts is known at the end.
+        // Report this later, because another `script_user` may override it.
         Err(unknown) => draft.unknown_script_user.replace(Located::new(unknown.fault, place)),
     };
     if let Some(unknown) = overruled {
-        line.adjusted(unknown.place, "names nobody whom this host knows; a later line counts");
+        line.adjusted(unknown.place, "names an account that does not exist; a later `script_user` overrides it");
     }
     Ok(())
 }
@@ -185,7 +186,7 @@ pub(super) fn old_extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_
     extra_interval(draft, line)
 }
 
-/// `HOST [PORT]`; keepalived looks a name up while it reads the file.
+/// Parses `HOST [PORT]`. Like keepalived, it resolves a host name while reading the configuration.
 pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     let host = line.first()?;
     let port = match line.arguments().get(1) {
@@ -196,31 +197,31 @@ pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> S
         return Err(expected(host, "an address or a host's name"));
     }
     if !line.context.host.resolves(host) {
-        // Name services may only be away for the moment: it is looked up again for each mail.
+        // The resolver may be temporarily unavailable, and the name is resolved again for each mail.
         line.adjusted(host.place, format!("names `{}`, which cannot be resolved now", &**host));
     }
     draft.model.mail.server = Some(MailServer { host: host.to_string(), port });
     Ok(())
 }
 
-/// Whether a name service could know the word, by its letters alone.
+/// Whether `word` has the syntax of an IP address or host name.
 fn may_be_host(word: &str) -> bool {
     let (address, scope) = word.split_once('%').unwrap_or((word, ""));
     if address.parse::<IpAddr>().is_ok() {
         return scope.is_empty() == (address == word);
     }
     let letters = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_') || !c.is_ascii();
-    let spoilt_address = word.split('.').count() == 4 && word.chars().all(|c| c.is_ascii_digit() || c == '.');
-    !word.is_empty() && word.chars().all(letters) && !spoilt_address
+    let invalid_ipv4 = word.split('.').count() == 4 && word.chars().all(|c| c.is_ascii_digit() || c == '.');
+    !word.is_empty() && word.chars().all(letters) && !invalid_ipv4
 }
 
-/// What stands after the first word is reported and left out.
+/// Parses `notification_email_from`. Further arguments are reported and ignored.
 pub(super) fn email_from(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     draft.model.mail.from = Some(line.first()?.to_string());
     line.at_most(1)
 }
 
-/// `PATH [USER [GROUP]]`; `None` without a usable path or account.
+/// Parses `PATH [USER [GROUP]]`. Returns `None` if the path is empty or the account does not exist.
 pub(super) fn fifo(line: &mut Line<'_, '_>) -> Result<Option<Located<FifoPath>>, Rejected> {
     let path = line.first()?;
     let mut words = line.arguments().iter().skip(1).map(|word| word.to_string());

@@ -1,4 +1,4 @@
-//! `BFD_CHECK`: a `bfd_instance` that is up.
+//! The `BFD_CHECK` block: a health check that follows a BFD session.
 
 use vrrpd_model::config::virtual_server::{BfdCheck, Checker, RealServer};
 use vrrpd_model::text::nearest;
@@ -13,7 +13,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `BFD_CHECK` block.
 pub(super) static BFD_CHECK: Table<BfdDraft> = Table::new(
     "virtual_server/real_server/BFD_CHECK",
     &[
@@ -22,11 +22,11 @@ pub(super) static BFD_CHECK: Table<BfdDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// A `BFD_CHECK` block that is being parsed.
 #[derive(Default)]
 pub(super) struct BfdDraft {
     name: Option<String>,
-    /// An instance was named, if only wrongly, which has been reported.
+    /// `name` is present. If it is invalid, that has been reported.
     given: bool,
     alpha: Option<bool>,
 }
@@ -45,7 +45,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// The instance must stand before its use, and not be for VRRP alone.
+/// Parses `name`. The session must already be defined and must be available to health checks.
 fn name(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     draft.given = true;

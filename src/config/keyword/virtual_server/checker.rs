@@ -1,4 +1,4 @@
-//! What checkers have in common: when they run, and where they connect.
+//! The timing and connection keywords that health checks have in common.
 
 use std::net::IpAddr;
 
@@ -12,12 +12,13 @@ use crate::keyword::line::{Line, Rejected, Set, expected, plain_address};
 use crate::keyword::table::Keyword;
 use crate::tree::Statement;
 
-/// A checker on its way.
+/// A health check block that is being parsed.
 pub(super) struct Draft<C> {
-    /// The address that `bindto` must fit without `connect_ip`; `None` when nobody looks.
+    /// The real server's address, whose family `bindto` must match if there is no `connect_ip`. `None` skips
+    /// that check.
     pub(super) server: Option<IpAddr>,
     pub(super) check: C,
-    /// `host` blocks of SMTP, each a checker of its own.
+    /// The `host` blocks of an `SMTP_CHECK`. Each becomes a separate health check.
     pub(super) hosts: Vec<C>,
 }
 
@@ -27,19 +28,19 @@ impl<C: Default> Draft<C> {
     }
 }
 
-/// A block with a schedule.
+/// A health check draft with timing settings.
 pub(super) trait Scheduled {
     fn schedule(&mut self) -> &mut Schedule;
 }
 
-/// A block that connects to something.
+/// A health check draft with connection settings.
 pub(super) trait Connected: Scheduled {
-    /// The real server's address where `bindto` is compared with it.
+    /// Returns the real server's address, if `bindto` must match its family.
     fn server(&self) -> Option<IpAddr>;
     fn connection(&mut self) -> &mut Connection;
 }
 
-/// The parts of a network check.
+/// Gives access to the timing and connection settings of a network health check.
 pub(super) trait Parts {
     fn parts(&mut self) -> (&mut Schedule, &mut Connection);
 }
@@ -60,7 +61,7 @@ impl<C: Parts> Connected for Draft<C> {
 }
 
 impl<D: Scheduled + 'static> Rows<D> {
-    /// Of every checker that runs by itself.
+    /// The timing keywords of periodic health checks.
     pub(super) const SCHEDULE: [Keyword<D>; 6] = [
         Keyword::words("retry", "<0-4294967295>", |d: &mut D, l| {
             d.schedule().retry = Some(l.number(0, U32)?);
@@ -84,7 +85,7 @@ impl<D: Scheduled + 'static> Rows<D> {
 }
 
 impl<D: Connected + 'static> Rows<D> {
-    /// Of every checker that uses the network.
+    /// The connection keywords of network health checks.
     pub(super) const CONNECTION: [Keyword<D>; 7] = [
         Keyword::words("connect_ip", "<address>", connect_ip),
         Keyword::words("connect_port", "<1-65535>", |d: &mut D, l| {
@@ -126,7 +127,8 @@ fn bindto<D: Connected>(draft: &mut D, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// An address of the family of another one.
+/// Parses an address that must have the same family as `other`.
+//=> same_family_address
 fn fitting(other: Option<IpAddr>, keyword: &str, line: &Line<'_, '_>) -> Result<IpAddr, Rejected> {
     let word = line.first()?;
     let address = plain_address(word)?;
@@ -136,7 +138,7 @@ fn fitting(other: Option<IpAddr>, keyword: &str, line: &Line<'_, '_>) -> Result<
     Ok(address)
 }
 
-/// Whether the target can be reached: a link-local address needs an interface.
+/// Checks that a link-local target has a `bind_if`. Reports it and returns `false` otherwise.
 pub(super) fn reachable(
     connection: &Connection,
     server: IpAddr,
@@ -145,8 +147,8 @@ pub(super) fn reachable(
     context: &mut Context<'_>,
 ) -> bool {
     let target = connection.address.unwrap_or(server);
-    let homeless = matches!(target, IpAddr::V6(target) if target.is_unicast_link_local());
-    if homeless && connection.interface.is_none() {
+    let is_link_local = matches!(target, IpAddr::V6(target) if target.is_unicast_link_local());
+    if is_link_local && connection.interface.is_none() {
         let what = format!("needs `bind_if` to reach {target} and is left out");
         context.problems.add(statement.place(), Fault::Adjusted { keyword, what });
         return false;
@@ -154,7 +156,7 @@ pub(super) fn reachable(
     true
 }
 
-/// The statements of a block.
+/// Returns the statements of a block.
 pub(super) fn inside(statement: &Statement) -> &[Statement] {
     statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default()
 }

@@ -1,4 +1,5 @@
-//! Where the commands of a virtual server stand: what is wrong with one shows only when everything has been read.
+//! Records the positions of a virtual server's commands, which are validated only after the whole
+//! configuration has been read.
 
 use crate::draft::{Commands, Located};
 use crate::keyword::script::{Lexed, command};
@@ -7,7 +8,7 @@ use crate::tree::Statement;
 /// The keywords that take a command.
 const KEYWORDS: [&str; 5] = ["quorum_up", "quorum_down", "notify_up", "notify_down", "misc_path"];
 
-/// The words of each command in these statements, with their places.
+/// Returns the arguments and position of each command in these statements and their nested blocks.
 pub(super) fn commands(statements: &[Statement]) -> Commands {
     let mut found = Vec::new();
     collect(statements, &mut found);

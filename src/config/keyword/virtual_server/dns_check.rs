@@ -1,4 +1,4 @@
-//! `DNS_CHECK`: a query that is answered without error.
+//! The `DNS_CHECK` block.
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, DnsCheck, DnsType, RealServer, Schedule};
 
@@ -24,7 +24,7 @@ const TYPES: [(&str, DnsType); 9] = [
     ("DNSKEY", DnsType::Dnskey),
 ];
 
-/// The only list of this block's keywords.
+/// The keywords of the `DNS_CHECK` block.
 pub(super) static DNS_CHECK: Table<Draft<DnsCheck>> = Table::new(
     "virtual_server/real_server/DNS_CHECK",
     &[
@@ -58,13 +58,13 @@ fn kind(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> Set {
 
 fn name(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
-    // A name that ends in a dot means the same without it.
+    // A trailing dot does not change the name.
     let labels = word.strip_suffix('.').unwrap_or(word);
     let root = matches!(&**word, "" | ".");
     if !root && labels.split('.').any(str::is_empty) {
         return Err(expected(word, "a name without empty labels"));
     }
-    // keepalived takes such a label for an empty one.
+    // keepalived mistakes a one-letter first label for an empty one.
     if word.find('.') == Some(1) {
         return Err(expected(word, "a name whose first label has two letters or more"));
     }

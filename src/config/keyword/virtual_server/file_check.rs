@@ -1,4 +1,4 @@
-//! `FILE_CHECK`: a number in a file that becomes a weight.
+//! The `FILE_CHECK` block: a health check that takes a weight from a tracked file.
 
 use vrrpd_model::config::virtual_server::{Checker, FileCheck, RealServer};
 use vrrpd_model::text::nearest;
@@ -13,7 +13,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<FileDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `FILE_CHECK` block.
 pub(super) static FILE_CHECK: Table<FileDraft> = Table::new(
     "virtual_server/real_server/FILE_CHECK",
     &[
@@ -22,11 +22,11 @@ pub(super) static FILE_CHECK: Table<FileDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// A `FILE_CHECK` block that is being parsed.
 #[derive(Default)]
 pub(super) struct FileDraft {
     track_file: Option<String>,
-    /// A file was named, if only wrongly, which has been reported.
+    /// `track_file` is present. If it is invalid, that has been reported.
     given: bool,
     weight: Option<i32>,
     reverse: bool,
@@ -46,7 +46,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// The file must stand before its use.
+/// Parses `track_file`. The file must already be defined.
 fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     draft.given = true;

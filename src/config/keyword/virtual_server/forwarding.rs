@@ -1,14 +1,14 @@
-//! `NAT|DR|TUN` with the options of a tunnel.
+//! Parses a forwarding method, `NAT|DR|TUN`, with its tunnel options.
 
 use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Tunnel};
 
 use crate::keyword::line::{Line, Rejected, expected, number};
 use crate::text::Word;
 
-/// How documents show the words.
+/// The syntax of a forwarding method, for the documentation.
 pub(super) const USAGE: &str = "NAT|DR|TUN [type ipip|gue|gre] [port <port>] [nocsum|csum|remcsum]";
 
-/// The options that were given.
+/// The tunnel options of a forwarding method.
 #[derive(Default)]
 struct Options<'w> {
     kind: Option<&'w str>,
@@ -16,7 +16,7 @@ struct Options<'w> {
     checksum: Checksum,
 }
 
-/// Reads the words; the options are checked whatever the method is.
+/// Parses a forwarding method. The tunnel options are validated even if the method is not `TUN`.
 pub(super) fn forwarding(line: &Line<'_, '_>) -> Result<Forwarding, Rejected> {
     let word = line.first()?;
     let options = options(line)?;
@@ -54,7 +54,7 @@ fn options<'l>(line: &Line<'l, '_>) -> Result<Options<'l>, Rejected> {
     Ok(options)
 }
 
-/// `None` for options that do not go together.
+/// Builds the tunnel settings. Returns `None` for an invalid combination of options.
 fn tunnel(options: &Options<'_>) -> Option<Tunnel> {
     let checksum = options.checksum;
     match (options.kind, options.port, checksum) {

@@ -14,7 +14,7 @@ use crate::keyword::line::{Line, Rejected, address, expected, number, plain_addr
 use crate::text::Word;
 use crate::tree::Statement;
 
-/// Reads a block; lines that cannot be are reported and left out.
+/// Parses a `virtual_server_group` block. Invalid entries are reported and dropped.
 pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let keyword = "virtual_server_group";
     let (Some(name), None) = (statement.words.get(1), statement.words.get(2)) else {
@@ -85,7 +85,7 @@ fn fwmark(line: &Line<'_, '_>, first: &Word) -> Result<GroupEntry, Rejected> {
     Ok(GroupEntry::Fwmark { mark, family })
 }
 
-/// `BASE/LENGTH`, the bits after the prefix all 0.
+/// Parses `BASE/LENGTH` into its first and last address. The host bits must be zero.
 fn network(word: &Word, base: &str, length: &str) -> Result<(IpAddr, IpAddr), Rejected> {
     let bad = || expected(word, "a network whose address has no bits behind its prefix");
     let length: u32 = length.parse().map_err(|_| bad())?;
@@ -106,7 +106,7 @@ fn network(word: &Word, base: &str, length: &str) -> Result<(IpAddr, IpAddr), Re
     }
 }
 
-/// `FIRST-LAST`, where the last one is an address or what stands in place of the last octet or group.
+/// Parses `FIRST-LAST`. `LAST` is a full address, or only the last octet or 16-bit group.
 fn range(word: &Word, end: &str) -> Result<(IpAddr, IpAddr), Rejected> {
     let bad = || expected(word, "a range whose end is behind its begin");
     let first = plain_address(word)?;

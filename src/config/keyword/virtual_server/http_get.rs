@@ -1,4 +1,4 @@
-//! `HTTP_GET` and `SSL_GET`: pages that are answered as they should be.
+//! The `HTTP_GET` and `SSL_GET` blocks.
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, HttpGet, HttpProtocol, RealServer, Schedule};
 
@@ -28,14 +28,14 @@ const COMMON: [Row; 5] = [
     }),
 ];
 
-/// The only list of this block's keywords.
+/// The keywords of the `HTTP_GET` block.
 pub(super) static HTTP_GET: Table<HttpDraft> = Table::new(
     "virtual_server/real_server/HTTP_GET",
     &[Row::opens("url", "{ ... }", &HTTP_URL, |d, s, c| url(&HTTP_URL, d, s, c))],
 )
 .sharing(&[&COMMON, &Rows::<HttpDraft>::CONNECTION, &Rows::<HttpDraft>::SCHEDULE]);
 
-/// The only list of this block's keywords.
+/// The keywords of the `SSL_GET` block.
 pub(super) static SSL_GET: Table<HttpDraft> = Table::new(
     "virtual_server/real_server/SSL_GET",
     &[

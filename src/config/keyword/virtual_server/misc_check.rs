@@ -1,4 +1,4 @@
-//! `MISC_CHECK`: a program that ends with status 0.
+//! The `MISC_CHECK` block: a health check that runs a program.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use crate::fault::Fault;
 use crate::keyword::line::{Line, Set, expected};
 use crate::keyword::script::{Lexed, command};
 use crate::keyword::table::{Keyword, Table};
-use crate::source::LONGEST_OF_KEEPALIVED;
+use crate::source::KEEPALIVED_MAX_LINE;
 use crate::tree::Statement;
 
 type Row = Keyword<MiscDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `MISC_CHECK` block.
 pub(super) static MISC_CHECK: Table<MiscDraft> = Table::new(
     "virtual_server/real_server/MISC_CHECK",
     &[
@@ -34,7 +34,7 @@ pub(super) static MISC_CHECK: Table<MiscDraft> = Table::new(
 )
 .sharing(&[&Rows::<MiscDraft>::SCHEDULE]);
 
-/// A block on its way.
+/// A `MISC_CHECK` block that is being parsed.
 #[derive(Default)]
 pub(super) struct MiscDraft {
     schedule: Schedule,
@@ -73,14 +73,14 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// One word; what follows it without quotes is dropped.
+/// Parses `misc_path`. The command is one word, so unquoted arguments are dropped.
 fn path(draft: &mut MiscDraft, line: &mut Line<'_, '_>) -> Set {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
         return Err(expected(rest, "a command with its quotes closed"));
     };
     line.warn_of_shell_syntax("misc_path");
-    draft.is_too_long = line.rest().len() > LONGEST_OF_KEEPALIVED;
+    draft.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.command = made.map(|command| Command { account: None, ..command });
     Ok(())
 }

@@ -1,7 +1,5 @@
-//! `virtual_server`, `virtual_server_group` and the blocks inside them: one file per block.
-//!
-//! In: statements of the tree. Out: drafts of virtual servers with their real servers and checkers.
-//! Never here: whether a virtual server fits together (see `complete`).
+//! The keyword tables of `virtual_server`, `virtual_server_group` and their nested blocks, with one file per
+//! block.
 
 mod bfd_check;
 mod checker;
@@ -26,7 +24,7 @@ pub(super) use self::server::{VIRTUAL_SERVER, open};
 pub(super) use self::ssl::{SSL, ssl};
 use super::table::Listed;
 
-/// The keywords of every block in here.
+/// Lists the keywords of all virtual server blocks.
 pub(super) fn listed() -> Vec<Listed> {
     [
         VIRTUAL_SERVER.listed(),
@@ -49,7 +47,8 @@ pub(super) fn listed() -> Vec<Listed> {
     .concat()
 }
 
-/// The block in which a keyword belongs, when it is one of these.
+/// Returns `virtual_server` or its `real_server` block if the keyword is valid there.
+//=> block_of_keyword
 pub(super) fn home(word: &str) -> Option<&'static str> {
     let tables = [
         (VIRTUAL_SERVER.knows(word), "virtual_server"),

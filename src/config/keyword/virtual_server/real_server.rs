@@ -1,4 +1,4 @@
-//! `real_server`: one server of a pool.
+//! The `real_server` block.
 
 use std::net::IpAddr;
 
@@ -26,7 +26,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<RealServer>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `real_server` block.
 pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
     "virtual_server/real_server",
     &[
@@ -63,7 +63,7 @@ pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
     ],
 )
 .sharing(&[&Rows::<RealServer>::DEFAULTS])
-// Where commands stand is told of each of them.
+// Bodies with commands are not cached, because each command is reported at its own position.
 .alike(|statements| commands(statements).0.is_empty());
 
 impl HasDefaults for RealServer {
@@ -72,7 +72,7 @@ impl HasDefaults for RealServer {
     }
 }
 
-/// Reads a block; a server that cannot be is reported and left out.
+/// Parses a `real_server` block. An invalid real server is reported and dropped.
 pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut Context<'_>) {
     let (address, port) = match place(&Line::new(statement, "real_server", context)) {
         Ok(place) => place,
@@ -88,9 +88,9 @@ pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut
     draft.real_servers.push(Located::new(server, statement.place()));
 }
 
-/// What the block says. One of hundreds that differ in nothing but their address is read once.
+/// Parses the body of a real server, or reuses the cached result for an identical body.
 fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> RealServer {
-    // What the block says decides whether such an address can be reached.
+    // For a link-local address, the validity of the body depends on the address, so bypass the cache.
     let is_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
     let alike = statement.block.as_ref().and_then(|block| block.alike);
     let text = alike.map(|alike| alike.text).filter(|_| !is_local);
@@ -110,9 +110,9 @@ fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> Re
         notify_down: None,
         checkers: Checkers::default(),
     };
-    let left_out = alike.filter(|_| checker::inside(statement).is_empty());
-    let left_out = left_out.map(|alike| alike.statements(context.lines, &REAL_SERVER));
-    let statements = left_out.as_deref().unwrap_or(checker::inside(statement));
+    let skipped = alike.filter(|_| checker::inside(statement).is_empty());
+    let skipped = skipped.map(|alike| alike.statements(context.lines, &REAL_SERVER));
+    let statements = skipped.as_deref().unwrap_or(checker::inside(statement));
     let problems = context.problems.count();
     REAL_SERVER.apply(statements, &mut server, &mut Seen::new(), context);
     if let Some(text) = text.filter(|_| context.problems.count() == problems) {
@@ -121,6 +121,7 @@ fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> Re
     server
 }
 
+//=> endpoint
 fn place(line: &Line<'_, '_>) -> Result<(IpAddr, u16), Rejected> {
     Ok((plain_address(line.first()?)?, port(line.arguments().get(1))?))
 }

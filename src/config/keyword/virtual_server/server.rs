@@ -1,4 +1,4 @@
-//! `virtual_server`: one service with its pool.
+//! The `virtual_server` block.
 
 use std::time::Duration;
 
@@ -22,12 +22,12 @@ type Row = Keyword<ServerDraft>;
 /// The schedulers of IPVS.
 const SCHEDULERS: [&str; 14] =
     ["rr", "wrr", "lc", "wlc", "lblc", "sh", "mh", "dh", "fo", "ovf", "lblcr", "sed", "nq", "twos"];
-/// Persistence where none is named.
+/// Default persistence timeout.
 const PERSISTENCE: Duration = Duration::from_secs(360);
 /// Longest name of a persistence engine in bytes.
-const LONGEST_ENGINE: usize = 16;
+const MAX_ENGINE_LEN: usize = 16;
 
-/// The only list of this block's keywords.
+/// The keywords of the `virtual_server` block.
 pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
     "virtual_server",
     &[
@@ -120,7 +120,7 @@ impl HasDefaults for ServerDraft {
     }
 }
 
-/// Reads a block; what cannot be is reported and left out.
+/// Parses a `virtual_server` block. An invalid virtual server is reported and dropped.
 pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     draft.global.model.process.runs_checker = true;
     let service = match service(&Line::new(statement, "virtual_server", context)) {
@@ -141,12 +141,12 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
         let what = "has no real server and is left out".to_owned();
         return context.problems.add(statement.place(), Fault::Adjusted { keyword: "virtual_server", what });
     }
-    let misfit = block.sorry.as_ref().is_some_and(|sorry| {
+    let wrong_family = block.sorry.as_ref().is_some_and(|sorry| {
         let tunnel = matches!(sorry.value.forwarding, Some(Forwarding::Tunnel(_)));
         let family = Family::of(sorry.value.address);
         !tunnel && block.server.family.is_some_and(|own| own != family)
     });
-    if let Some(sorry) = block.sorry.take_if(|_| misfit) {
+    if let Some(sorry) = block.sorry.take_if(|_| wrong_family) {
         let what = "is not of the virtual server's family and is left out".to_owned();
         context.problems.add(sorry.place, Fault::Adjusted { keyword: "sorry_server", what });
     }
@@ -206,7 +206,8 @@ fn method(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// A flag of a hashing scheduler, which must be named before it; the other one of the two is forgiven.
+/// Sets a flag of the `sh` or `mh` scheduler, which must already be selected. A flag of the other of the two
+/// is silently ignored.
 fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag: usize) -> Set {
     let named = draft.server.scheduler.as_deref();
     if !matches!(named, Some("sh" | "mh")) {
@@ -219,11 +220,11 @@ fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag
 
 fn engine(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
-    if word.len() > LONGEST_ENGINE {
-        let what = format!("takes at most {LONGEST_ENGINE} characters; the name is cut");
+    if word.len() > MAX_ENGINE_LEN {
+        let what = format!("takes at most {MAX_ENGINE_LEN} characters; the name is cut");
         line.adjusted(word.place, what);
     }
-    let fits = |(at, c): &(usize, char)| at + c.len_utf8() <= LONGEST_ENGINE;
+    let fits = |(at, c): &(usize, char)| at + c.len_utf8() <= MAX_ENGINE_LEN;
     draft.server.engine = Some(word.char_indices().take_while(fits).map(|(_, c)| c).collect());
     Ok(())
 }
@@ -242,12 +243,13 @@ fn granularity(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// One to four numbers, decimal, octal or hexadecimal, the last of which fills the rest, as old programs read masks.
+/// Parses a netmask like `inet_aton`: one to four decimal, octal or hexadecimal numbers, the last of which
+/// fills the remaining bytes.
 fn mask(word: &Word) -> Option<u32> {
     let parts: Vec<u32> = word.split('.').map(part).collect::<Option<_>>()?;
     let (last, octets) = parts.split_last()?;
-    let room = 4_usize.checked_sub(octets.len()).filter(|room| *room > 0)?;
-    let fits = u64::from(*last) < 1 << (8 * room) && octets.iter().all(|octet| *octet < 256);
+    let remaining_bytes = 4_usize.checked_sub(octets.len()).filter(|remaining_bytes| *remaining_bytes > 0)?;
+    let fits = u64::from(*last) < 1 << (8 * remaining_bytes) && octets.iter().all(|octet| *octet < 256);
     let leading = octets.iter().zip([24, 16, 8]).fold(0, |mask, (octet, shift)| mask | octet << shift);
     fits.then_some(leading | last)
 }

@@ -1,4 +1,4 @@
-//! Values and rows that several blocks of virtual servers have.
+//! Value parsers and keyword rows that several virtual server blocks share.
 
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -9,21 +9,22 @@ use crate::keyword::line::{Line, Rejected, Set, number};
 use crate::keyword::table::Keyword;
 use crate::text::Word;
 
-/// Largest number of 32 bits.
+/// `u32::MAX` as an `i64`, for range checks.
 pub(super) const U32: i64 = 4_294_967_295;
-/// Longest delay in millionths of a second, 30,000 years.
+/// Maximum delay in microseconds, about 30,000 years.
+//=> MAX_MICROS
 const LONGEST: i64 = 999_999_999_999_000_000;
 
 /// Keywords that blocks with a draft of type `D` share.
 pub(super) struct Rows<D>(PhantomData<D>);
 
-/// A block with settings that pass inwards.
+/// A draft with settings that nested blocks inherit.
 pub(super) trait HasDefaults {
     fn defaults(&mut self) -> &mut Defaults;
 }
 
 impl<D: HasDefaults + 'static> Rows<D> {
-    /// Of `virtual_server` and `real_server`.
+    /// The keywords that `virtual_server` and `real_server` share.
     pub(super) const DEFAULTS: [Keyword<D>; 8] = [
         Keyword::words("retry", "<1-4294967295>", |d: &mut D, l| {
             d.defaults().retry = Some(l.number(1, U32)?);
@@ -56,22 +57,22 @@ impl<D: HasDefaults + 'static> Rows<D> {
     ];
 }
 
-/// A delay that may be 0.
+/// Parses a delay in seconds that may be 0.
 pub(super) fn delay(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     line.seconds(6, 0, LONGEST)
 }
 
-/// A delay that may not be 0.
+/// Parses an interval in seconds that must not be 0.
 pub(super) fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     line.seconds(6, 1, LONGEST)
 }
 
-/// `connect_timeout`.
+/// Parses `connect_timeout`.
 pub(super) fn timeout(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     line.seconds(6, 1, U32)
 }
 
-/// A port; none, or zeros, means 0.
+/// Parses an optional port. A missing or all-zero word gives 0.
 pub(super) fn port(word: Option<&Word>) -> Result<u16, Rejected> {
     match word {
         None => Ok(0),
@@ -80,7 +81,8 @@ pub(super) fn port(word: Option<&Word>) -> Result<u16, Rejected> {
     }
 }
 
-/// A name of which the last one counts, which is an error all the same.
+/// Parses a string value. Repeating the keyword is reported, and the last value applies.
+//=> set_string
 pub(super) fn last(name: &mut Option<String>, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     if name.replace(word.to_string()).is_some() {

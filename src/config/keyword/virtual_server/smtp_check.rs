@@ -1,4 +1,4 @@
-//! `SMTP_CHECK`: a greeting and `HELO`, perhaps on several hosts.
+//! The `SMTP_CHECK` block and its deprecated `host` blocks.
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, SmtpCheck};
 
@@ -12,7 +12,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<Draft<SmtpCheck>>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `SMTP_CHECK` block.
 pub(super) static SMTP_CHECK: Table<Draft<SmtpCheck>> = Table::new(
     "virtual_server/real_server/SMTP_CHECK",
     &[
@@ -22,7 +22,7 @@ pub(super) static SMTP_CHECK: Table<Draft<SmtpCheck>> = Table::new(
 )
 .sharing(&[&Rows::<Draft<SmtpCheck>>::CONNECTION, &Rows::<Draft<SmtpCheck>>::SCHEDULE]);
 
-/// The only list of this block's keywords.
+/// The keywords of the `host` block in `SMTP_CHECK`.
 pub(super) static HOST: Table<Draft<SmtpCheck>> =
     Table::new("virtual_server/real_server/SMTP_CHECK/host", &[])
         .sharing(&[&Rows::<Draft<SmtpCheck>>::CONNECTION, &Rows::<Draft<SmtpCheck>>::SCHEDULE]);
@@ -44,7 +44,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// A host takes over what stands before it.
+/// Parses a `host` block, which inherits the settings that precede it.
 fn host(draft: &mut Draft<SmtpCheck>, statement: &Statement, context: &mut Context<'_>) {
     let what = "is deprecated: write one `SMTP_CHECK` for each host".to_owned();
     context.problems.add(statement.place(), Fault::Remark { keyword: "host", what });

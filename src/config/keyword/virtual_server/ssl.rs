@@ -1,4 +1,4 @@
-//! `SSL`: what `SSL_GET` shows to servers and trusts.
+//! The `SSL` block: the client certificate and CA for `SSL_GET`.
 
 use vrrpd_model::config::TlsClient;
 
@@ -12,7 +12,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<SslDraft>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `SSL` block.
 pub(in crate::keyword) static SSL: Table<SslDraft> = Table::new(
     "SSL",
     &[
@@ -23,11 +23,11 @@ pub(in crate::keyword) static SSL: Table<SslDraft> = Table::new(
     ],
 );
 
-/// A block on its way.
+/// An `SSL` block that is being parsed.
 #[derive(Default)]
 pub(in crate::keyword) struct SslDraft(TlsClient);
 
-/// Reads a block, of which the last one counts.
+/// Parses an `SSL` block. If there are several, the last one applies.
 pub(in crate::keyword) fn ssl(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     if draft.ssl.replace(statement.place()).is_some() {
         let what = "is given again; the last one counts".to_owned();

@@ -1,4 +1,4 @@
-//! `TCP_CHECK` and `PING_CHECK`: a connection, an echo; nothing but when and where.
+//! The `TCP_CHECK` and `PING_CHECK` blocks, which have only the common timing and connection keywords.
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, PingCheck, RealServer, Schedule, TcpCheck};
 
@@ -9,11 +9,11 @@ use crate::draft::Seen;
 use crate::keyword::table::Table;
 use crate::tree::Statement;
 
-/// The only list of this block's keywords.
+/// The keywords of the `TCP_CHECK` block.
 pub(super) static TCP_CHECK: Table<Draft<TcpCheck>> = Table::new("virtual_server/real_server/TCP_CHECK", &[])
     .sharing(&[&Rows::<Draft<TcpCheck>>::CONNECTION, &Rows::<Draft<TcpCheck>>::SCHEDULE]);
 
-/// The only list of this block's keywords.
+/// The keywords of the `PING_CHECK` block.
 pub(super) static PING_CHECK: Table<Draft<PingCheck>> =
     Table::new("virtual_server/real_server/PING_CHECK", &[])
         .sharing(&[&Rows::<Draft<PingCheck>>::CONNECTION, &Rows::<Draft<PingCheck>>::SCHEDULE]);

@@ -1,4 +1,4 @@
-//! `UDP_CHECK`: a datagram that is not refused, or is answered as it should be.
+//! The `UDP_CHECK` block.
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, UdpCheck};
 
@@ -13,7 +13,7 @@ use crate::tree::Statement;
 
 type Row = Keyword<Draft<UdpCheck>>;
 
-/// The only list of this block's keywords.
+/// The keywords of the `UDP_CHECK` block.
 pub(super) static UDP_CHECK: Table<Draft<UdpCheck>> = Table::new(
     "virtual_server/real_server/UDP_CHECK",
     &[
@@ -66,7 +66,8 @@ fn require_reply(draft: &mut Draft<UdpCheck>, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// Bytes of two digits, the last of each word perhaps of one, with the bits that count; `None` when there are none.
+/// Parses hexadecimal bytes, each with a mask of its significant bits. The last byte of a word may have one
+/// digit. Returns `None` if the input is empty or invalid.
 fn bytes(line: &Line<'_, '_>, wildcards: bool) -> Option<Vec<(u8, u8)>> {
     let nibble = |digit: char| match digit {
         'x' | 'X' if wildcards => Some((0, 0)),

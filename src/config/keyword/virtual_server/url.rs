@@ -1,4 +1,4 @@
-//! `url`: one request and what its answer must be.
+//! The `url` block: one HTTP request and the expected response.
 
 use vrrpd_model::config::virtual_server::Url;
 
@@ -11,10 +11,10 @@ use crate::text::Word;
 
 type Row = Keyword<UrlDraft>;
 
-/// Digits of an MD5 digest.
+/// Number of hexadecimal digits in an MD5 digest.
 const DIGEST: usize = 32;
 
-/// A block on its way.
+/// A `url` block that is being parsed.
 #[derive(Default)]
 pub(super) struct UrlDraft {
     path: Option<String>,
@@ -22,7 +22,7 @@ pub(super) struct UrlDraft {
 }
 
 impl UrlDraft {
-    /// `None` without a path.
+    /// Returns the URL, or `None` if `path` is missing.
     pub(super) fn finish(self) -> Option<Url> {
         Some(Url { path: self.path?, ..self.url })
     }
@@ -40,9 +40,9 @@ const COMMON: [Row; 10] = [
         Ok(())
     })
     .bare_is_fine(),
-    // keepalived only logs what is wrong with these.
+    // keepalived only logs invalid values of the following keywords.
     Row::words("regex_min_offset", "<number>", |d, l| {
-        numbers(l).iter().for_each(|[offset]| d.url.regex_min_offset = *offset);
+        if let Some([offset]) = numbers(l) { d.url.regex_min_offset = offset; }
         Ok(())
     })
     .bare_is_fine(),
@@ -58,11 +58,11 @@ const COMMON: [Row; 10] = [
     .bare_is_fine(),
 ];
 
-/// The only list of this block's keywords.
+/// The keywords of the `url` block in `HTTP_GET`.
 pub(super) static HTTP_URL: Table<UrlDraft> =
     Table::new("virtual_server/real_server/HTTP_GET/url", &[]).sharing(&[&COMMON]);
 
-/// The only list of this block's keywords.
+/// The keywords of the `url` block in `SSL_GET`.
 pub(super) static SSL_URL: Table<UrlDraft> = Table::new(
     "virtual_server/real_server/SSL_GET/url",
     &[Row::boolean("tls_compliant", |d, yes| d.url.tls_compliant = Some(yes))],
@@ -85,7 +85,7 @@ fn status_code(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// `CODE` or `CODE-CODE`.
+/// Parses `CODE` or `CODE-CODE`.
 fn codes(word: &Word) -> Result<(u16, u16), Rejected> {
     let bad = || expected(word, "a status code from 100 to 599, or a range of them");
     let code = |text: &str| text.parse().ok().filter(|code| (100..=599).contains(code)).ok_or_else(bad);
@@ -94,7 +94,7 @@ fn codes(word: &Word) -> Result<(u16, u16), Rejected> {
     if first <= end { Ok((first, end)) } else { Err(bad()) }
 }
 
-/// One word, of either kind of quotes; the pattern itself is looked at by whoever runs it.
+/// Parses `regex`: one word, in single or double quotes. The checker process compiles the pattern.
 fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
     let rest = line.rest();
     let cut_off = rest.chars().rev().take_while(|last| *last == '\\').count() % 2 == 1;
@@ -110,7 +110,7 @@ fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-/// The first words as numbers; `None` with a remark when they are none.
+/// Parses the first `COUNT` arguments as numbers. Warns and returns `None` if that fails.
 fn numbers<const COUNT: usize>(line: &mut Line<'_, '_>) -> Option<[u32; COUNT]> {
     let given = line.arguments().iter().take(COUNT);
     let found: Vec<u32> = given.filter_map(|word| number(word, 0, i64::from(u32::MAX)).ok()).collect();

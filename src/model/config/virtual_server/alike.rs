@@ -1,4 +1,5 @@
-//! Real servers on their way between processes: of hundreds most differ in nothing but their address, and that alone is sent.
+//! Compact serialization of real server lists for IPC. A real server that differs from the previous one only
+//! in its address is encoded as just that address.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -9,17 +10,18 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::RealServer;
 
-/// One of them.
+/// The encoded form of one real server.
 #[derive(Serialize, Deserialize)]
+//=> Encoded
 enum Sent<R> {
     Whole(R),
-    /// As the one before, but for its address.
+    /// A copy of the previous real server with this address.
     Like(IpAddr),
 }
 
 pub(super) fn serialize<S: Serializer>(reals: &[RealServer], serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
-        // Another version may read it.
+        // JSON keeps the plain form, because other versions read it.
         return reals.serialize(serializer);
     }
     let mut sent = serializer.serialize_seq(Some(reals.len()))?;
@@ -31,6 +33,7 @@ pub(super) fn serialize<S: Serializer>(reals: &[RealServer], serializer: S) -> R
     sent.end()
 }
 
+//=> differs_only_in_address
 fn is_like(one: &RealServer, other: &RealServer) -> bool {
     let RealServer {
         address: _,
@@ -62,6 +65,7 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     deserializer.deserialize_seq(Reals)
 }
 
+//=> RealServersVisitor
 struct Reals;
 
 impl<'de> Visitor<'de> for Reals {
@@ -72,7 +76,8 @@ impl<'de> Visitor<'de> for Reals {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut sent: A) -> Result<Self::Value, A::Error> {
-        /// As many get their room at once, whatever is said of their number.
+        /// Limits preallocation, because the length comes from the input.
+        //=> MAX_PREALLOCATED
         const MOST: usize = 4_096;
         let mut reals: Vec<RealServer> = Vec::with_capacity(sent.size_hint().unwrap_or_default().min(MOST));
         while let Some(next) = sent.next_element()? {

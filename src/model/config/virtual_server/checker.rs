@@ -1,4 +1,4 @@
-//! What decides whether a real server is alive.
+//! Health checks of real servers.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::script::Command;
 use crate::units::IfName;
 
-/// One check.
+/// One health check of a real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Checker {
     /// `TCP_CHECK`.
@@ -32,7 +32,7 @@ pub enum Checker {
 }
 
 impl Checker {
-    /// Where it goes, for those that use the network.
+    /// Returns the connection settings, or `None` for a health check that does not use the network.
     pub fn connection_mut(&mut self) -> Option<&mut Connection> {
         match self {
             Self::Tcp(check) => Some(&mut check.connection),
@@ -46,70 +46,71 @@ impl Checker {
     }
 }
 
-/// When a check runs; `None` means what the real server says.
+/// Timing and retry settings of a health check. `None` inherits the real server's setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
-    /// `retry`.
+    /// `retry`: number of retries before the check is considered failed.
     pub retry: Option<u32>,
-    /// `delay_before_retry`.
+    /// `delay_before_retry`: time between retries.
     pub delay_before_retry: Option<Duration>,
-    /// `warmup`.
+    /// `warmup`: maximum random delay before the first check.
     pub warmup: Option<Duration>,
-    /// `delay_loop`.
+    /// `delay_loop`: time between checks.
     pub delay_loop: Option<Duration>,
-    /// `alpha`.
+    /// `alpha`: treat the check as failed until it first succeeds.
     pub alpha: Option<bool>,
-    /// `log_all_failures`.
+    /// `log_all_failures`: log every failed attempt, not only state changes.
     pub log_all_failures: Option<bool>,
 }
 
-/// Where a check over the network goes; `None` means what the real server says.
+/// Connection settings of a network health check. `None` inherits the real server's setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connection {
-    /// `connect_ip`.
+    /// `connect_ip`: destination address.
     pub address: Option<IpAddr>,
-    /// `connect_port`.
+    /// `connect_port`: destination port.
     pub port: Option<u16>,
-    /// `bindto`.
+    /// `bindto`: source address.
     pub source: Option<IpAddr>,
-    /// `bind_port`.
+    /// `bind_port`: source port.
     pub source_port: Option<u16>,
-    /// `bind_if`.
+    /// `bind_if`: the interface to bind the socket to.
     pub interface: Option<IfName>,
-    /// `connect_timeout`.
+    /// `connect_timeout`: timeout for connecting and for each response.
     pub timeout: Option<Duration>,
     /// `fwmark` of the packets.
     pub fwmark: u32,
 }
 
-/// A connection that opens.
+/// `TCP_CHECK`: succeeds if a TCP connection can be established.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TcpCheck {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// Where.
+    /// Connection settings.
     pub connection: Connection,
 }
 
-/// An ICMP echo.
+/// `PING_CHECK`: succeeds if an ICMP echo request is answered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PingCheck {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// Where.
+    /// Connection settings.
     pub connection: Connection,
 }
 
-/// A datagram that is not refused, or is answered.
+/// `UDP_CHECK`: succeeds if a datagram causes no ICMP error or, with `require_reply`, is answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UdpCheck {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// Where.
+    /// Connection settings.
     pub connection: Connection,
     /// `payload`; empty means a default text.
     pub payload: Vec<u8>,
-    /// `require_reply`: a byte and the mask of its bits that count; `None` when no reply is needed.
+    /// `require_reply`: the expected bytes, each with a mask of the bits to compare. `None` if no reply is
+    /// required.
     pub reply: Option<Vec<(u8, u8)>>,
     /// `min_reply_length` in bytes.
     pub min_reply: u16,
@@ -124,9 +125,9 @@ impl Default for UdpCheck {
     }
 }
 
-/// Question of a DNS check.
+/// Record type that a `DNS_CHECK` queries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "names of the DNS")]
+#[allow(missing_docs, reason = "standard DNS record types")]
 pub enum DnsType {
     A,
     Ns,
@@ -140,101 +141,101 @@ pub enum DnsType {
     Dnskey,
 }
 
-/// A DNS query that is answered without error.
+/// `DNS_CHECK`: succeeds if a DNS query is answered without error.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsCheck {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// Where.
+    /// Connection settings.
     pub connection: Connection,
-    /// `type`.
+    /// `type`: the record type to query.
     pub kind: DnsType,
-    /// `name`; `None` means the root.
+    /// `name`: the domain to query. `None` means the root.
     pub name: Option<String>,
 }
 
-/// An SMTP greeting and `HELO`.
+/// `SMTP_CHECK`: succeeds if the server sends its greeting and accepts `HELO`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SmtpCheck {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// Where.
+    /// Connection settings.
     pub connection: Connection,
-    /// `helo_name`.
+    /// `helo_name`: the name to send with `HELO`.
     pub helo_name: Option<String>,
 }
 
 /// Version of HTTP requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HttpProtocol {
-    /// `1.0`.
+    /// HTTP/1.0.
     #[default]
     V1_0,
     /// `1.0c`: 1.0 with `Connection: close`.
     V1_0Close,
-    /// `1.1`.
+    /// HTTP/1.1.
     V1_1,
 }
 
-/// Pages that are answered as they should be.
+/// `HTTP_GET` or `SSL_GET`: succeeds if every URL returns the expected response.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpGet {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// Where.
+    /// Connection settings.
     pub connection: Connection,
-    /// `SSL_GET`.
+    /// Use TLS, as `SSL_GET` does.
     pub tls: bool,
-    /// `virtualhost`.
+    /// `virtualhost`: value of the `Host` header.
     pub virtualhost: Option<String>,
-    /// `http_protocol`.
+    /// `http_protocol`: the HTTP version of requests.
     pub protocol: HttpProtocol,
-    /// `enable_sni`.
+    /// `enable_sni`: send the virtual host as the TLS server name.
     pub sni: bool,
     /// `sni_name`: the server name for TLS, sent instead of the virtual host and also without `enable_sni`.
     #[serde(default)]
     pub sni_name: Option<String>,
-    /// `fast_recovery`.
+    /// `fast_recovery`: after a failure, request the URLs without waiting `delay_loop` between them.
     pub fast_recovery: bool,
-    /// `tls_compliant`: the end of the connection must be announced.
+    /// `tls_compliant`: require a TLS `close_notify` at the end of the connection.
     pub tls_compliant: bool,
-    /// Never empty.
+    /// The URLs to request. Never empty.
     pub urls: Vec<Url>,
 }
 
-/// One request.
+/// A `url` block: one HTTP request and the expected response.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Url {
-    /// `path`.
+    /// `path`: the request target.
     pub path: String,
     /// `digest`: MD5 of the body, in hexadecimal digits.
     pub digest: Option<String>,
     /// `status_code`: first and last code of each range; empty means 200 to 299.
     pub status_codes: Vec<(u16, u16)>,
-    /// `virtualhost`.
+    /// `virtualhost`: value of the `Host` header for this URL.
     pub virtualhost: Option<String>,
     /// `regex`: PCRE2 pattern for the response.
     pub regex: Option<String>,
-    /// `regex_no_match`.
+    /// `regex_no_match`: succeed if the pattern does not match.
     pub regex_no_match: bool,
-    /// `regex_options`.
+    /// `regex_options`: PCRE2 options by name.
     pub regex_options: Vec<String>,
     /// `regex_min_offset`: the match begins at this offset or after it.
     pub regex_min_offset: u32,
     /// `regex_max_offset`: the match begins at this offset or before it.
     pub regex_max_offset: Option<u32>,
-    /// `regex_stack`: bytes that a search may take, at first and at most.
+    /// `regex_stack`: initial and maximum size of the PCRE2 JIT stack in bytes.
     pub regex_stack: Option<(u32, u32)>,
-    /// `tls_compliant`; `None` means that of the block.
+    /// `tls_compliant`. `None` inherits the setting of the enclosing `SSL_GET`.
     pub tls_compliant: Option<bool>,
 }
 
-/// A program that ends with status 0.
+/// `MISC_CHECK`: succeeds if a program exits with status 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MiscCheck {
-    /// When.
+    /// Timing and retry settings.
     pub schedule: Schedule,
-    /// `misc_path`.
+    /// `misc_path`: the command to run.
     pub command: Command,
     /// `misc_timeout`; `None` means the `delay_loop` of the virtual server.
     pub timeout: Option<Duration>,
@@ -245,10 +246,10 @@ pub struct MiscCheck {
     pub unproven: bool,
 }
 
-/// A number in a file that becomes a weight.
+/// `FILE_CHECK`: derives a real server's weight from the number in a tracked file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileCheck {
-    /// `track_file`.
+    /// Name of the `track_file` block.
     pub track_file: String,
     /// `weight`; `None` means that of the `track_file`.
     pub weight: Option<i32>,
@@ -256,11 +257,11 @@ pub struct FileCheck {
     pub reverse: bool,
 }
 
-/// A `bfd_instance` that is up.
+/// `BFD_CHECK`: succeeds while a BFD session is up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BfdCheck {
-    /// `name`.
+    /// `name`: the `bfd_instance` to follow.
     pub bfd_instance: String,
-    /// `alpha`.
+    /// `alpha`: treat the check as failed until the session is first reported up.
     pub alpha: Option<bool>,
 }

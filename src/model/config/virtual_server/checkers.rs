@@ -1,4 +1,4 @@
-//! The checkers of a real server. Hundreds of real servers may have the same ones, which are there once.
+//! A shared list of health checks, because hundreds of real servers may have identical ones.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Checker;
 
-/// A list that copies share until one of them is changed.
+/// A copy-on-write list of health checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkers(Arc<Vec<Checker>>);
 

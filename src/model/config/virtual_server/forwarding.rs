@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 /// A forwarding method of IPVS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Forwarding {
-    /// `NAT`.
+    /// `NAT`: masquerading.
     Nat,
     /// `DR`: direct routing.
     Direct,
-    /// `TUN`.
+    /// `TUN`: tunnelling.
     Tunnel(Tunnel),
 }
 
@@ -22,12 +22,12 @@ pub enum Tunnel {
     Gue {
         /// Destination port, never 0.
         port: u16,
-        /// Checksum.
+        /// Checksum mode of the outer header.
         checksum: Checksum,
     },
     /// GRE; remote checksum offload is not possible.
     Gre {
-        /// Checksum.
+        /// Checksum mode of the outer header.
         checksum: Checksum,
     },
 }
@@ -35,11 +35,11 @@ pub enum Tunnel {
 /// Checksum of a tunnel's outer header.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Checksum {
-    /// `nocsum`.
+    /// `nocsum`: no checksum.
     #[default]
     None,
-    /// `csum`.
+    /// `csum`: full checksum.
     Full,
-    /// `remcsum`.
+    /// `remcsum`: remote checksum offload.
     Remote,
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::units::Family;
 
-/// One line of a group.
+/// One entry of a `virtual_server_group`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupEntry {
     /// Every address from the first to the last.
@@ -20,7 +20,7 @@ pub enum GroupEntry {
     },
     /// Packets with a firewall mark.
     Fwmark {
-        /// Mark.
+        /// The firewall mark.
         mark: u32,
         /// `inet` or `inet6`.
         family: Option<Family>,
@@ -28,7 +28,7 @@ pub enum GroupEntry {
 }
 
 impl GroupEntry {
-    /// The family, unless the line leaves it open.
+    /// Returns the address family, or `None` for a firewall mark without `inet` or `inet6`.
     pub fn family(&self) -> Option<Family> {
         match self {
             Self::Range { first, .. } => Some(Family::of(*first)),
@@ -37,11 +37,11 @@ impl GroupEntry {
     }
 }
 
-/// A group, never empty.
+/// A `virtual_server_group` block. It has at least one entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualServerGroup {
-    /// Name; the first group of a name is the one referred to.
+    /// Group name. A reference resolves to the first group of that name.
     pub name: String,
-    /// Lines in file order.
+    /// The entries in file order.
     pub entries: Vec<GroupEntry>,
 }

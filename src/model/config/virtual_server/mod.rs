@@ -1,7 +1,4 @@
-//! `virtual_server` and what belongs to it: groups, real servers, checkers.
-//!
-//! In: drafts that the keyword tables filled. Out: values that are right one by one and fit together.
-//! Never here: words of the file, IPVS.
+//! `virtual_server` blocks with their groups, real servers and health checks.
 
 mod alike;
 mod checker;
@@ -27,19 +24,19 @@ use serde::{Deserialize, Serialize};
 use super::script::Command;
 use crate::units::Family;
 
-/// `delay_loop` where nobody says it.
+/// Default of `delay_loop`.
 pub const DELAY_LOOP: Duration = Duration::from_secs(60);
-/// `connect_timeout` where nobody says it.
+/// Default of `connect_timeout`.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What clients connect to.
+/// The traffic that a virtual server receives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Service {
     /// An address; port 0 means every port.
     Address {
-        /// Address.
+        /// The virtual IP.
         address: IpAddr,
-        /// Port.
+        /// The TCP, UDP or SCTP port.
         port: u16,
     },
     /// Packets with a firewall mark.
@@ -59,59 +56,59 @@ pub enum Protocol {
     Sctp,
 }
 
-/// A server for clients to whom a quorum of real servers is missing.
+/// The fallback server that receives traffic while the real servers lack a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SorryServer {
-    /// Address.
+    /// IP address of the sorry server.
     pub address: IpAddr,
     /// Port; 0 means that of the service.
     pub port: u16,
     /// `sorry_server_lvs_method`, or the virtual server's method at that line; `None` means its final method.
     pub forwarding: Option<Forwarding>,
-    /// `sorry_server_inhibit`: kept with weight 0 while it is not needed.
+    /// `sorry_server_inhibit`: keep the sorry server in IPVS with weight 0 while it is not needed.
     pub inhibit: bool,
 }
 
-/// One service with its pool.
+/// A `virtual_server` block: a load-balanced service with its real servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualServer {
-    /// What clients connect to.
+    /// The traffic that the virtual server receives.
     pub service: Service,
-    /// `None` until a real server without tunnel or a keyword fixes it.
+    /// Address family. `None` unless the address, a keyword or a real server without a tunnel determines it.
     pub family: Option<Family>,
-    /// `protocol`.
+    /// `protocol`: TCP, UDP or SCTP.
     pub protocol: Option<Protocol>,
     /// `lb_algo`: name of the IPVS scheduler.
     pub scheduler: Option<String>,
-    /// `flag-1`, `flag-2`, `flag-3` and their other names.
+    /// The scheduler flags `flag-1`, `flag-2` and `flag-3`, including aliases such as `sh-port`.
     pub scheduler_flags: [bool; 3],
-    /// `ops`: every packet is scheduled by itself.
+    /// `ops`: schedule each UDP packet separately.
     pub one_packet: bool,
-    /// `lb_kind`.
+    /// `lb_kind`: the default forwarding method of the real servers.
     pub forwarding: Option<Forwarding>,
-    /// `persistence_timeout`.
+    /// `persistence_timeout`: how long a client stays bound to one real server.
     pub persistence: Option<Duration>,
     /// `persistence_granularity`: an IPv4 mask or an IPv6 prefix length.
     pub granularity: Option<u32>,
-    /// `persistence_engine`.
+    /// `persistence_engine`: name of the IPVS persistence engine.
     pub engine: Option<String>,
-    /// What real servers and checkers take over.
+    /// Settings that real servers and health checks inherit.
     pub defaults: Defaults,
-    /// `weight` of real servers without one.
+    /// `weight`: the default weight of the real servers.
     pub weight: u32,
-    /// `ha_suspend`: checks rest while the address is not on this host.
+    /// `ha_suspend`: suspend health checks while the VIP is not on this host.
     pub ha_suspend: bool,
-    /// `omega`: the down scripts run at a stop too.
+    /// `omega`: run `quorum_down` and `notify_down` at shutdown too.
     pub omega: bool,
-    /// `quorum`: weight that must be alive.
+    /// `quorum`: minimum total weight of the live real servers.
     pub quorum: u32,
     /// `hysteresis` around the quorum.
     pub hysteresis: u32,
-    /// `quorum_up`.
+    /// `quorum_up`: runs when the quorum is reached.
     pub quorum_up: Option<Command>,
-    /// `quorum_down`.
+    /// `quorum_down`: runs when the quorum is lost.
     pub quorum_down: Option<Command>,
-    /// `sorry_server`.
+    /// `sorry_server`: the fallback while there is no quorum.
     pub sorry_server: Option<SorryServer>,
     /// `real_server` blocks, in file order.
     #[serde(with = "alike")]
@@ -119,7 +116,7 @@ pub struct VirtualServer {
 }
 
 impl VirtualServer {
-    /// One of which nothing is known but whom it serves.
+    /// Creates a virtual server for `service` with default settings and no real servers.
     pub fn of(service: Service) -> Self {
         let family = match &service {
             Service::Address { address, .. } => Some(Family::of(*address)),
@@ -149,12 +146,12 @@ impl VirtualServer {
         }
     }
 
-    /// Whether both serve the same clients.
+    /// Whether both virtual servers have the same service, protocol and family.
     pub fn is_same_service(&self, other: &Self) -> bool {
         self.service == other.service && self.protocol == other.protocol && self.family == other.family
     }
 
-    /// Everything that it may run.
+    /// Returns all commands of this virtual server: quorum scripts, notify scripts and `MISC_CHECK` programs.
     pub fn commands(&self) -> impl Iterator<Item = &Command> {
         fn of_real(real: &RealServer) -> Vec<&Command> {
             let misc = real.checkers.iter().filter_map(|checker| match checker {

@@ -1,4 +1,4 @@
-//! `real_server`: one server of a pool.
+//! `real_server`: one backend of a virtual server.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -8,35 +8,35 @@ use serde::{Deserialize, Serialize};
 use super::{Checkers, Forwarding};
 use crate::config::script::Command;
 
-/// Settings that pass from the virtual server to its real servers, and from there to their checkers.
+/// Settings that real servers inherit from their virtual server, and health checks from their real server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Defaults {
-    /// `alpha`: down until a check succeeds.
+    /// `alpha`: treat a real server as down until its health checks succeed.
     pub alpha: Option<bool>,
-    /// `inhibit_on_failure`: weight 0 instead of removal.
+    /// `inhibit_on_failure`: set a failed real server's weight to 0 instead of removing it from IPVS.
     pub inhibit: Option<bool>,
-    /// `smtp_alert`.
+    /// `smtp_alert`: send mail on state changes.
     pub smtp_alert: Option<bool>,
     /// `retry`, at least 1.
     pub retry: Option<u32>,
-    /// `delay_before_retry`.
+    /// `delay_before_retry`: time between health check retries.
     pub delay_before_retry: Option<Duration>,
-    /// `warmup`.
+    /// `warmup`: maximum random delay before the first health check.
     pub warmup: Option<Duration>,
-    /// `connect_timeout`.
+    /// `connect_timeout`: timeout of network health checks.
     pub connect_timeout: Option<Duration>,
-    /// `delay_loop`.
+    /// `delay_loop`: time between health checks.
     pub delay_loop: Option<Duration>,
-    /// `virtualhost`.
+    /// `virtualhost`: value of the `Host` header in HTTP health checks.
     pub virtualhost: Option<String>,
-    /// `snmp_name`.
+    /// `snmp_name`: the name reported by SNMP.
     pub snmp_name: Option<String>,
 }
 
-/// One server.
+/// A `real_server` block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RealServer {
-    /// Address.
+    /// IP address of the real server.
     pub address: IpAddr,
     /// Port; 0 means that of the service.
     pub port: u16,
@@ -44,16 +44,16 @@ pub struct RealServer {
     pub forwarding: Option<Forwarding>,
     /// `weight`; `None` means the virtual server's.
     pub weight: Option<u32>,
-    /// `uthreshold`: most connections.
+    /// `uthreshold`: maximum number of connections.
     pub upper_threshold: u32,
-    /// `lthreshold`: connections at which it is used again.
+    /// `lthreshold`: number of connections below which an overloaded real server receives new ones again.
     pub lower_threshold: u32,
     /// What this block sets itself; the rest comes from the virtual server.
     pub defaults: Defaults,
-    /// `notify_up`.
+    /// `notify_up`: runs when the real server comes up.
     pub notify_up: Option<Command>,
-    /// `notify_down`.
+    /// `notify_down`: runs when the real server goes down.
     pub notify_down: Option<Command>,
-    /// Checkers in file order.
+    /// Health checks in file order.
     pub checkers: Checkers,
 }
