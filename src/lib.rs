@@ -16,9 +16,11 @@ pub use vrrpd_proto::packet;
 
 /// Reads keepalived.conf into a validated [`Model`](config::model::Model) and a list of problems.
 pub mod config {
+    #[expect(deprecated, reason = "part of the stable API")]
+    pub use vrrpd_config::read_again;
     pub use vrrpd_config::{
         Class, Consequence, Excerpt, Fault, Fingerprint, Level, Listed, Origin, Problem, Reading, Related,
-        ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read, read_again,
+        ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read,
     };
     pub use vrrpd_model::config as model;
     pub use vrrpd_model::text::{visible, visible_path};

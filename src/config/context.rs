@@ -64,8 +64,6 @@ pub(crate) struct Defined {
     pub(crate) rule_preferences: RulePreferences,
     /// Cache of real servers that parsed without problems, by the ID of their block's text.
     pub(crate) real_servers: FxHashMap<u32, RealServer>,
-    /// The position of each virtual server, and its index in the previous configuration if it is unchanged.
-    pub(crate) virtual_servers: Vec<(Position, Option<u32>)>,
 }
 
 impl Defined {

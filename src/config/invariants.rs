@@ -9,12 +9,13 @@ use std::path::Path;
 use vrrpd_host::Offline;
 use vrrpd_model::config::Model;
 
+use super::incremental::KnownBlocks;
 use super::problem::Problems;
+use super::read::read_from;
 use super::source;
 use super::source::memory::Memory;
 use super::text::Position;
-use super::unchanged::Before;
-use super::{Excerpt, Level, Reading, Request, read_from};
+use super::{Excerpt, Level, Reading, Request};
 
 /// Asserts that every byte of every logical line maps to a position in a physical line.
 ///
@@ -22,7 +23,7 @@ use super::{Excerpt, Level, Reading, Request, read_from};
 /// If the invariant is violated.
 pub fn lines_have_places(bytes: &[u8]) {
     let mut problems = Problems::default();
-    let lines = source::read(&request(), &Memory::of(bytes), Before::default(), &mut problems);
+    let lines = source::read(&request(), &Memory::of(bytes), KnownBlocks::default(), &mut problems);
     let live = (0..).map_while(|line| lines.live(line).map(|text| (line, text)));
     for (line, text) in live {
         let length = text.map_or(0, |text| text.len());
@@ -43,7 +44,7 @@ pub fn lines_have_places(bytes: &[u8]) {
 /// # Panics
 /// If the invariant is violated.
 pub fn model_or_problems(bytes: &[u8]) -> Reading {
-    let reading = read_from(&Memory::of(bytes), &request(), &Offline, &[]);
+    let reading = read_from(&Memory::of(bytes), &request(), &Offline);
     assert!([0, 2, 4, 5, 6].contains(&reading.exit_status()), "{}", reading.exit_status());
     for problem in &reading.problems {
         assert_eq!(problem.excerpt.is_none(), problem.line == 0, "{problem:?}");
@@ -73,7 +74,7 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
     let Ok(once) = source::format(bytes.to_vec()) else { return };
     assert_eq!(source::format(once.clone()).as_ref(), Ok(&once), "{}", String::from_utf8_lossy(bytes));
     let [before, after] = [bytes, &once].map(|bytes| {
-        let reading = read_from(&Memory::of(bytes), &request(), &Offline, &[]);
+        let reading = read_from(&Memory::of(bytes), &request(), &Offline);
         let codes = reading.problems.iter().map(|problem| problem.code);
         // The formatter replaces lookalike whitespace, which removes these warnings.
         (reading.model, codes.filter(|code| *code != "odd-character").collect::<Vec<_>>())

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use super::incremental::KnownBlocks;
 use super::problem::{Problem, Problems, remark};
 use super::source::{self, Disk};
 use super::text::{Lines, Position};
 use super::tree::{Statement, Tree};
-use super::unchanged::Before;
 use super::{Request, keyword};
 
 /// The top-level blocks of a configuration and their keywords, with positions.
@@ -30,7 +30,7 @@ impl Outline {
     /// Reads the configuration again to collect the positions.
     pub fn of(request: &Request<'_>) -> Self {
         let mut problems = Problems::default();
-        let mut lines = source::read(request, &Disk, Before::default(), &mut problems);
+        let mut lines = source::read(request, &Disk, KnownBlocks::default(), &mut problems);
         let whole_file = lines.whole_file(request.file);
         let blocks = Tree::new(&lines, keyword::shapes()).map(block).collect();
         Self { lines, blocks, whole_file }

@@ -59,7 +59,8 @@ fn stays(
 fn refusal(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> Option<BadProgram> {
     let secure = global.model.script_security;
     let account = command.account.as_ref().or(global.model.script_user.as_ref());
-    let no_default_user = || secure && account.is_none() && !context.host.account(Identity::DEFAULT_USER, None);
+    let no_default_user =
+        || secure && account.is_none() && !context.host.account(Identity::DEFAULT_USER, None);
     let unknown = command.account.is_none() && global.unknown_script_user.is_some();
     let program = command.argv.first()?;
     if unknown || no_default_user() || context.host.program(program, secure).is_err() {

@@ -73,7 +73,11 @@ fn blocks_that_read_alike_mean_what_each_would_mean_alone() {
         let (now, each) = (read(&plain), read(&text(seed, " # x")));
         assert_eq!(now, each, "{plain}");
         let sent = postcard::to_stdvec(&now.0).unwrap();
-        assert_eq!(postcard::from_bytes::<Option<Model>>(&sent).unwrap(), now.0, "the model survives serialization");
+        assert_eq!(
+            postcard::from_bytes::<Option<Model>>(&sent).unwrap(),
+            now.0,
+            "the model survives serialization"
+        );
         models += now.0.map_or(0, |model| model.virtual_servers.len());
         problems += now.1.lines().count();
     }

@@ -1,11 +1,14 @@
 //! Tests of the messages and exit statuses for whole files, and helpers for the other test modules.
 
+use std::path::Path;
 use std::time::Duration;
 
-use vrrpd_host::{Advice, BadProgram, FenceAdvice, IprouteFolders, Kind, Link, Secret};
+use vrrpd_host::{Advice, BadProgram, FenceAdvice, Host, IprouteFolders, Kind, Link, Secret};
 use vrrpd_model::config::Authentication;
 use vrrpd_model::units::IfName;
 
+use super::read::read_from;
+use super::source::Disk;
 use super::*;
 
 pub(super) const VALID: &str = "
@@ -410,7 +413,7 @@ impl Host for Small {
 pub(super) fn on_small_host(text: &str) -> (Reading, String) {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), text).unwrap();
-    let reading = read_from(&Disk, &Request { level: Level::Host, ..request(file.path()) }, &Small, &[]);
+    let reading = read_from(&Disk, &Request { level: Level::Host, ..request(file.path()) }, &Small);
     let name = file.path().display().to_string();
     let text: Vec<String> = reading.problems.iter().map(|p| p.to_string().replace(&name, "k.conf")).collect();
     (reading, text.join("\n"))

@@ -3,8 +3,8 @@
 use vrrpd_model::config::Model;
 
 use super::consequence::{Class, Consequence};
+use super::incremental::Origin;
 use super::problem::Problem;
-use super::unchanged::Origin;
 
 /// Exit status when a mandatory argument is missing or the configuration cannot run.
 const EXIT_CONFIG: u8 = 2;
@@ -17,14 +17,14 @@ const EXIT_NOT_CONFIGURED: u8 = 6;
 
 /// The result of reading a configuration: the model and all problems.
 #[derive(Clone, Debug)]
-pub struct Reading {
+pub struct Reading<M = Model> {
     /// The validated configuration. `None` if the main file or part of the text could not be read.
-    pub model: Option<Model>,
+    pub model: Option<M>,
     /// All problems, in input order.
     pub problems: Vec<Problem>,
     /// The preprocessed text, if `config_save_dir` is set.
     pub copy: Option<String>,
-    /// Where each virtual server of the Model comes from.
+    /// The origin of each virtual server of a [`Model`], for use with `read_again`.
     pub origins: Vec<Origin>,
     /// `reload_check_config` is set, so keepalived treats every reported problem as fatal.
     //=> all_problems_fatal
@@ -52,8 +52,8 @@ pub struct ReloadRefusal {
     pub problems: Vec<Problem>,
 }
 
-impl Reading {
-    pub(super) fn new(model: Model, problems: Vec<Problem>, every_fault_ends: bool, elsewhere: bool) -> Self {
+impl<M> Reading<M> {
+    pub(super) fn new(model: M, problems: Vec<Problem>, every_fault_ends: bool, elsewhere: bool) -> Self {
         let unread = |problem: &Problem| {
             matches!(problem.consequence, Consequence::NoMainFile | Consequence::ReadInPart)
         };
@@ -76,6 +76,11 @@ impl Reading {
             copy: None,
             origins: Vec::new(),
         }
+    }
+
+    pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Reading<N> {
+        let Self { model, problems, copy, origins, every_fault_ends, elsewhere } = self;
+        Reading { model: model.map(convert), problems, copy, origins, every_fault_ends, elsewhere }
     }
 
     /// Exit status of `-t` and `--check-config`. It is keepalived's, except that it is never 0 if the daemon
@@ -109,7 +114,7 @@ impl Reading {
 
     /// Returns the model if the daemon may start with it. keepalived's rules apply, and unsupported keywords
     /// are rejected too.
-    pub fn for_start(self) -> Result<Model, StartRefusal> {
+    pub fn for_start(self) -> Result<M, StartRefusal> {
         let status = self.start_status();
         match (status, self.model) {
             (0, Some(model)) => Ok(model),
@@ -137,7 +142,7 @@ impl Reading {
     }
 
     /// Returns the model if a running daemon may reload it. An unusable configuration must change nothing.
-    pub fn for_reload(self) -> Result<Model, ReloadRefusal> {
+    pub fn for_reload(self) -> Result<M, ReloadRefusal> {
         let every = self.every_fault_ends;
         let ends = |problem: &Problem| {
             matches!(problem.consequence, Consequence::EndsReload(_))

@@ -1,10 +1,13 @@
 //! Tests that a configuration is read completely or rejected. A reload would otherwise remove the VIPs that
 //! are defined after a limit.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use vrrpd_host::Offline;
 
 use super::hostile_tests::reading_bytes;
-use super::source::Unreadable;
+use super::read::read_from;
+use super::source::{Files, Unreadable};
 use super::tests::{VALID, reading, request};
 use super::*;
 
@@ -16,7 +19,11 @@ fn cannot_be_used(reading: &Reading, expected: &str) {
     assert!(messages.len() == 1 && messages[0].contains(expected), "{expected}: {messages:?}");
     assert_ne!(reading.exit_status(), 0, "{messages:?}");
     assert_eq!(reading.clone().for_start().map_err(|refusal| refusal.problems.len()), Err(1), "{messages:?}");
-    assert_eq!(reading.clone().for_reload().map_err(|refusal| refusal.problems.len()), Err(1), "{messages:?}");
+    assert_eq!(
+        reading.clone().for_reload().map_err(|refusal| refusal.problems.len()),
+        Err(1),
+        "{messages:?}"
+    );
 }
 
 #[test]
@@ -126,7 +133,7 @@ impl Files for Failing {
 
 #[test]
 fn an_include_that_is_there_but_cannot_be_read_is_not_left_out() {
-    let read = |text| read_from(&Failing(text), &request(Path::new("k.conf")), &Offline, &[]);
+    let read = |text| read_from(&Failing(text), &request(Path::new("k.conf")), &Offline);
     cannot_be_used(
         &read("include broken.conf\n"),
         "k.conf:1:1: error: cannot include `broken.conf`: Input/output error",

@@ -78,6 +78,12 @@ pub(super) struct DescribedInstance {
 }
 
 impl Description {
+    /// Sets whether the node has virtual servers, for a description made from a model that does not contain them.
+    #[must_use]
+    pub fn with_balancing(self, balances: bool) -> Self {
+        Self { balances, ..self }
+    }
+
     /// That of a node that runs `model`.
     pub fn of(model: &Model, node: &str) -> Self {
         let mut groups = HashMap::new();

@@ -88,7 +88,11 @@ mod tests {
             (r#"<action name="on" automatic="0"/>"#, false),
             (r#"<action name="list" automatic="1"/>"#, false),
         ] {
-            assert_eq!(lets_run(&format!("<actions>{on}<action name=\"off\" /></actions>")), expected, "{on}");
+            assert_eq!(
+                lets_run(&format!("<actions>{on}<action name=\"off\" /></actions>")),
+                expected,
+                "{on}"
+            );
         }
     }
 }

@@ -83,7 +83,9 @@ pub fn find_program(word: &str, identity: &Identity, script_security: bool) -> R
 
 fn search(word: &str, search_path: &OsStr, identity: &Identity, strict: bool) -> Result<Program, BadProgram> {
     let mut why = BadProgram::NotInPath;
-    for directory in env::split_paths(search_path).filter(|directory| directory.is_absolute() && !word.is_empty()) {
+    for directory in
+        env::split_paths(search_path).filter(|directory| directory.is_absolute() && !word.is_empty())
+    {
         let path = directory.join(path_of(word));
         match walk(&path, identity, strict) {
             Ok(real) => return Ok(Program { written: path, real }),
@@ -327,9 +329,13 @@ mod tests {
     fn a_bare_word_is_searched_in_path() {
         let (directory, script) = script_directory();
         let empty = tempfile::tempdir().unwrap();
-        let search_path =
-            env::join_paths([Path::new("relative"), Path::new("/nonexistent"), empty.path(), directory.path()])
-                .unwrap();
+        let search_path = env::join_paths([
+            Path::new("relative"),
+            Path::new("/nonexistent"),
+            empty.path(),
+            directory.path(),
+        ])
+        .unwrap();
         let found = search("check.sh", &search_path, &ROOT, false).unwrap();
         assert_eq!(found.written, script);
         assert_eq!(search("other.sh", &search_path, &ROOT, false), Err(BadProgram::NotInPath));

@@ -81,8 +81,11 @@ impl Run {
         let is_partial = old.virtual_server_groups == new.virtual_server_groups
             && old.virtual_servers.len() == new.virtual_servers.len()
             && pairs().all(|(old, new)| old.is_same_service(new));
-        let changed =
-            pairs().enumerate().filter(|(_, (old, new))| old != new).map(|(place, _)| place).collect();
+        let changed = pairs()
+            .enumerate()
+            .filter(|(_, (old, new))| old != new)
+            .map(|(place, (_, new))| (place, new.clone()))
+            .collect();
         self.subject.effects.configure(&self.config);
         self.subject.stage.handle(if is_partial {
             Event::ReloadSome(new, changed)

@@ -81,7 +81,8 @@ pub(super) fn judge(global: &mut GlobalDraft, blocks: Held, context: &mut Contex
     };
     let startup = timed("startup_script", global.startup_timeout);
     let shutdown = timed("shutdown_script", global.shutdown_timeout);
-    global.model.process.startup = startup; global.model.process.shutdown = shutdown;
+    global.model.process.startup = startup;
+    global.model.process.shutdown = shutdown;
     global.notify.fifo.reader.take_if(|_| !keeps("notify_fifo_script"));
     global.notify.vrrp_fifo.reader.take_if(|_| !keeps("vrrp_notify_fifo_script"));
     global.notify.lvs_fifo.reader.take_if(|_| !keeps("lvs_notify_fifo_script"));

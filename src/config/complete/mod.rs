@@ -37,10 +37,11 @@ use self::global_scripts::Held;
 use super::context::Context;
 use super::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
 use super::fault::Fault;
+use super::incremental::{ModelUpdate, add_fingerprints};
 use super::text::Position;
 
 /// Validates the whole configuration. Anything that cannot run is reported and omitted.
-pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> Model {
+pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let Draft { mut global, scripts, mut instances, sync_groups, track_groups, statics, .. } = draft;
     let (bfd_instances, virtual_server_groups, virtual_servers) =
         (draft.bfd_instances, draft.virtual_server_groups, draft.virtual_servers);
@@ -83,11 +84,12 @@ pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> Model {
     let linkbeats = links::linkbeats(draft.linkbeats, polled.into_iter());
     let (track_files, track_processes) = (draft.track_files, draft.track_processes);
     let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
-    tls_client::judge(draft.ssl, &global.model.balancing.tls, &virtual_servers, context);
+    let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
+    tls_client::judge(draft.ssl, &global.model.balancing.tls, &parsed, context);
     let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
-    marks::give(&mut global, &virtual_servers, &virtual_server_groups);
+    marks::give(&mut global, &parsed, &virtual_server_groups);
     let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
-    Model {
+    let base = Model {
         global: global.model,
         scripts,
         track_files,
@@ -102,8 +104,9 @@ pub(super) fn complete(draft: Draft, context: &mut Context<'_>) -> Model {
         bfd_instances,
         bfd_interfaces: draft.bfd_interfaces,
         virtual_server_groups,
-        virtual_servers,
-    }
+        virtual_servers: Vec::new(),
+    };
+    ModelUpdate { base, virtual_servers: add_fingerprints(virtual_servers, context.lines, context.problems) }
 }
 
 /// Reports instances whose VRID conflicts with an earlier one. This is fatal, except with `allow_if_changes`,

@@ -131,7 +131,8 @@ fn keep_hook(
         _ if nobody_runs(command, global, context) => {
             let what = "hooks have no user to run as and are left out: name one in `script_user`".to_owned();
             // keepalived reports this only once.
-            (!std::mem::replace(reported_no_user, true)).then_some(Fault::Adjusted { keyword: "notify", what })
+            (!std::mem::replace(reported_no_user, true))
+                .then_some(Fault::Adjusted { keyword: "notify", what })
         }
         Ok(()) => return Some(place),
         Err((path, why)) => {
@@ -140,7 +141,9 @@ fn keep_hook(
             Some(fault)
         }
     };
-    if let Some(fault) = fault { context.problems.add(place, fault); }
+    if let Some(fault) = fault {
+        context.problems.add(place, fault);
+    }
     *hook = None;
     tried.then_some(place)
 }

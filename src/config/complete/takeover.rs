@@ -235,7 +235,8 @@ pub(super) fn judge_agent(
     let judged = context.host.program(&path, true);
     let judged = judged.and_then(|()| context.host.may_run(Some(("root", None)), &path, true));
     judged.map_err(|why| {
-        let directory = program.parent().map(|directory| context.host.names_in(directory)).unwrap_or_default();
+        let directory =
+            program.parent().map(|directory| context.host.names_in(directory)).unwrap_or_default();
         let file = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         let near = nearest(file, directory.iter().map(String::as_str)).filter(|near| *near != file);
         (format!("has an agent that cannot run: `{path}` {why}"), near.map(named))

@@ -14,7 +14,7 @@ use crate::text::Position;
 pub(super) fn judge(
     place: Option<Position>,
     tls: &TlsClient,
-    servers: &[VirtualServer],
+    servers: &[&VirtualServer],
     context: &mut Context<'_>,
 ) {
     let mut checkers = servers.iter().flat_map(|server| &server.real_servers).flat_map(|real| &real.checkers);

@@ -12,6 +12,7 @@ use super::scripts::{self, is_tried};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, ServerDraft};
 use crate::fault::Fault;
+use crate::incremental::ServerUpdate;
 use crate::text::Position;
 
 /// Builds the virtual servers. Those that name no usable group are omitted.
@@ -20,14 +21,13 @@ pub(super) fn complete(
     groups: &[Located<VirtualServerGroup>],
     global: &GlobalDraft,
     context: &mut Context<'_>,
-) -> Vec<VirtualServer> {
+) -> Vec<Located<ServerUpdate>> {
     let mut done = Vec::with_capacity(drafts.len());
     let mut used = None;
     for mut draft in drafts {
         let place = draft.place;
-        if draft.unchanged.is_some() {
-            context.defined.virtual_servers.push((place, draft.unchanged));
-            done.push(draft.server);
+        if let Some(index) = draft.unchanged {
+            done.push(Located::new(ServerUpdate::Unchanged(index), place));
             continue;
         }
         let mut places = std::mem::take(&mut draft.commands);
@@ -46,8 +46,7 @@ pub(super) fn complete(
         }
         leave_out(&mut server, &missing, context);
         mark_unproven(&mut server, usable, global, context);
-        context.defined.virtual_servers.push((place, None));
-        done.push(server);
+        done.push(Located::new(ServerUpdate::Parsed(Box::new(server), None), place));
     }
     if let Some(place) = used.filter(|_| context.host.is_real() && !global.model.script_security) {
         context.problems.add(place, Fault::NoScriptSecurity);

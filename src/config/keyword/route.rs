@@ -196,7 +196,8 @@ impl RouteLine {
             _ => {
                 let (prefix, _) = super::address::prefix(word, line)?;
                 self.family.is_of(prefix.family(), word)?;
-                self.model.destination = prefix; self.everywhere = false;
+                self.model.destination = prefix;
+                self.everywhere = false;
             }
         }
         self.destination = true;

@@ -119,7 +119,9 @@ impl Cluster {
             router.members.iter().any(|(_, one)| matches!(one.transport, Transport::Multicast { .. }))
         };
         let mut multicast_routers = routers.iter().filter(multicast);
-        let Some((first, one)) = multicast_routers.next().and_then(|router| router.members.first()) else { return };
+        let Some((first, one)) = multicast_routers.next().and_then(|router| router.members.first()) else {
+            return;
+        };
         for (node, other) in multicast_routers.filter_map(|router| router.members.first()) {
             let text = format!(
                 "{} serves {} as virtual router {}, this one {}: on one LAN they take each other for one router",

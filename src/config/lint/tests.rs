@@ -288,7 +288,8 @@ fn a_group_that_each_node_takes_from_the_other_is_served_by_nobody() {
             "this node has the highest priority for `{ours}`, {other} for `{theirs}`: no node can keep both"
         )
     };
-    let expected_split = [(0, "never-master", text("web", "b", "mail")), (1, "never-master", text("mail", "a", "web"))];
+    let expected_split =
+        [(0, "never-master", text("web", "b", "mail")), (1, "never-master", text("mail", "a", "web"))];
     assert_eq!(found(node(150, 100, ""), node(100, 150, "")), expected_split);
     assert_eq!(found(node(150, 150, ""), node(100, 100, "")), []);
     assert_eq!(found(node(150, 100, "nopreempt"), node(100, 150, "nopreempt")), []);

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use super::condition::ids;
 use super::nesting::Nesting;
 use super::{Files, Strictness, Unreadable};
+use crate::incremental::KnownBlocks;
 use crate::problem::Problems;
 use crate::request::{Level, Request};
 use crate::text::{Token, tokens};
-use crate::unchanged::Before;
 
 /// Maximum number of configuration IDs to try. A file with more is assumed to have the same blocks for all of
 /// them.
@@ -101,7 +101,7 @@ fn seen_by(id: &str, bytes: &[u8], height: usize) -> Result<Vec<Place>, Unbalanc
         namespace: None,
     };
     let mut problems = Problems::default();
-    let lines = super::read(&request, &Alone(bytes), Before::default(), &mut problems);
+    let lines = super::read(&request, &Alone(bytes), KnownBlocks::default(), &mut problems);
     if problems.read_in_part() {
         return Err(Unbalanced::Endless);
     }

@@ -192,7 +192,10 @@ mod tests {
         assert!(matches!(Disk.read(Path::new("/dev/null"), MAX_FILE_BYTES), Err(Unreadable::NotRegular)));
         assert!(matches!(Disk.read(directory.path(), MAX_FILE_BYTES), Err(Unreadable::Directory)));
         assert!(matches!(Disk.read(&program, MAX_FILE_BYTES), Err(Unreadable::Executable)));
-        assert!(matches!(Disk.read(&directory.path().join("none"), MAX_FILE_BYTES), Err(Unreadable::Missing)));
+        assert!(matches!(
+            Disk.read(&directory.path().join("none"), MAX_FILE_BYTES),
+            Err(Unreadable::Missing)
+        ));
     }
 
     #[test]
@@ -204,8 +207,7 @@ mod tests {
             file.as_file().set_modified(time).unwrap();
             file.as_file().metadata().unwrap()
         };
-        let (first, same, later, longer) =
-            (stat("abc", 1), stat("abc", 1), stat("abc", 2), stat("abcd", 1));
+        let (first, same, later, longer) = (stat("abc", 1), stat("abc", 1), stat("abc", 2), stat("abcd", 1));
         assert!(is_whole(&first, &same, 3));
         assert!(!is_whole(&first, &same, 2), "the end was cut off");
         assert!(!is_whole(&first, &later, 3) && !is_whole(&first, &longer, 3));

@@ -40,10 +40,10 @@ use self::repeated::Repeated;
 use self::sequence::Loop;
 use self::virtual_server::Begun;
 use super::fault::Fault;
+use super::incremental::KnownBlocks;
 use super::problem::Problems;
 use super::request::Request;
 use super::text::{Lines, Origin, Segment, Text, is_blank, offset};
-use super::unchanged::Before;
 
 // Exceeding one of these limits makes the configuration unusable: a reload would otherwise remove the VIPs
 // that are defined after that point.
@@ -75,7 +75,7 @@ const LINE_OVERHEAD: u64 = 128;
 pub(super) fn read(
     request: &Request<'_>,
     files: &dyn Files,
-    before: Before<'_>,
+    before: KnownBlocks<'_>,
     problems: &mut Problems,
 ) -> Lines {
     let strictness = if request.strict_includes { Strictness::ALL } else { Strictness::default() };
@@ -114,7 +114,7 @@ struct Reader<'r> {
     frames: Vec<Frame>,
     nesting: Nesting,
     repeated: Repeated,
-    before: Before<'r>,
+    before: KnownBlocks<'r>,
     /// The `virtual_server` block that is being read, if it can be fingerprinted.
     virtual_server: Option<Begun>,
     strictness: Strictness,
@@ -234,7 +234,9 @@ impl Reader<'_> {
                 return self.give_up(&input, Fault::TooManyLines { most: MAX_LINES });
             }
             self.input(input);
-            if let Some(begun) = virtual_server { self.begin_virtual_server(begun); }
+            if let Some(begun) = virtual_server {
+                self.begin_virtual_server(begun);
+            }
         }
     }
 

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use vrrpd_model::units::any_bytes;
 
 use super::include::Strictness;
-use super::{MAX_INCLUDE_DEPTH, Frame, MAX_BYTES, OpenFile, Reader, Unreadable, encoding, lookalike, pattern};
+use super::{
+    Frame, MAX_BYTES, MAX_INCLUDE_DEPTH, OpenFile, Reader, Unreadable, encoding, lookalike, pattern,
+};
 use crate::fault::Fault;
 use crate::text::{Origin, Position, Text, offset};
 

@@ -293,7 +293,9 @@ impl Lines {
             };
             if file.replace(line.file) != Some(line.file) {
                 let path = self.files.get(usize::from(line.file)).map(|file| file.path.display());
-                if let Some(path) = path { text.push_str(&format!("# {path}\n")); }
+                if let Some(path) = path {
+                    text.push_str(&format!("# {path}\n"));
+                }
             }
             text.push_str(&live);
             text.push('\n');

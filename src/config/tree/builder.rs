@@ -276,7 +276,9 @@ impl<'l> Tree<'l> {
                 let keyword = last.keyword().to_owned();
                 self.problems.add(here, Fault::UnexpectedOpen { keyword: Some(keyword) });
                 let unfilled = self.unfilled(here, line);
-                if let Some(statement) = unfilled { self.push(statement); }
+                if let Some(statement) = unfilled {
+                    self.push(statement);
+                }
                 self.enter(last, Inside::Skipped, false, indent);
             }
             // The entry itself is validated later, but an entry can never have a block.

@@ -1,12 +1,12 @@
 //! What supervisor and worker say to each other.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::Fingerprint;
-use vrrpd_control::{Changed, Slice};
+use vrrpd_control::{Changed, Description, Slice};
+use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpTakeover};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{Balanced, InstanceId, Ordered, Steer, Steered, Unmanaged};
@@ -23,37 +23,44 @@ use crate::dump::Dump;
 /// How many names from [`Report::Interfaces`] are kept. A container host creates new ones without end.
 pub(in crate::daemon) const MAX_SEEN_INTERFACES: usize = 4096;
 
-/// Each virtual server with its real servers. There may be tens of thousands, and only the process that balances looks at
-/// them, where they differ from those before.
+/// The serialized virtual servers of a configuration, in file order. There may be tens of thousands of real servers, and the
+/// checker process deserializes only the virtual servers that changed.
+//=> PackedServers
 pub(in crate::daemon) type Pools = Vec<Pool>;
 
-/// A virtual server.
+/// A serialized virtual server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+//=> PackedServer
 pub(in crate::daemon) struct Pool {
+    service: Service,
     pub(in crate::daemon) server: Packed<VirtualServer>,
-    /// By which the next reading of the file knows its block.
+    /// Lets the next reload skip the virtual server's block if its text is unchanged.
+    //=> fingerprint
     pub(in crate::daemon) text: Option<Fingerprint>,
 }
 
 impl Pool {
-    /// Takes a virtual server out of a Model, which only says whom it serves then.
-    pub(in crate::daemon) fn take(server: &mut VirtualServer, text: Option<Fingerprint>) -> Self {
-        let rest = VirtualServer::of(server.service.clone());
-        Self { server: Packed::of(&std::mem::replace(server, rest)), text }
+    pub(in crate::daemon) fn new(server: &VirtualServer, text: Option<Fingerprint>) -> Self {
+        Self { service: server.service.clone(), server: Packed::of(server), text }
     }
 }
 
-/// Takes all of them out of a Model that no file was read for.
+/// Moves the virtual servers out of `model`. They get no fingerprints.
+//=> take_virtual_servers
 pub(in crate::daemon) fn take_pools(model: &mut Model) -> Pools {
-    model.virtual_servers.iter_mut().map(|server| Pool::take(server, None)).collect()
+    model.virtual_servers.drain(..).map(|server| Pool::new(&server, None)).collect()
 }
 
-/// A configuration with everything about it that takes a look at this host: users, paths, permissions.
+/// A configuration with its host lookups (users, paths, permissions) resolved.
+///
+/// `S` is the form of the virtual servers: serialized for the supervisor and the checker process, and only their [`Service`] for
+/// the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct WorkerConfig {
-    /// Of its virtual servers it says only whom they serve; the rest stands in `pools`.
+pub(in crate::daemon) struct WorkerConfig<S = Pool> {
+    /// The configuration without its virtual servers.
     pub(in crate::daemon) model: Model,
-    pub(in crate::daemon) pools: Pools,
+    //=> virtual_servers
+    pub(in crate::daemon) pools: Vec<S>,
     pub(in crate::daemon) permissions: ScriptPermissions,
     /// Paths of the FIFOs that are there to be written, in order.
     pub(in crate::daemon) fifos: Vec<String>,
@@ -85,7 +92,7 @@ impl WorkerConfig {
         permissions.log();
         if !has_instances
             && model.statics == Statics::default()
-            && model.virtual_servers.is_empty()
+            && pools.is_empty()
             && model.bfd_instances.is_empty()
         {
             warn!("there is nothing to do: no vrrp_instance is to run");
@@ -94,42 +101,40 @@ impl WorkerConfig {
         Self { model, pools, permissions, fifos }
     }
 
-    /// What those who ask may hear of: with real servers only where somebody asks for them.
-    pub(in crate::daemon) fn shown(&self) -> Cow<'_, Model> {
-        if !self.model.global.snmp.checkers {
-            return Cow::Borrowed(&self.model);
-        }
-        let mut model = self.model.clone();
-        model.virtual_servers = self.pools.iter().map(|pool| pool.server.unpack()).collect();
-        Cow::Owned(model)
+    /// Returns the service of each virtual server.
+    pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = &Service> {
+        self.pools.iter().map(|pool| &pool.service)
     }
 
-    /// Everything in its place, for who balances.
+    /// Describes the configuration for the control process. Only SNMP needs the virtual servers to be deserialized.
+    pub(in crate::daemon) fn description(&self, node: &str) -> Description {
+        if self.model.global.snmp.checkers {
+            Description::of(&self.clone().whole().model, node)
+        } else {
+            Description::of(&self.model, node).with_balancing(!self.pools.is_empty())
+        }
+    }
+
+    /// Deserializes all virtual servers and moves them into the model.
     pub(in crate::daemon) fn whole(mut self) -> Self {
         let pools = std::mem::take(&mut self.pools);
         self.model.virtual_servers = pools.iter().map(|pool| pool.server.unpack()).collect();
         self
     }
 
-    /// The places of the virtual servers that differ from those of `before`, which are the only ones that are known whole
-    /// then; `None` when more is different than some virtual servers.
-    pub(in crate::daemon) fn differences(&mut self, before: &Self) -> Option<Vec<usize>> {
-        // Whom they serve is a part of the Model.
-        if self.model != before.model {
+    /// Returns the virtual servers that differ from those of `before`, each with its index. Returns `None` if anything else
+    /// differs, including the services and their order.
+    pub(in crate::daemon) fn changed_servers(&self, before: &Self) -> Option<Vec<(usize, VirtualServer)>> {
+        if self.model != before.model || !self.services().eq(before.services()) {
             return None;
         }
-        let mut differ = Vec::new();
-        let pools = self.pools.iter().zip(&before.pools).zip(&mut self.model.virtual_servers);
-        for (place, ((now, then), server)) in
-            pools.enumerate().filter(|(_, ((now, then), _))| !now.server.is(&then.server))
-        {
-            *server = now.server.unpack();
-            if !server.is_same_service(&then.server.unpack()) {
-                return None;
-            }
-            differ.push(place);
-        }
-        Some(differ)
+        let pairs = self.pools.iter().zip(&before.pools).enumerate();
+        let changed =
+            pairs.filter(|(_, (new, old))| !new.server.is(&old.server)).map(|(index, (new, old))| {
+                let server = new.server.unpack();
+                server.is_same_service(&old.server.unpack()).then_some((index, server))
+            });
+        changed.collect()
     }
 }
 
@@ -154,11 +159,11 @@ pub(in crate::daemon) struct StoredConfig {
     pools: Pools,
 }
 
-/// A configuration on its way to the worker, without `pools`.
+/// The serialized configuration of the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct PackedConfig {
     /// Everything else.
-    rest: Packed<WorkerConfig>,
+    rest: Packed<WorkerConfig<Service>>,
     pub(in crate::daemon) instances: Instances,
 }
 
@@ -169,12 +174,12 @@ impl PackedConfig {
     }
 
     /// What there is besides them.
-    pub(in crate::daemon) fn without_instances(&self) -> WorkerConfig {
+    pub(in crate::daemon) fn without_instances(&self) -> WorkerConfig<Service> {
         self.rest.unpack()
     }
 
     /// The whole again.
-    pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
+    pub(in crate::daemon) fn unpack(&self) -> WorkerConfig<Service> {
         let mut config = self.without_instances();
         config.model.instances = self.instances.unpack();
         config
@@ -188,8 +193,10 @@ impl StoredConfig {
     }
 
     /// The same with instances that have been taken out.
-    pub(in crate::daemon) fn with_instances(mut config: WorkerConfig, instances: Instances) -> Self {
-        let pools = std::mem::take(&mut config.pools);
+    pub(in crate::daemon) fn with_instances(config: WorkerConfig, instances: Instances) -> Self {
+        let services: Vec<Service> = config.services().cloned().collect();
+        let WorkerConfig { model, pools, permissions, fifos } = config;
+        let config = WorkerConfig { model, pools: services, permissions, fifos };
         let longest = |one: &VrrpTakeover| one.longest_stop() + one.longest_farewell();
         let longest_stop = config.model.takeovers.iter().map(longest).sum();
         let global = config.model.global.clone();
@@ -203,7 +210,8 @@ impl StoredConfig {
 
     /// The whole again.
     pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
-        WorkerConfig { pools: self.pools.clone(), ..self.config.unpack() }
+        let WorkerConfig { model, permissions, fifos, .. } = self.config.unpack();
+        WorkerConfig { model, pools: self.pools.clone(), permissions, fifos }
     }
 }
 

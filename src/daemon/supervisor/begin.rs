@@ -101,7 +101,7 @@ impl<'a> Supervisor<'a> {
         };
         let mut control = Control::new(control_log, doors);
         heritage.iter_mut().for_each(|heritage| control.remember(&heritage.changes()));
-        control.follow(&config.model, &options.config_id);
+        control.follow(&config, &options.config_id);
         steering.follow(&config.model.global);
         let mut checkers = Checkers::new(
             checkers_log,
@@ -112,8 +112,7 @@ impl<'a> Supervisor<'a> {
         )?;
         let before = heritage.as_ref().map(|heritage| &heritage.before);
         before.iter().for_each(|before| checkers.succeed(&config, before));
-        let is_filled = before.is_some_and(|before| before.balancing.has_served)
-            || config.model.virtual_servers.is_empty();
+        let is_filled = before.is_some_and(|before| before.balancing.has_served) || config.pools.is_empty();
         Ok(Self {
             options,
             mailer: Mailer::start(envelope),

@@ -178,8 +178,8 @@ impl Checkers {
         self.marks.keep(&before);
         self.traces.synchronised |= sync_daemon.is_some();
         self.traces.marks = before.table.or(self.traces.marks.take());
-        self.is_idle = config.model.virtual_servers.is_empty() && sync_daemon.is_none();
-        let runs = self.config.is_some() || is_needed(&config.model);
+        self.is_idle = config.pools.is_empty() && sync_daemon.is_none();
+        let runs = self.config.is_some() || is_needed(config);
         self.config = runs.then(|| part_of(config, &self.marks));
         if self.config.is_some() {
             self.write_traces();
@@ -526,14 +526,14 @@ impl Checkers {
 }
 
 /// Whether this configuration needs a checker process.
-fn is_needed(model: &Model) -> bool {
+fn is_needed(WorkerConfig { model, pools, .. }: &WorkerConfig) -> bool {
     let follows = model.global.balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
-    model.global.process.runs_checker || !model.virtual_servers.is_empty() || follows
+    model.global.process.runs_checker || !pools.is_empty() || follows
 }
 
 /// Extracts the part of the configuration that the checker process uses.
 fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig> {
-    let Model { global, virtual_server_groups, virtual_servers, track_files, .. } = &config.model;
+    let Model { global, virtual_server_groups, track_files, .. } = &config.model;
     let mut own = global.clone();
     own.balancing.marks = marks.clone();
     let vips = config.model.instances.iter().flat_map(|instance| instance.all_addresses());
@@ -541,7 +541,6 @@ fn part_of(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig>
     let model = Model {
         global: own,
         virtual_server_groups: virtual_server_groups.clone(),
-        virtual_servers: virtual_servers.clone(),
         track_files: track_files.clone(),
         ..Model::default()
     };
@@ -565,10 +564,12 @@ mod tests {
                 "global_defs {{\nnotify_fifo /a\nvrrp_notify_fifo /b\nlvs_notify_fifo /c\n}}\n{servers}"
             );
             std::fs::write(&file, text).unwrap();
-            let model = read(&Request::offline(&file)).for_start().unwrap();
+            let mut model = read(&Request::offline(&file)).for_start().unwrap();
             let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
-            let (marks, (pools, permissions)) = Default::default();
-            is_needed(&model).then(|| part_of(&WorkerConfig { model, pools, permissions, fifos }, &marks))
+            let (marks, permissions) = Default::default();
+            let pools = crate::daemon::ipc::vrrp::take_pools(&mut model);
+            let config = WorkerConfig { model, pools, permissions, fifos };
+            is_needed(&config).then(|| part_of(&config, &marks))
         };
         assert!(part("").is_none(), "nobody need look at anything");
         let server = "virtual_server 192.0.2.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n\

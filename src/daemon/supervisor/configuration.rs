@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
-use vrrpd_config::{Fingerprint, Origin, Problem, Reading, read_for_daemon};
+use vrrpd_config::{Fingerprint, ModelUpdate, Problem, Reading, ServerUpdate, read_update};
 use vrrpd_host::resources::shortage;
-use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, VirtualServer, VrrpInstance};
+use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, VrrpInstance};
 use vrrpd_model::units::IfName;
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_sys::notify::Envelope;
@@ -165,11 +165,10 @@ impl Wanted {
 
     /// Reads it. `then` is called between that and the look-ups.
     pub(in crate::daemon) fn read(self, then: impl FnOnce()) -> Findings {
-        let (mut reading, shortage) = shortage::detect(|| {
-            read_for_daemon(&self.given.request(), &self.prior.texts, &self.prior.interfaces)
+        let (reading, shortage) = shortage::detect(|| {
+            read_update(&self.given.request(), &self.prior.texts, &self.prior.interfaces)
         });
-        let origins = std::mem::take(&mut reading.origins);
-        let global = reading.model.as_ref().map(|model| model.global.clone()).unwrap_or_default();
+        let global = reading.model.as_ref().map(|update| update.base.global.clone()).unwrap_or_default();
         let mut remarks: Vec<(String, bool)> =
             reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
         let all = reading.problems.clone();
@@ -199,9 +198,9 @@ impl Wanted {
             }
         };
         // Most likely an editor that has emptied the file and not yet written it.
-        let judged = judged.and_then(|model| {
+        let judged = judged.and_then(|update| {
             let reason = || Refusal { status: 0, reason: Some("the configuration is empty".to_owned()) };
-            if is_reload && model == Model::default() { Err(reason()) } else { Ok(model) }
+            if is_reload && update == ModelUpdate::default() { Err(reason()) } else { Ok(update) }
         });
         // An agent or an interface that could not be queried would be treated as missing.
         let judged = shortage.map_or(judged, |cause| {
@@ -212,14 +211,17 @@ impl Wanted {
         });
         remarks.extend(unwritten.into_iter().map(|line| (line, false)));
         then();
-        let (model, refusal) = match judged {
-            Ok(model) => (model, None),
-            Err(refusal) => (Model { global, ..Model::default() }, Some(refusal)),
+        let (model, servers, refusal) = match judged {
+            Ok(update) => (update.base, update.virtual_servers, None),
+            Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
         };
         let mut model = self.given.overrule(model);
         remarks.extend(find_group(&mut model.global).err().map(|line| (line, false)));
-        let (permissions, envelope) = (ScriptPermissions::of(&model), Envelope::new(&model.global));
-        let found = take_servers(&mut model, origins);
+        // A virtual server with a script is never skipped.
+        let permissions =
+            ScriptPermissions::with_servers(&model, servers.iter().filter_map(ServerUpdate::parsed));
+        let envelope = Envelope::new(&model.global);
+        let found = servers.into_iter().map(Found::from).collect();
         let needs_names = !model.own_interfaces().is_empty();
         let unusable = model.instances.iter().filter(|instance| instance.authentication_unusable);
         let unusable_authentication =
@@ -242,13 +244,13 @@ impl Wanted {
     }
 }
 
-/// Takes virtual servers out of a Model, but for whom they serve.
-fn take_servers(model: &mut Model, origins: Vec<Origin>) -> Vec<Found> {
-    let take = |(server, origin): (&mut VirtualServer, Origin)| match origin {
-        Origin::Unchanged(place) => Found::Unchanged(place),
-        Origin::Read(text) => Found::New(Pool::take(server, text)),
-    };
-    model.virtual_servers.iter_mut().zip(origins).map(take).collect()
+impl From<ServerUpdate> for Found {
+    fn from(update: ServerUpdate) -> Self {
+        match update {
+            ServerUpdate::Parsed(server, fingerprint) => Self::New(Pool::new(&server, fingerprint)),
+            ServerUpdate::Unchanged(index) => Self::Unchanged(index),
+        }
+    }
 }
 
 /// `control_group`: a name service may take its time, so the number is looked up here.
@@ -364,15 +366,15 @@ fn unsettled(file: &Path, left: Duration) -> Option<Duration> {
 }
 
 /// `reload_check_config`: whatever `-t` would report goes here.
-fn write_report(reading: &Reading, report: &Path) -> Result<(), String> {
+fn write_report(reading: &Reading<ModelUpdate>, report: &Path) -> Result<(), String> {
     let text = told(&reading.problems, MessageFormat::Log, false);
     let written = file(report).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| format!("{} cannot be written: {error}", report.display()))
 }
 
 /// `config_save_dir`: what was read, for those who wonder later.
-fn keep_copy(reading: &Reading, number: u32) -> Result<(), String> {
-    let folder = reading.model.as_ref().and_then(|model| model.global.reload.copies.as_ref());
+fn keep_copy(reading: &Reading<ModelUpdate>, number: u32) -> Result<(), String> {
+    let folder = reading.model.as_ref().and_then(|update| update.base.global.reload.copies.as_ref());
     let (Some(folder), Some(text)) = (folder, &reading.copy) else { return Ok(()) };
     // The name is that of the daemon's process.
     let path = folder.join(format!("keepalived.conf.{}.{number}", parent_id()));

@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use tracing::error;
-use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
+use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, History, Slice};
 use vrrpd_host::resources::shortage;
-use vrrpd_model::config::{Model, Snmp};
+use vrrpd_model::config::Snmp;
 use vrrpd_proto::balancer::{Part, Place, Turn};
 use vrrpd_proto::vrrp::Rejection;
 use vrrpd_sys::kernel;
@@ -28,6 +28,7 @@ use super::bus_orders::BusOrders;
 use super::connections::Connections;
 use super::doors::Doors;
 use crate::daemon::ipc::control::{News, Peer, Question, Start};
+use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::respawn::Restarts;
 use crate::daemon::process::role::Role;
@@ -88,7 +89,8 @@ impl Control {
     }
 
     /// This configuration runs from now on; `node` is the name of one without `router_id`.
-    pub(in crate::daemon) fn follow(&mut self, model: &Model, node: &str) {
+    pub(in crate::daemon) fn follow(&mut self, config: &WorkerConfig, node: &str) {
+        let model = &config.model;
         self.history.follow(&model.instances);
         let has_moved = if model.global.control {
             self.doors.open(&model.global.metrics.addresses)
@@ -102,7 +104,7 @@ impl Control {
             self.end_process();
         }
         if self.child.is_some() || self.embedded.is_some() {
-            self.tell(&News::Configuration(Description::of(model, node)));
+            self.tell(&News::Configuration(config.description(node)));
         }
     }
 
@@ -114,8 +116,8 @@ impl Control {
     }
 
     /// Lets a process answer for a daemon that runs this.
-    pub(in crate::daemon) fn start(&mut self, model: &Model, node: &str) {
-        let description = Description::of(model, node);
+    pub(in crate::daemon) fn start(&mut self, config: &WorkerConfig, node: &str) {
+        let description = config.description(node);
         let (history, daemon, bfd_problems) = (self.history.clone(), self.daemon, self.bfd_problems.clone());
         let start = |is_local| Start { is_local, description, history, daemon, bfd_problems };
         match self.spawn() {

@@ -134,7 +134,7 @@ impl Supervisor<'_> {
         self.vrrp.forget_others(&config.model);
         self.known_interfaces.set_configuration(&config.model);
         self.balance(&config);
-        self.control.follow(&config.shown(), &self.options.config_id);
+        self.control.follow(&config, &self.options.config_id);
         self.steering.follow(&config.model.global);
         self.control.reloaded(true);
         info!("Reload complete");

@@ -270,7 +270,7 @@ impl Supervisor<'_> {
 
     /// Somebody asks how this node is.
     fn let_answer(&mut self) {
-        self.control.start(&self.current.unpack().shown(), &self.options.config_id);
+        self.control.start(&self.current.unpack(), &self.options.config_id);
         os::give_memory_back();
     }
 
@@ -440,7 +440,7 @@ impl Supervisor<'_> {
             self.scheduled_reload.follow(&self.current.global.reload);
             self.fifos.settle(&mut after.permissions);
             self.balance(&after);
-            self.control.follow(&after.shown(), &self.options.config_id);
+            self.control.follow(&after, &self.options.config_id);
             self.steering.follow(&after.model.global);
         }
         // It numbers its instances anew.

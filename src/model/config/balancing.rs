@@ -164,7 +164,9 @@ mod tests {
         let given = |names: [&str; 3], before: Option<&FirewallMarks>| {
             let mut marks = FirewallMarks::default();
             marks.give(names.into_iter().map(group), &Given::new());
-            if let Some(before) = before { marks.keep(before); }
+            if let Some(before) = before {
+                marks.keep(before);
+            }
             marks
         };
         let first = given(["a", "b", "b"], None);

@@ -113,7 +113,6 @@ pub struct Model {
     /// `virtual_server_group` blocks, in file order.
     pub virtual_server_groups: Vec<VirtualServerGroup>,
     /// `virtual_server` blocks, in file order.
-    #[serde(with = "virtual_server::placeholder")]
     pub virtual_servers: Vec<VirtualServer>,
 }
 

@@ -43,6 +43,9 @@ impl Snmp {
 
     /// Enables all MIBs, as the `-x` option does.
     pub fn show_everything(&mut self) {
-        self.vrrp = true; self.checkers = true; self.rfc_v2 = true; self.rfc_v3 = true;
+        self.vrrp = true;
+        self.checkers = true;
+        self.rfc_v2 = true;
+        self.rfc_v3 = true;
     }
 }

@@ -79,7 +79,9 @@ impl<K: Clone + Eq + Hash> LogLimit<K> {
             self.full_until = self.kinds.values().map(|known| known.next_at).min().unwrap_or(now);
         }
         if self.kinds.len() >= Self::MAX_KINDS || !self.has_room(now) {
-            if let Some(known) = self.kinds.get_mut(kind) { known.left_out += 1; }
+            if let Some(known) = self.kinds.get_mut(kind) {
+                known.left_out += 1;
+            }
             return None;
         }
         let next = Kind { next_at: now + self.interval, left_out: 0 };

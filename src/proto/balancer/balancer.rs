@@ -211,7 +211,7 @@ impl Balancer {
             Event::Bfd(news) => self.session_told(now, news, out),
             Event::Orders(orders) => self.obey(now, orders, out),
             Event::Reload(model) => self.reload(now, &model, out),
-            Event::ReloadSome(model, places) => self.reload_some(now, &model, &places, out),
+            Event::ReloadSome(model, servers) => self.reload_some(now, &model, &servers, out),
             Event::Stop => self.stop(out),
         }
     }

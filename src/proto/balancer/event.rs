@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, VirtualServer};
 
 use super::{Change, CheckId, ServerOrder, TableEntry};
 use crate::bfd::News;
@@ -35,8 +35,9 @@ pub enum Event {
     Orders(Vec<ServerOrder>),
     /// Balance by this from now on.
     Reload(Box<Model>),
-    /// The same when nothing is different but some virtual servers at the same places, which alone have their real servers.
-    ReloadSome(Box<Model>, Vec<usize>),
+    /// A reload that changes only the listed virtual servers, each of which keeps its index and service. The model provides the
+    /// global settings and groups.
+    ReloadSome(Box<Model>, Vec<(usize, VirtualServer)>),
     /// Give everything up.
     Stop,
 }

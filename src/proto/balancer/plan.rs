@@ -171,15 +171,8 @@ fn key(server: &VirtualServer, before: impl FnOnce(&str) -> usize) -> Key {
     }
 }
 
-/// The virtual server at this place.
-pub(super) fn plan(model: &Model, place: usize) -> Whole {
-    let server = &model.virtual_servers[place];
-    let before = model.virtual_servers[..place].iter();
-    let before = |_: &str| before.filter(|other| other.service == server.service).count();
-    whole(model, server, key(server, before))
-}
-
-fn whole(model: &Model, server: &VirtualServer, key: Key) -> Whole {
+/// Builds the plan of one virtual server.
+pub(super) fn whole(model: &Model, server: &VirtualServer, key: Key) -> Whole {
     let name = names::of_virtual_server(&key);
     let services = services(model, server, &name);
     let needs_one_of = server.ha_suspend.then(|| ranges(&entries(model, server)));

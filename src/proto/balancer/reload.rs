@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, VirtualServer};
 use vrrpd_model::units::Instant;
 
 use super::balancer::{Balancer, Phase};
@@ -13,7 +13,7 @@ use super::check_plan::{CheckPlan, Subject};
 use super::history::Cause;
 use super::matching::predecessors;
 use super::notifications::Notifications;
-use super::plan::{Plan, RealPlan, Whole, plan, plans};
+use super::plan::{Plan, RealPlan, Whole, plans, whole};
 use super::pool::{Pool, Real, settle};
 use super::{Action, ServiceId};
 
@@ -87,16 +87,22 @@ impl Balancer {
         self.index(now, out);
     }
 
-    /// Like [`Self::reload`] when only the virtual servers at `places` differ, and each keeps its identity.
+    /// Like [`Self::reload`] when only `servers` differ, and each keeps its identity.
     pub(super) fn reload_some(
         &mut self,
         now: Instant,
         model: &Model,
-        places: &[usize],
+        servers: &[(usize, VirtualServer)],
         out: &mut Vec<Action>,
     ) {
         self.reloads = self.reloads.wrapping_add(1);
-        let mut plans: Vec<Whole> = places.iter().map(|place| plan(model, *place)).collect();
+        let places: Vec<usize> = servers.iter().map(|(place, _)| *place).collect();
+        let key = |place: usize| match &self.phase {
+            Phase::New(waiting, _) => waiting[place].0.key.clone(),
+            _ => self.pools[place].plan.key.clone(),
+        };
+        let mut plans: Vec<Whole> =
+            servers.iter().map(|(place, server)| whole(model, server, key(*place))).collect();
         self.orders.enter(&mut plans);
         let changed = places.iter().copied().zip(plans);
         if let Phase::New(waiting, _) = &mut self.phase {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
+use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Model, OwnInterface, Test, TrackProcess};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
 
@@ -81,6 +82,8 @@ pub struct Engine {
     pub(super) proven: Vec<Test>,
     /// Whether the kernel serves the virtual servers.
     pub(super) balanced: Balanced,
+    /// See [`Self::set_services`].
+    services: Vec<Service>,
     /// What is left to do of a reload.
     pub(super) reload_steps: VecDeque<Step>,
     /// What operators have ordered.
@@ -164,6 +167,7 @@ impl Engine {
             malformed: 0,
             proven: Vec::new(),
             balanced: Balanced::All,
+            services: Vec::new(),
             reload_steps: VecDeque::new(),
             steering: Steering::default(),
             takeovers: Takeovers::default(),
@@ -174,6 +178,13 @@ impl Engine {
         };
         engine.populate(model, now);
         engine
+    }
+
+    /// Sets the services of virtual servers that are not in the model because the checker process runs them. Call it before
+    /// [`Event::Start`] and before each [`Event::Reload`].
+    pub fn set_services(&mut self, services: Vec<Service>) {
+        self.services = services;
+        self.index.balance(&self.model, &self.services);
     }
 
     /// Whether [`Event::Stop`] has been handled.
@@ -441,7 +452,7 @@ impl Engine {
         for (slot, (router, settings)) in self.routers.iter().zip(&self.model.instances).enumerate() {
             index.add(slot, settings, &router.tracks);
         }
-        index.balance(&self.model);
+        index.balance(&self.model, &self.services);
         index.static_devices = statics::devices(&self.model.statics).into_iter().cloned().collect();
         self.index = index;
         self.instance_timers = Schedule::new(self.routers.iter().map(Router::deadline));

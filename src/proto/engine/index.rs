@@ -37,10 +37,12 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// Takes the virtual servers up.
-    pub(super) fn balance(&mut self, model: &Model) {
-        for server in &model.virtual_servers {
-            match &server.service {
+    /// Records the load-balanced addresses: those of the model's virtual servers and of `services`.
+    pub(super) fn balance(&mut self, model: &Model, services: &[Service]) {
+        self.balanced.clear();
+        self.balances_by_mark = false;
+        for service in model.virtual_servers.iter().map(|server| &server.service).chain(services) {
+            match service {
                 Service::Address { address, .. } => drop(self.balanced.insert(*address)),
                 Service::Fwmark(_) => self.balances_by_mark = true,
                 Service::Group(name) => {

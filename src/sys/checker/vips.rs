@@ -13,8 +13,8 @@ pub struct Vips(Arc<[RangeInclusive<IpAddr>]>);
 
 impl Vips {
     /// Addresses of virtual servers are included because a `quorum_up` script or a separate VRRP daemon may manage them.
-    pub fn of(model: &Model) -> Self {
-        let servers = model.virtual_servers.iter().filter_map(|server| match server.service {
+    pub fn of<'s>(model: &Model, services: impl Iterator<Item = &'s Service>) -> Self {
+        let servers = services.filter_map(|service| match *service {
             Service::Address { address, .. } => Some(address),
             Service::Fwmark(_) | Service::Group(_) => None,
         });

@@ -60,12 +60,17 @@ pub struct ScriptPermissions {
 impl ScriptPermissions {
     /// Decides for every command of `model`, and finds everybody whom it names.
     pub fn of(model: &Model) -> Self {
+        Self::with_servers(model, &model.virtual_servers)
+    }
+
+    /// Like [`Self::of`], for virtual servers that are kept outside `model`.
+    pub fn with_servers<'m>(model: &'m Model, servers: impl IntoIterator<Item = &'m VirtualServer>) -> Self {
         let mut made = Self::without_commands(&model.global);
         let notify = model.instances.iter().map(|instance| instance.notify.as_ref());
         let hooks = notify.chain(model.sync_groups.iter().map(|group| group.notify.as_ref())).flat_map(hooks);
         let checks = model.scripts.iter().filter_map(|script| executed(&script.test));
         let readers = model.global.fifos.iter().filter_map(|fifo| fifo.reader.as_ref());
-        let balancing = model.virtual_servers.iter().flat_map(VirtualServer::commands);
+        let balancing = servers.into_iter().flat_map(VirtualServer::commands);
         for command in checks.chain(hooks.chain(readers).chain(balancing).map(Cow::Borrowed)) {
             if !made.known.contains_key(&*command) {
                 made.find(command.account.as_ref());

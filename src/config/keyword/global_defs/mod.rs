@@ -339,7 +339,10 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::flag("enable_traps", |g| g.model.snmp.traps = true),
         Row::flag("enable_snmp_vrrp", |g| g.model.snmp.vrrp = true),
         Row::flag("enable_snmp_keepalived", |g| g.model.snmp.vrrp = true),
-        Row::flag("enable_snmp_rfc", |g| { g.model.snmp.rfc_v2 = true; g.model.snmp.rfc_v3 = true; }),
+        Row::flag("enable_snmp_rfc", |g| {
+            g.model.snmp.rfc_v2 = true;
+            g.model.snmp.rfc_v3 = true;
+        }),
         Row::flag("enable_snmp_rfcv2", |g| g.model.snmp.rfc_v2 = true),
         Row::flag("enable_snmp_rfcv3", |g| g.model.snmp.rfc_v3 = true),
         Row::flag("enable_snmp_checker", |g| g.model.snmp.checkers = true),

@@ -170,7 +170,10 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> S
         Err(unknown) => draft.unknown_script_user.replace(Located::new(unknown.fault, place)),
     };
     if let Some(unknown) = overruled {
-        line.adjusted(unknown.place, "names an account that does not exist; a later `script_user` overrides it");
+        line.adjusted(
+            unknown.place,
+            "names an account that does not exist; a later `script_user` overrides it",
+        );
     }
     Ok(())
 }

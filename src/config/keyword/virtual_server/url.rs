@@ -42,7 +42,9 @@ const COMMON: [Row; 10] = [
     .bare_is_fine(),
     // keepalived only logs invalid values of the following keywords.
     Row::words("regex_min_offset", "<number>", |d, l| {
-        if let Some([offset]) = numbers(l) { d.url.regex_min_offset = offset; }
+        if let Some([offset]) = numbers(l) {
+            d.url.regex_min_offset = offset;
+        }
         Ok(())
     })
     .bare_is_fine(),

@@ -66,7 +66,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     }
     let mut known = None;
     let (ipvs, config) = loop {
-        let has_servers = !now.model.virtual_servers.is_empty();
+        let has_servers = !now.pools.is_empty();
         match open(&now.model.global, start.is_first) {
             Ok(ipvs) => break (ipvs, now),
             // An idle process does not need IPVS.
@@ -185,6 +185,7 @@ impl Worker {
         (mut reports, sessions): (Sender<Report>, Listener),
         sign: StateWriter,
     ) -> io::Result<Self> {
+        let vips = Vips::of(&config.model, config.services());
         let WorkerConfig { model, pools, permissions, fifos } = config;
         let leaves_table = model.global.process.keep_table;
         let (monitor, facts) =
@@ -200,8 +201,7 @@ impl Worker {
             sign,
             looks: Looks::new().doing("look at real servers")?,
             scripts: Scripts::default(),
-            means: Means::new(permissions.clone(), model.global.balancing.tls.clone())
-                .with_vips(Vips::of(&model)),
+            means: Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips),
             fifos: FifoWriters::default(),
             dumps,
             files,
@@ -357,15 +357,15 @@ impl Worker {
         }
     }
 
-    fn reload(&mut self, mut config: WorkerConfig, before: &WorkerConfig) {
+    fn reload(&mut self, config: WorkerConfig, before: &WorkerConfig) {
         // As at a start, ten thousands of real servers may take their time.
         self.sign.alive(kernel::now() + heartbeat::PATIENCE_AT_START);
-        let differ = config.differences(before);
-        let config = if differ.is_some() { config } else { config.whole() };
+        let vips = Vips::of(&config.model, config.services());
+        let changed = config.changed_servers(before);
+        let config = if changed.is_some() { config } else { config.whole() };
         let WorkerConfig { model, permissions, fifos, .. } = config;
         self.traffic.follow(&model.global.snmp);
-        self.means =
-            Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(Vips::of(&model));
+        self.means = Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips);
         self.scripts.set_permissions(permissions);
         self.fifos.reopen(&fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
@@ -375,8 +375,8 @@ impl Worker {
         // First, so that no real server gets traffic that a file forbids.
         numbers.into_iter().for_each(|fact| self.handle(of_file(fact)));
         let model = Box::new(model);
-        self.handle(match differ {
-            Some(places) => Event::ReloadSome(model, places),
+        self.handle(match changed {
+            Some(servers) => Event::ReloadSome(model, servers),
             None => Event::Reload(model),
         });
         match self.ipvs.table() {

@@ -11,7 +11,7 @@ use tracing::debug;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 
 /// What a worker needs to run this.
-pub(in crate::daemon) fn needed(config: &WorkerConfig) -> CapsHashSet {
+pub(in crate::daemon) fn needed<S>(config: &WorkerConfig<S>) -> CapsHashSet {
     let WorkerConfig { model, permissions, fifos, .. } = config;
     let (process, dumps) = (&model.global.process, &model.global.dumps);
     let names_a_dump = [&dumps.state, &dumps.stats, &dumps.json].into_iter().any(Option::is_some);
@@ -35,7 +35,7 @@ pub(in crate::daemon) fn needed(config: &WorkerConfig) -> CapsHashSet {
 }
 
 /// Gives up everything that this does not need. Before the process has threads, which have capabilities of their own.
-pub(in crate::daemon) fn keep_needed(config: &WorkerConfig) {
+pub(in crate::daemon) fn keep_needed<S>(config: &WorkerConfig<S>) {
     let runs_anything = config.permissions.run_anything() || !config.model.takeovers.is_empty();
     if runs_anything && get_no_new_privs().unwrap_or(true) {
         // Nothing that we execute could have more than we keep.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use vrrpd_control::Identity;
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::OwnInterface;
+use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
 use vrrpd_model::units::ordered::set_of;
 use vrrpd_proto::engine::Event;
@@ -26,7 +27,7 @@ const READING_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A configuration that can be run.
 pub(super) struct Unpacked {
-    config: WorkerConfig,
+    config: WorkerConfig<Service>,
     fingerprints: Vec<u64>,
     identities: Vec<Identity>,
     /// What it tracks, with the numbers of the moment.
@@ -67,7 +68,7 @@ impl Worker {
 
     pub(super) fn reload(&mut self, unpacked: Unpacked) -> io::Result<()> {
         let Unpacked {
-            config: WorkerConfig { model, permissions, fifos, .. },
+            config: WorkerConfig { model, pools, permissions, fifos },
             fingerprints,
             identities,
             files,
@@ -87,6 +88,7 @@ impl Worker {
         }
         self.prepare(&model.own_interfaces());
         self.executor.sockets.want(None);
+        self.engine.set_services(pools);
         self.handle(Event::Reload(Box::new(model)));
         self.set_identities(identities);
         self.arrange_states();

@@ -151,7 +151,7 @@ impl Worker {
         os::apply("vrrp", &config.model.global.process.of_worker());
         privileges::keep_needed(&config);
         let log_aside = log.as_ref().map(HeldLog::write_aside);
-        let WorkerConfig { model, permissions, fifos, .. } = config;
+        let WorkerConfig { model, pools, permissions, fifos } = config;
         let own = OwnRemovals::default();
         let (monitor, facts) = Monitor::start(own.clone()).await.doing("read the links of this host")?;
         let states =
@@ -164,12 +164,14 @@ impl Worker {
         monitor.set_receive_buffer(&model.global.netlink);
         let (watches, tracked) = Watches::start(&model);
         let owns_firewall = !model.global.process.without_vrrp;
+        let mut engine = Engine::new(model, kernel::now());
+        engine.set_services(pools);
         let mut worker = Self {
             executor,
             takeover_file,
             flooded: false,
-            auto_priority: AutoPriority::new(&model.global.process),
-            engine: Engine::new(model, kernel::now()),
+            auto_priority: AutoPriority::new(&engine.model().global.process),
+            engine,
             signals: Signals::new().doing("receive signals")?,
             monitor,
             watches,

@@ -5,7 +5,6 @@ mod checker;
 mod checkers;
 mod forwarding;
 mod group;
-pub(super) mod placeholder;
 mod real_server;
 
 use std::net::IpAddr;

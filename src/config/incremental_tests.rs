@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use vrrpd_host::Offline;
-use vrrpd_model::config::VirtualServer;
+use vrrpd_model::config::{Model, VirtualServer};
 
+use super::read::{read_from, read_update_from};
 use super::source::memory::Memory;
-use super::{Fingerprint, Origin, Reading, Request, read_from};
+use super::{Fingerprint, ModelUpdate, Origin, Reading, Request, ServerUpdate};
 
 /// Bodies of real servers: valid, invalid, and dependent on other lines of the file.
 const BODIES: [&str; 16] = [
@@ -114,24 +115,25 @@ struct Known {
     texts: Vec<Option<Fingerprint>>,
 }
 
-/// Fills in the skipped virtual servers from `before`. Returns the new state and the number skipped.
-fn complete(reading: &mut Reading, before: &Known) -> (Known, usize) {
-    let Some(model) = &mut reading.model else { return (Known::default(), 0) };
-    assert_eq!(model.virtual_servers.len(), reading.origins.len());
-    let (mut texts, mut count) = (Vec::new(), 0);
-    for (server, origin) in model.virtual_servers.iter_mut().zip(reading.origins.drain(..)) {
-        texts.push(match origin {
-            Origin::Read(text) => text,
-            Origin::Unchanged(place) => {
-                let known = &before.servers[place as usize];
-                assert_eq!(server.service, known.service);
-                *server = known.clone();
-                count += 1;
-                before.texts[place as usize]
-            }
-        });
-    }
-    (Known { servers: model.virtual_servers.clone(), texts }, count)
+/// Fills in the skipped virtual servers from `before`. Returns the result, the new state and the number skipped.
+fn complete(reading: Reading<ModelUpdate>, before: &Known) -> (Reading, Known, usize) {
+    let (mut known, mut count) = (Known::default(), 0);
+    let reading = reading.map(|update| {
+        assert_eq!(update.base.virtual_servers, []);
+        for server in update.virtual_servers {
+            let (server, text) = match server {
+                ServerUpdate::Parsed(server, text) => (*server, text),
+                ServerUpdate::Unchanged(index) => {
+                    count += 1;
+                    (before.servers[index as usize].clone(), before.texts[index as usize])
+                }
+            };
+            known.servers.push(server);
+            known.texts.push(text);
+        }
+        Model { virtual_servers: known.servers.clone(), ..update.base }
+    });
+    (reading, known, count)
 }
 
 /// Returns everything except the model that the daemon uses from a result, as text.
@@ -158,12 +160,13 @@ fn a_file_that_is_read_again_means_what_it_would_mean_to_who_reads_it_first() {
             let request =
                 Request { config_id: IDS[rng.throw(8) / 7], ..Request::offline(Path::new(Memory::MAIN)) };
             let files = Memory::of(text.as_bytes());
-            let first = read_from(&files, &request, &Offline, &[]);
-            let mut again = read_from(&files, &request, &Offline, &before.texts);
-            let (known, count) = complete(&mut again, &before);
+            let first = read_from(&files, &request, &Offline);
+            let again = read_update_from(&files, &request, &Offline, &before.texts);
+            let (again, known, count) = complete(again, &before);
             assert_eq!(summary(&again), summary(&first), "seed {seed}:\n{text}");
             assert_eq!(again.model, first.model, "seed {seed}:\n{text}");
-            (left_out, read) = (left_out + count, read + known.servers.len());
+            left_out += count;
+            read += known.servers.len();
             wrong += usize::from(!first.problems.is_empty());
             before = known;
             (0..=rng.throw(2)).for_each(|_| rng.change(&mut blocks));
@@ -175,36 +178,56 @@ fn a_file_that_is_read_again_means_what_it_would_mean_to_who_reads_it_first() {
     );
 }
 
+fn server(number: u8, weight: u8) -> String {
+    format!(
+        "virtual_server 192.0.2.{number} 80 {{\n    protocol TCP\n    lb_algo rr\n    lb_kind NAT\n    real_server 10.0.0.1 \
+         80 {{\n        weight {weight}\n    }}\n}}\n"
+    )
+}
+
+/// A file with three virtual servers, and an edited version that keeps the third and the first.
+fn original_and_edited() -> (String, String) {
+    let edited = server(3, 1) + "# more\n" + &server(4, 1) + &server(2, 2) + &server(1, 1) + "bad\n";
+    (server(1, 1) + &server(2, 1) + &server(3, 1), edited)
+}
+
+fn fingerprints(reading: &Reading) -> Vec<Option<Fingerprint>> {
+    let fingerprint = |origin: &Origin| match origin {
+        Origin::Read(text) => *text,
+        Origin::Unchanged(_) => None,
+    };
+    reading.origins.iter().map(fingerprint).collect()
+}
+
 #[test]
 fn only_what_differs_is_read_again() {
-    let server = |number: u8, weight: u8| {
-        format!(
-            "virtual_server 192.0.2.{number} 80 {{\n    protocol TCP\n    lb_algo rr\n    lb_kind NAT\n    real_server 10.0.0.1 \
-             80 {{\n        weight {weight}\n    }}\n}}\n"
-        )
-    };
+    let (original, edited) = original_and_edited();
     let request = Request::offline(Path::new(Memory::MAIN));
-    let read = |text: &str, before: &[_]| read_from(&Memory::of(text.as_bytes()), &request, &Offline, before);
-    let first = read(&(server(1, 1) + &server(2, 1) + &server(3, 1)), &[]);
-    let texts: Vec<Option<Fingerprint>> = first
-        .origins
-        .iter()
-        .map(|origin| match origin {
-            Origin::Read(text) => *text,
-            Origin::Unchanged(_) => None,
-        })
-        .collect();
+    let texts = fingerprints(&read_from(&Memory::of(original.as_bytes()), &request, &Offline));
     assert!(texts.iter().all(Option::is_some));
-    let now =
-        read(&(server(3, 1) + "# more\n" + &server(4, 1) + &server(2, 2) + &server(1, 1) + "bad\n"), &texts);
-    let places: Vec<Option<u32>> = now
-        .origins
-        .iter()
-        .map(|origin| match origin {
-            Origin::Read(_) => None,
-            Origin::Unchanged(place) => Some(*place),
-        })
-        .collect();
-    assert_eq!(places, [Some(2), None, None, Some(0)]);
+    let now = read_update_from(&Memory::of(edited.as_bytes()), &request, &Offline, &texts);
+    let index = |server: &ServerUpdate| match server {
+        ServerUpdate::Parsed(..) => None,
+        ServerUpdate::Unchanged(index) => Some(*index),
+    };
+    let indexes: Vec<_> = now.model.unwrap().virtual_servers.iter().map(index).collect();
+    assert_eq!(indexes, [Some(2), None, None, Some(0)]);
     assert_eq!(now.problems.iter().map(|problem| problem.line).collect::<Vec<_>>(), [34]);
+}
+
+#[test]
+#[expect(deprecated, reason = "tests the deprecated function")]
+fn read_again_marks_unchanged_servers_in_a_complete_model() {
+    let (original, edited) = original_and_edited();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let request = Request::offline(file.path());
+    std::fs::write(file.path(), original).unwrap();
+    let before = fingerprints(&crate::read(&request));
+    std::fs::write(file.path(), edited).unwrap();
+    let again = crate::read_again(&request, &before);
+    assert!(matches!(
+        again.origins[..],
+        [Origin::Unchanged(2), Origin::Read(Some(_)), Origin::Read(Some(_)), Origin::Unchanged(0)]
+    ));
+    assert_eq!(again.model, crate::read(&request).model);
 }

@@ -1,0 +1,159 @@
+//! Incremental reads: a reload skips the `virtual_server` blocks whose text has not changed.
+//!
+//! Few blocks of a large file change between two reads. A block is skipped only if it had no problems and its meaning
+//! depends on nothing but its own text.
+
+use std::hash::Hasher;
+
+use rustc_hash::{FxHashMap, FxHasher};
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::virtual_server::{Checker, Service};
+use vrrpd_model::config::{Model, VirtualServer};
+
+use crate::draft::Located;
+use crate::problem::Problems;
+use crate::text::{Lines, offset};
+
+/// The result of an incremental read. It describes a [`Model`] only together with the previous configuration.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ModelUpdate {
+    /// The configuration without any virtual servers.
+    pub base: Model,
+    /// The virtual servers, in file order.
+    pub virtual_servers: Vec<ServerUpdate>,
+}
+
+/// One virtual server of a [`ModelUpdate`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ServerUpdate {
+    /// The block was parsed. It has a fingerprint if the next read may skip it.
+    Parsed(Box<VirtualServer>, Option<Fingerprint>),
+    /// The block was skipped, because it equals the virtual server at this index of the previous configuration.
+    Unchanged(u32),
+}
+
+impl ServerUpdate {
+    /// Returns the virtual server, unless its block was skipped.
+    pub fn parsed(&self) -> Option<&VirtualServer> {
+        match self {
+            Self::Parsed(server, _) => Some(server),
+            Self::Unchanged(_) => None,
+        }
+    }
+}
+
+/// A hash of a `virtual_server` block's text, from the start of its first line to the newline of its last one.
+///
+/// Two blocks with the same first line collide with a probability of 2^-64, or 2^-32 on 32-bit hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint {
+    all: u64,
+    /// Hash of the first line, by which the fingerprint is looked up.
+    first: u32,
+    /// Length of the text in bytes.
+    length: u32,
+}
+
+impl Fingerprint {
+    fn of(text: &str) -> Self {
+        Self { all: hash(text), first: hash_first_line(text), length: offset(text.len()) }
+    }
+}
+
+/// How a virtual server relates to the previous read of the configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// The virtual server is new or may have changed. The fingerprint, if any, identifies its block in the next read.
+    Read(Option<Fingerprint>),
+    /// The virtual server equals the one at this index of the previous configuration.
+    Unchanged(u32),
+}
+
+/// The fingerprints of the previous configuration's virtual servers, indexed for lookup.
+#[derive(Debug, Default)]
+pub(crate) struct KnownBlocks<'b> {
+    fingerprints: &'b [Option<Fingerprint>],
+    /// Maps the hash of a first line to the index of the first block that has it.
+    by_first_line: FxHashMap<u32, u32>,
+}
+
+impl<'b> KnownBlocks<'b> {
+    pub(crate) fn new(fingerprints: &'b [Option<Fingerprint>]) -> Self {
+        let mut by_first_line = FxHashMap::default();
+        by_first_line.reserve(fingerprints.len());
+        for (index, fingerprint) in (0..).zip(fingerprints) {
+            if let Some(fingerprint) = fingerprint {
+                by_first_line.entry(fingerprint.first).or_insert(index);
+            }
+        }
+        Self { fingerprints, by_first_line }
+    }
+
+    /// Returns the index and the length in bytes of the known block that `text` starts with.
+    pub(crate) fn find(&self, text: &str) -> Option<(u32, usize)> {
+        if self.by_first_line.is_empty() {
+            return None;
+        }
+        let (index, known) = self.candidate(hash_first_line(text))?;
+        let block = text.get(..known.length as usize)?;
+        (Fingerprint::of(block) == known).then_some((index, block.len()))
+    }
+
+    /// Returns the index of the known block that has this fingerprint.
+    pub(crate) fn index_of(&self, fingerprint: Fingerprint) -> Option<u32> {
+        let (index, known) = self.candidate(fingerprint.first)?;
+        (known == fingerprint).then_some(index)
+    }
+
+    fn candidate(&self, first_line: u32) -> Option<(u32, Fingerprint)> {
+        let index = *self.by_first_line.get(&first_line)?;
+        Some((index, (*self.fingerprints.get(index as usize)?)?))
+    }
+}
+
+/// Adds a fingerprint to each parsed virtual server that the next read may skip. `problems` must be complete.
+pub(crate) fn add_fingerprints(
+    servers: Vec<Located<ServerUpdate>>,
+    lines: &Lines,
+    problems: &Problems,
+) -> Vec<ServerUpdate> {
+    let (blocks, problem_lines) = (lines.virtual_servers(), problems.lines());
+    let fingerprint_at = |line: u32| {
+        let block = blocks.get(blocks.binary_search_by_key(&line, |block| block.lines.start).ok()?)?;
+        // A block with a problem is parsed every time, so that the problem is reported every time.
+        let problem_lines = problem_lines.as_ref()?;
+        let next = problem_lines.partition_point(|line| *line < block.lines.start);
+        let is_clean = problem_lines.get(next).is_none_or(|line| *line >= block.lines.end);
+        is_clean.then(|| Fingerprint::of(&block.text))
+    };
+    let add = |located: Located<ServerUpdate>| match located.value {
+        ServerUpdate::Parsed(server, _) if is_self_contained(&server) => {
+            ServerUpdate::Parsed(server, fingerprint_at(located.place.line))
+        }
+        other => other,
+    };
+    servers.into_iter().map(add).collect()
+}
+
+/// Whether the virtual server is independent of the host and of the other blocks of the configuration.
+fn is_self_contained(server: &VirtualServer) -> bool {
+    let is_independent = |checker: &Checker| match checker {
+        Checker::Tcp(_) | Checker::Ping(_) | Checker::Udp(_) | Checker::Dns(_) | Checker::Smtp(_) => true,
+        // A file with an `SSL` block is always read in full.
+        Checker::Http(_) => true,
+        Checker::Misc(_) | Checker::File(_) | Checker::Bfd(_) => false,
+    };
+    let has_group = matches!(server.service, Service::Group(_));
+    let mut checkers = server.real_servers.iter().flat_map(|real| &real.checkers);
+    !has_group && checkers.all(is_independent) && server.commands().next().is_none()
+}
+
+fn hash(text: &str) -> u64 {
+    let mut hasher = FxHasher::default();
+    hasher.write(text.as_bytes());
+    hasher.finish()
+}
+
+fn hash_first_line(text: &str) -> u32 {
+    hash(text.split('\n').next().unwrap_or_default()) as u32
+}

@@ -1,0 +1,138 @@
+//! The entry points for reading a configuration. They run the preprocessor, the parser and validation in order.
+
+use std::path::Path;
+
+use rustc_hash::FxHashMap;
+use vrrpd_host::{Host, Offline, ThisHost};
+use vrrpd_model::units::IfName;
+
+use crate::context::{Context, Defined};
+use crate::fault::Fault;
+use crate::incremental::{Fingerprint, KnownBlocks, ModelUpdate, Origin, ServerUpdate};
+use crate::problem::Problems;
+use crate::request::{Level, Request};
+use crate::source::{Disk, Files};
+use crate::tree::Tree;
+use crate::verdict::Reading;
+use crate::{complete, keyword, permitted, source};
+
+/// Reads and validates a configuration. All problems of all files are found in one run.
+pub fn read(request: &Request<'_>) -> Reading {
+    match request.level {
+        Level::Offline => read_from(&Disk, request, &Offline),
+        Level::Host => read_from(&Disk, request, &ThisHost::default()),
+    }
+}
+
+/// Like [`read`], but [`Reading::origins`] also marks the virtual servers whose fingerprint is in `before` as unchanged.
+#[deprecated(note = "use `read`; this function also parses every virtual server")]
+pub fn read_again(request: &Request<'_>, before: &[Option<Fingerprint>]) -> Reading {
+    let known = KnownBlocks::new(before);
+    let mut reading = read(request);
+    for origin in &mut reading.origins {
+        if let Origin::Read(Some(fingerprint)) = *origin
+            && let Some(index) = known.index_of(fingerprint)
+        {
+            *origin = Origin::Unchanged(index);
+        }
+    }
+    reading
+}
+
+/// Reads a configuration for a running daemon, skipping the virtual servers that have not changed.
+///
+/// `previous` has the fingerprint of each running virtual server, in file order. An interface in `known_interfaces` that no
+/// longer exists is a warning rather than an error.
+pub fn read_update(
+    request: &Request<'_>,
+    previous: &[Option<Fingerprint>],
+    known_interfaces: &[IfName],
+) -> Reading<ModelUpdate> {
+    match request.level {
+        Level::Offline => read_update_from(&Disk, request, &Offline, previous),
+        Level::Host => {
+            read_update_from(&Disk, request, &ThisHost::with_known_links(known_interfaces), previous)
+        }
+    }
+}
+
+/// Like [`read`], with the given files and host.
+pub(crate) fn read_from(files: &dyn Files, request: &Request<'_>, host: &dyn Host) -> Reading {
+    let mut origins = Vec::new();
+    let mut reading = read_update_from(files, request, host, &[]).map(|update| {
+        let ModelUpdate { base: mut model, virtual_servers } = update;
+        // Without previous fingerprints, no block has been skipped.
+        for server in virtual_servers {
+            if let ServerUpdate::Parsed(server, fingerprint) = server {
+                model.virtual_servers.push(*server);
+                origins.push(Origin::Read(fingerprint));
+            }
+        }
+        model
+    });
+    reading.origins = origins;
+    reading
+}
+
+/// Like [`read_update`], with the given files and host.
+pub(crate) fn read_update_from(
+    files: &dyn Files,
+    request: &Request<'_>,
+    host: &dyn Host,
+    previous: &[Option<Fingerprint>],
+) -> Reading<ModelUpdate> {
+    let (reading, is_valid) = read_once(files, request, host, KnownBlocks::new(previous));
+    if is_valid { reading } else { read_once(files, request, host, KnownBlocks::default()).0 }
+}
+
+/// Reads the configuration, skipping the `known` blocks. The flag is false if a skipped block turns out to be needed.
+fn read_once(
+    files: &dyn Files,
+    request: &Request<'_>,
+    host: &dyn Host,
+    known: KnownBlocks<'_>,
+) -> (Reading<ModelUpdate>, bool) {
+    let mut problems = Problems::default();
+    let mut lines = source::read(request, files, known, &mut problems);
+    if problems.read_in_part() {
+        return (Reading::in_part(problems.into_problems(&lines)), true);
+    }
+    let missing_namespace = request.namespace.filter(|namespace| !host.enter(namespace));
+    if let Some(name) = missing_namespace {
+        let place = lines.whole_file(request.file);
+        problems.add(place, Fault::NoNamespace { name: name.to_owned() });
+    }
+    let mut context = Context {
+        lines: &lines,
+        problems: &mut problems,
+        host,
+        home: keyword::home,
+        config_id: request.config_id,
+        vrrp_only: request.vrrp_only,
+        dynamic_interfaces: false,
+        elsewhere: missing_namespace.is_some(),
+        interface_missing: false,
+        scripts: FxHashMap::default(),
+        defined: Defined::in_directory(request.file.parent().unwrap_or(Path::new(""))),
+    };
+    let mut tree = Tree::new(&lines, keyword::shapes());
+    let mut draft = keyword::apply(&mut tree, lines.last_global_defs(), &mut context);
+    let needs_full_read = tree.is_lost();
+    context.problems.absorb(tree.into_problems());
+    let all_problems_fatal = draft.global.every_fault_ends;
+    if context.problems.read_in_part() {
+        return (Reading::in_part(problems.into_problems(&lines)), true);
+    }
+    permitted::judge(&mut draft, &mut context);
+    let has_ssl = draft.ssl.is_some();
+    let update = complete::complete(draft, &mut context);
+    let namespace_unavailable = context.elsewhere;
+    let wants_copy = update.base.global.reload.copies.is_some();
+    let copy = wants_copy.then(|| lines.copy());
+    let mut reading =
+        Reading::new(update, problems.into_problems(&lines), all_problems_fatal, namespace_unavailable);
+    reading.copy = copy;
+    // The `SSL` files are checked only if an `SSL_GET` needs them, and that may be in a skipped block.
+    let is_valid = lines.unchanged().is_empty() || !(needs_full_read || wants_copy || has_ssl);
+    (reading, is_valid)
+}
