@@ -6,7 +6,6 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::{Model, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::master_down;
-use vrrpd_model::units::ordered::{map_of, set_of};
 use vrrpd_model::units::{Family, Vrid};
 
 use super::Finding;
@@ -59,7 +58,7 @@ pub fn judge(nodes: &[Member<'_>]) -> Cluster {
         }
         let top = router.members.iter().map(|(_, one)| one.priority).max();
         let first = router.members.iter().filter(|(_, one)| Some(one.priority) == top);
-        let first = set_of(first.map(|(node, _)| *node));
+        let first = first.map(|(node, _)| *node).collect::<BTreeSet<_>>();
         best.extend(router.members.iter().map(|(node, one)| ((*node, one.name.as_str()), first.clone())));
     }
     let split = cluster.torn_groups(nodes, &best);
@@ -92,7 +91,7 @@ fn join<'m>(routers: &mut Vec<Router<'m>>, node: usize, instance: &'m VrrpInstan
 }
 
 fn addresses(instance: &VrrpInstance) -> BTreeSet<IpAddr> {
-    set_of(instance.addresses.iter().map(|address| address.prefix.address()))
+    instance.addresses.iter().map(|address| address.prefix.address()).collect::<BTreeSet<_>>()
 }
 
 fn list(addresses: &BTreeSet<IpAddr>) -> String {
@@ -157,7 +156,7 @@ impl Cluster {
             }
             let (ours, theirs) = (addresses(other), addresses(one));
             if ours != theirs {
-                let only = set_of(ours.symmetric_difference(&theirs).copied());
+                let only = ours.symmetric_difference(&theirs).copied().collect::<BTreeSet<_>>();
                 let text =
                     format!("{} is in the file of one of them, {named} or this one, only", list(&only));
                 add("addresses-differ", "virtual_ipaddress", text);
@@ -249,7 +248,11 @@ impl Cluster {
                 let instance = model.instances.iter().find(|instance| instance.name == *name)?;
                 Some((instance.vrid, instance.family == Family::V6))
             };
-            set_of(model.sync_groups.iter().map(|group| set_of(group.members.iter().filter_map(number))))
+            model
+                .sync_groups
+                .iter()
+                .map(|group| group.members.iter().filter_map(number).collect::<BTreeSet<_>>())
+                .collect::<BTreeSet<_>>()
         };
         let Some((first, others)) = nodes.split_first() else { return };
         let theirs = of(first.model);
@@ -313,16 +316,18 @@ impl Cluster {
     fn servers(&mut self, nodes: &[Member<'_>]) {
         let of = |model: &Model| -> BTreeMap<String, BTreeSet<(IpAddr, u16)>> {
             let real = |server: &vrrpd_model::config::virtual_server::VirtualServer| {
-                set_of(server.real_servers.iter().map(|real| (real.address, real.port)))
+                server.real_servers.iter().map(|real| (real.address, real.port)).collect::<BTreeSet<_>>()
             };
             let servers = model.virtual_servers.iter();
-            map_of(servers.map(|server| (super::servers::name(&server.service), real(server))))
+            servers
+                .map(|server| (super::servers::name(&server.service), real(server)))
+                .collect::<BTreeMap<_, _>>()
         };
         let Some((first, others)) = nodes.split_first() else { return };
         let theirs = of(first.model);
         for (node, member) in others.iter().enumerate() {
             let ours = of(member.model);
-            let names = set_of(theirs.keys().chain(ours.keys()));
+            let names = theirs.keys().chain(ours.keys()).collect::<BTreeSet<_>>();
             for name in names.into_iter().filter(|name| theirs.get(*name) != ours.get(*name)) {
                 let text = match (theirs.contains_key(name), ours.contains_key(name)) {
                     (true, false) => format!("{} has a virtual server {name}, this one has none", first.name),

@@ -8,7 +8,6 @@ mod instant;
 mod interface;
 mod interval;
 mod log_limit;
-pub mod ordered;
 mod priority;
 mod stable_hash;
 mod timers;

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use vrrpd_model::config::{BfdInstance, Model};
-use vrrpd_model::units::ordered::map_of;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::bfd::{Action, Arrival, LENGTH, News, Ordered, Packet, Scope, Sessions};
 use vrrpd_proto::engine::Event;
@@ -139,7 +138,9 @@ impl<W: Witness> Lan<W> {
     pub(super) fn tell_sessions(&mut self, host: usize) {
         let speaker = &self.hosts[host];
         let all = speaker.sessions.iter().flat_map(|sessions| sessions.all());
-        let believed = map_of(all.map(|session| (session.config().name.as_str(), session.is_believed_up())));
+        let believed = all
+            .map(|session| (session.config().name.as_str(), session.is_believed_up()))
+            .collect::<BTreeMap<_, _>>();
         let is_up = |name: &str| believed.get(name).copied().unwrap_or(!speaker.pathless.contains(name));
         let names = speaker.model.bfd_instances.iter().map(|session| &session.name);
         let news: Vec<(String, bool)> = names.map(|name| (name.clone(), is_up(name))).collect();

@@ -8,7 +8,6 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
-use vrrpd_model::units::ordered::set_of;
 use vrrpd_proto::balancer as rules;
 use vrrpd_proto::balancer::{Action, Balancer, CheckId, Outcome, Probe, ProbeKind, TableEntry};
 use vrrpd_proto::bfd::News;
@@ -75,7 +74,7 @@ struct Director<'m> {
 /// The real servers of these configurations, as `--server` and `--expect` name them.
 pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTreeSet<SocketAddr> {
     let titles = models.flat_map(|model| rules::titles(model).collect::<Vec<_>>());
-    set_of(titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()))
+    titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect::<BTreeSet<_>>()
 }
 
 /// Plays the virtual servers of all nodes.
@@ -146,7 +145,8 @@ fn together(
         let after = list.partition_point(|(since, _)| *since <= time);
         after.checked_sub(1).and_then(|last| list.get(last)).map(|(_, what)| what)
     }
-    let mut times = set_of(tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)));
+    let mut times =
+        tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)).collect::<BTreeSet<_>>();
     times.extend(owners.iter().flat_map(|owners| owners.iter().map(|(at, _)| *at)));
     let mut turns: Vec<(Time, Vec<usize>, Vec<String>)> = Vec::new();
     for time in times {
@@ -159,7 +159,7 @@ fn together(
         };
         nodes.sort_unstable();
         let reals = nodes.iter().filter_map(|node| at(tables.get(node)?, time)).flatten();
-        let reals = set_of(reals);
+        let reals = BTreeSet::from_iter(reals);
         let reals: Vec<String> = reals.into_iter().cloned().collect();
         if turns.last().is_none_or(|(_, before, served)| (before, served) != (&nodes, &reals)) {
             turns.push((time, nodes, reals));

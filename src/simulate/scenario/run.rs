@@ -7,7 +7,6 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
-use vrrpd_model::units::ordered::set_of;
 
 use super::balance::{balance, real_servers};
 use super::event::{Event, Kind, What};
@@ -83,7 +82,7 @@ pub fn try_out(nodes: Vec<Node>, plan: &Plan) -> Result<Report, String> {
     }
     let models_with_servers: Vec<Model> =
         if known.is_empty() { Vec::new() } else { models().cloned().collect() };
-    let addresses = set_of(models().flat_map(served));
+    let addresses = models().flat_map(served).collect::<BTreeSet<_>>();
 
     let machines = wire(nodes.into_iter().map(|node| node.model)).map_err(|error| error.to_string())?;
     let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
@@ -199,8 +198,11 @@ fn standing(life: Life) -> &'static str {
 }
 
 fn shared(one: &[Interface], other: &[Interface]) -> BTreeSet<usize> {
-    let there = set_of(other.iter().map(|interface| interface.segment));
-    set_of(one.iter().map(|interface| interface.segment).filter(|segment| there.contains(segment)))
+    let there = other.iter().map(|interface| interface.segment).collect::<BTreeSet<_>>();
+    one.iter()
+        .map(|interface| interface.segment)
+        .filter(|segment| there.contains(segment))
+        .collect::<BTreeSet<_>>()
 }
 
 fn in_words(turn: &Turn<'_>, names: &[String]) -> String {

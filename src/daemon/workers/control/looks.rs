@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use vrrpd_control::{Service, Slice, Sought};
-use vrrpd_model::units::ordered::set_of;
 
 use crate::daemon::ipc::control::Question;
 
@@ -38,7 +37,7 @@ impl InstanceLooks {
         if self.all.as_ref().is_some_and(|look| look.heard.elapsed() <= LOST) {
             return Vec::new();
         }
-        let awaited = set_of((0..=count).step_by(Slice::MOST));
+        let awaited = (0..=count).step_by(Slice::MOST).collect::<BTreeSet<_>>();
         let questions = awaited.iter().copied().map(Question::Instances).collect();
         self.all = Some(Look { began: Instant::now(), heard: Instant::now(), awaited });
         questions
@@ -46,7 +45,7 @@ impl InstanceLooks {
 
     /// Looks at these; answers what to ask.
     pub(super) fn seek(&mut self, sought: Vec<Sought>) -> Vec<Question> {
-        let places = set_of(sought.iter().map(|one| start(one.place)));
+        let places = sought.iter().map(|one| start(one.place)).collect::<BTreeSet<_>>();
         self.sought.retain(|one| !one.is_given_up());
         self.sought.extend(sought);
         places.into_iter().map(Question::Instances).collect()

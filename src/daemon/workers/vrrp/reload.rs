@@ -1,5 +1,6 @@
 //! From a packed configuration to one that runs. What may take long is done beside the adverts.
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::io;
 use std::time::Duration;
@@ -9,7 +10,6 @@ use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::OwnInterface;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
-use vrrpd_model::units::ordered::set_of;
 use vrrpd_proto::engine::Event;
 use vrrpd_sys::kernel;
 use vrrpd_sys::kernel::{FileFact, FileWatch, Ordered};
@@ -117,7 +117,8 @@ impl Worker {
 
     /// Until the next reload there are no other virtual routers here.
     pub(super) fn want_own_packets(&mut self) {
-        let wanted = set_of(self.engine.model().instances.iter().map(|instance| instance.vrid));
+        let wanted =
+            self.engine.model().instances.iter().map(|instance| instance.vrid).collect::<BTreeSet<_>>();
         self.executor.sockets.want(Some(wanted));
     }
 
