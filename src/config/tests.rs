@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use vrrpd_host::{Advice, BadProgram, FenceAdvice, Host, IprouteFolders, Kind, Link, Secret};
+use vrrpd_host::{Advice, AgentError, BadProgram, FenceAdvice, Host, IprouteFolders, Kind, Link, Secret};
 use vrrpd_model::config::Authentication;
 use vrrpd_model::units::IfName;
 
@@ -386,12 +386,12 @@ impl Host for Small {
     fn uptime(&self) -> Option<Duration> {
         Some(Duration::from_secs(30))
     }
-    fn advice(&self, _: &Path) -> Result<Advice, &'static str> {
+    fn advice(&self, _: &Path) -> Result<Advice, AgentError> {
         let device = vec!["device".to_owned()];
         let start = Some(Duration::from_secs(7));
         Ok(Advice { params: Some(device.clone()), required: device, start, ..Advice::default() })
     }
-    fn fence_advice(&self, _: &Path) -> Result<Option<FenceAdvice>, &'static str> {
+    fn fence_advice(&self, _: &Path) -> Result<Option<FenceAdvice>, AgentError> {
         let list = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         let params = list(&["action", "ip", "ipaddr", "plug"]);
         let required = vec![list(&["ip", "ipaddr"])];

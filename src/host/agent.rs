@@ -1,6 +1,5 @@
 //! Queries and parses the meta-data of a resource agent (OCF 1.1, `meta-data`).
 
-use std::fs;
 use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -12,18 +11,35 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
+use super::files::{code_lines, source_of};
 use super::init_script::is_init_script;
 use crate::resources::shortage;
 
 /// Timeout for an agent to print its meta-data. It is generous because a booting host is busy.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
-/// Maximum number of bytes read from an agent's meta-data or source text.
+/// Maximum number of bytes read from an agent's meta-data.
 //=> MAX_BYTES
 const MOST: u64 = 1 << 20;
 /// Pacemaker's command-line tools. An agent that calls one of them may depend on Pacemaker.
 //=> PACEMAKER_TOOLS
 const OF_PACEMAKER: [&str; 7] =
     ["crm_attribute", "crm_resource", "crm_node", "crm_mon", "crm_master", "attrd_updater", "cibadmin"];
+
+/// Why an agent cannot be used. Each message completes the phrase "an agent that ...".
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AgentError {
+    #[error("cannot be executed")]
+    NotExecutable,
+    #[error("cannot be started, because the host is out of PIDs, memory or file descriptors")]
+    OutOfResources,
+    /// The agent did not finish the named action in time.
+    #[error("does not answer when asked for its {0}")]
+    Timeout(&'static str),
+    #[error("takes disks or a network from a machine and lets it run; a fence here must switch it off")]
+    FabricFencing,
+    #[error("says nothing of its options when asked for its metadata")]
+    NoOptions,
+}
 
 /// The parameters, suggested timeouts and other properties of a resource agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,29 +66,17 @@ pub struct Advice {
     pub is_init_script: bool,
 }
 
-/// Runs the agent's `meta-data` action. An error is a phrase that completes "an agent that ...".
+/// Runs the agent's `meta-data` action.
 //=> query
-pub(super) fn ask(program: &Path) -> Result<Advice, &'static str> {
+pub(super) fn ask(program: &Path) -> Result<Advice, AgentError> {
     let mut command = Command::new(program);
     command.arg("meta-data").envs([("OCF_ROOT", "/usr/lib/ocf"), ("OCF_RA_VERSION_MAJOR", "1")]);
     command.env("OCF_RA_VERSION_MINOR", "1");
-    let text = said_by(command, "")?.ok_or("does not answer when asked for its meta-data")?;
+    let text = said_by(command, "")?.ok_or(AgentError::Timeout("meta-data"))?;
     if !text.contains("<resource-agent") {
         return Ok(Advice { is_init_script: is_init_script(program), ..Advice::default() });
     }
     Ok(Advice::new(&text, &source_of(program)))
-}
-
-/// Returns the first [`MOST`] bytes of a program's file, or an empty string if it cannot be read.
-pub(super) fn source_of(program: &Path) -> String {
-    let mut text = Vec::new();
-    let _ = fs::File::open(program).and_then(|file| file.take(MOST).read_to_end(&mut text));
-    String::from_utf8_lossy(&text).into_owned()
-}
-
-/// The lines of a script that are not comments.
-pub(super) fn code_lines(source: &str) -> impl Iterator<Item = &str> {
-    source.lines().filter(|line| !line.trim_start().starts_with('#'))
 }
 
 impl Advice {
@@ -89,10 +93,9 @@ impl Advice {
     }
 }
 
-/// Runs `command` with `input` on stdin and returns its stdout, or `None` on timeout. An error is a phrase
-/// that completes "an agent that ...".
+/// Runs `command` with `input` on stdin and returns its stdout, or `None` on timeout.
 //=> run_for_output
-pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String>, &'static str> {
+pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String>, AgentError> {
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn().map_err(not_executed)?;
     // The input fits in the pipe buffer. A write error only means that the agent does not read it.
@@ -106,13 +109,9 @@ pub(super) fn said_by(mut command: Command, input: &str) -> Result<Option<String
 }
 
 //=> spawn_error
-fn not_executed(error: io::Error) -> &'static str {
+fn not_executed(error: io::Error) -> AgentError {
     shortage::record(&error);
-    if shortage::is_shortage(&error) {
-        "cannot be started, because the host is out of PIDs, memory or file descriptors"
-    } else {
-        "cannot be executed"
-    }
+    if shortage::is_shortage(&error) { AgentError::OutOfResources } else { AgentError::NotExecutable }
 }
 
 /// Reads the child's stdout to the end. Returns `None` on timeout.
@@ -191,12 +190,6 @@ fn time(text: &str) -> Option<Duration> {
     };
     let time = Duration::from_millis(number.parse::<u64>().ok()?.checked_mul(millis)?);
     (!time.is_zero()).then_some(time)
-}
-
-/// Lists the file names in a directory. Returns an empty list if it cannot be read.
-pub(super) fn names_in(directory: &Path) -> Vec<String> {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use super::agent::{attribute, elements, said_by};
+use super::agent::{AgentError, attribute, elements, said_by};
 
 /// The options and actions that a fence agent supports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,17 +17,17 @@ pub struct FenceAdvice {
     pub actions: Vec<String>,
 }
 
-/// Runs the agent's `metadata` action. An error is a phrase that completes "an agent that ...".
+/// Runs the agent's `metadata` action.
 //=> query
-pub(super) fn ask(program: &Path) -> Result<FenceAdvice, &'static str> {
+pub(super) fn ask(program: &Path) -> Result<FenceAdvice, AgentError> {
     // Always pass an action, because the default action fences a machine.
     let text = said_by(Command::new(program), "action=metadata\n")?;
-    let text = text.ok_or("does not answer when asked for its metadata")?;
+    let text = text.ok_or(AgentError::Timeout("metadata"))?;
     let metadata = read(&text);
     if lets_run(&text) {
-        Err("takes disks or a network from a machine and lets it run; a fence here must switch it off")
+        Err(AgentError::FabricFencing)
     } else if metadata.params.is_empty() {
-        Err("says nothing of its options when asked for its metadata")
+        Err(AgentError::NoOptions)
     } else {
         Ok(metadata)
     }

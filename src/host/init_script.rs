@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::ExitStatus;
 
-use super::agent::{code_lines, source_of};
+use super::files::{code_lines, source_of};
 
 const OCF_SUCCESS: u8 = 0;
 const OCF_ERR_GENERIC: u8 = 1;

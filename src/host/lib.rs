@@ -9,6 +9,8 @@ mod addresses;
 mod agent;
 pub mod any_path;
 mod fence_agent;
+mod files;
+mod host;
 pub mod init_script;
 mod iproute_names;
 mod links;
@@ -19,107 +21,15 @@ pub mod resources;
 mod systemd;
 mod this_host;
 
-use std::path::Path;
-use std::time::Duration;
-
-use vrrpd_model::units::IfName;
-
 pub use self::account::{AccountError, Identity};
 pub use self::addresses::OwnAddresses;
-pub use self::agent::Advice;
+pub use self::agent::{Advice, AgentError};
 pub use self::fence_agent::FenceAdvice;
+pub use self::host::{Host, Secret};
 pub use self::iproute_names::IprouteFolders;
 pub use self::links::Link;
 pub use self::offline::Offline;
-pub use self::program::BadProgram;
-pub use self::program::{Program, find_program};
+pub use self::program::{BadProgram, Program, find_program};
 pub use self::systemd::UnitWarning;
 pub use self::this_host::ThisHost;
 pub use crate::netlink::Kind;
-
-/// The host queries that configuration validation needs. They can be answered by the real host or by a stub.
-pub trait Host {
-    /// Looks up an interface by name. Returns `None` if it does not exist.
-    fn link(&self, name: &IfName) -> Option<Link>;
-    /// Whether the running daemon has seen an interface of this name, which may have been deleted since.
-    fn had_link(&self, _name: &IfName) -> bool {
-        false
-    }
-    /// Whether the user and group exist. As in keepalived, numeric IDs are not accepted.
-    fn account(&self, user: &str, group: Option<&str>) -> bool;
-    /// Checks that the program exists and is executable by root. The `secure` check depends on the user, so
-    /// [`Self::may_run`] performs it.
-    fn program(&self, name: &str, secure: bool) -> Result<(), BadProgram>;
-    /// Checks that the given user and group, or else the default script user, may run the program. With
-    /// `secure`, a program that runs as root must also be modifiable only by root.
-    fn may_run(&self, _: Option<(&str, Option<&str>)>, _name: &str, _secure: bool) -> Result<(), BadProgram> {
-        Ok(())
-    }
-    /// Explains why keepalived would disable a script that runs this program as `user` (by default the
-    /// current user), and suggests a fix. Returns `None` if keepalived would run it.
-    //=> keepalived_rejection
-    fn left_out(&self, _name: &str, _user: Option<&str>) -> Option<String> {
-        None
-    }
-    /// Queries a resource agent's meta-data, blocking while the agent runs. An error describes why the agent
-    /// is unusable.
-    //=> agent_metadata
-    fn advice(&self, _program: &Path) -> Result<Advice, &'static str> {
-        Ok(Advice::default())
-    }
-    /// Queries a fence agent's metadata. Returns `None` if there is no real host to run the agent on.
-    //=> fence_metadata
-    fn fence_advice(&self, _program: &Path) -> Result<Option<FenceAdvice>, &'static str> {
-        Ok(None)
-    }
-    /// Lists systemd's units and templates. Returns `None` if they cannot be determined.
-    fn units(&self) -> Option<Vec<String>> {
-        None
-    }
-    /// Why this systemd unit is a poor choice for a service, if it is one.
-    fn unit_warnings(&self, _unit: &str) -> Vec<UnitWarning> {
-        Vec::new()
-    }
-    /// Lists the file names in a directory. Returns an empty list if it cannot be read.
-    fn names_in(&self, _directory: &Path) -> Vec<String> {
-        Vec::new()
-    }
-    /// Makes later interface queries refer to this network namespace. Returns whether it can be entered.
-    fn enter(&self, namespace: &str) -> bool;
-    /// Looks up `name` in the iproute2 database `file`.
-    //=> iproute_number
-    fn number_of(&self, dirs: &IprouteFolders, file: &'static str, name: &str) -> Option<u32>;
-    /// Whether the host name resolves. Blocks until the resolver answers.
-    fn resolves(&self, host: &str) -> bool;
-    /// Looks up an IP protocol number by name.
-    fn ip_protocol(&self, name: &str) -> Option<u8>;
-    /// Whether `path` is an existing directory.
-    fn is_directory(&self, path: &Path) -> bool;
-    /// Reads a file that contains a secret.
-    fn secret(&self, path: &Path) -> Secret;
-    /// Checks that the file contains a PEM block of this kind, such as `CERTIFICATE`. Returns a description
-    /// of the problem, if any.
-    //=> pem_problem
-    fn no_pem(&self, _path: &Path, _kind: &str) -> Option<String> {
-        None
-    }
-    /// Time since boot. Returns `None` if there is no real host.
-    fn uptime(&self) -> Option<Duration>;
-    /// The addresses on the host's interfaces. Returns `None` if they cannot be determined.
-    fn own_addresses(&self) -> Option<&OwnAddresses> {
-        None
-    }
-    /// Whether the answers come from a real host rather than a stub.
-    fn is_real(&self) -> bool {
-        true
-    }
-}
-
-/// The content and permissions of a file that contains a secret.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret {
-    /// The content without trailing line breaks. `None` if the file cannot be read.
-    pub bytes: Option<Vec<u8>>,
-    /// Users other than the owner have access to the file.
-    pub exposed: bool,
-}

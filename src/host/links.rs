@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use netlink_packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use nix::sched::{CloneFlags, setns};
-use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use rustc_hash::FxHashMap;
 use vrrpd_model::units::IfName;
 

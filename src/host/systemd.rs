@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::agent::names_in;
+use super::files::names_in;
 
 /// The system unit search path of `systemd.unit(5)`, highest precedence first.
 const SEARCH_PATH: [&str; 12] = [

@@ -13,10 +13,10 @@ use super::iproute_names::names_of;
 use super::links::{self, Links};
 use super::systemd::{UnitFiles, UnitWarning};
 use super::{
-    AccountError, Advice, BadProgram, FenceAdvice, Host, Identity, IprouteFolders, Link, OwnAddresses,
-    Secret, find_program,
+    AccountError, Advice, AgentError, BadProgram, FenceAdvice, Host, Identity, IprouteFolders, Link,
+    OwnAddresses, Secret, find_program,
 };
-use super::{agent, fence_agent};
+use super::{agent, fence_agent, files};
 
 /// The result of an account lookup.
 //=> AccountLookup
@@ -40,7 +40,7 @@ pub struct ThisHost {
     //=> default_identity
     nobody_named: OnceCell<Identity>,
     /// Cached fence agent metadata, because all nodes may use the same agent.
-    fence_agents: RefCell<FxHashMap<PathBuf, Result<FenceAdvice, &'static str>>>,
+    fence_agents: RefCell<FxHashMap<PathBuf, Result<FenceAdvice, AgentError>>>,
     /// Cached iproute2 name databases, by file name.
     names: RefCell<FxHashMap<&'static str, FxHashMap<String, u32>>>,
 }
@@ -106,11 +106,11 @@ impl Host for ThisHost {
         Some(format!("runs nothing below a symbolic link as root; write `{}`", real.display()))
     }
 
-    fn advice(&self, program: &Path) -> Result<Advice, &'static str> {
+    fn advice(&self, program: &Path) -> Result<Advice, AgentError> {
         agent::ask(program)
     }
 
-    fn fence_advice(&self, program: &Path) -> Result<Option<FenceAdvice>, &'static str> {
+    fn fence_advice(&self, program: &Path) -> Result<Option<FenceAdvice>, AgentError> {
         let (mut known, program) = (self.fence_agents.borrow_mut(), program.to_owned());
         known.entry(program).or_insert_with_key(|program| fence_agent::ask(program)).clone().map(Some)
     }
@@ -124,7 +124,7 @@ impl Host for ThisHost {
     }
 
     fn names_in(&self, directory: &Path) -> Vec<String> {
-        agent::names_in(directory)
+        files::names_in(directory)
     }
 
     fn number_of(&self, dirs: &IprouteFolders, file: &'static str, name: &str) -> Option<u32> {

@@ -1,14 +1,17 @@
 //! The rtnetlink messages for links, addresses, routes and rules. Other messages (traffic control,
 //! neighbours, statistics) are not parsed.
 
-use rtnetlink::packet_core::{
+use netlink_packet_core::{
     DecodeError, Emitable, NetlinkDeserializable, NetlinkHeader, NetlinkPayload, NetlinkSerializable,
     NlasIterator, Parseable,
 };
-use rtnetlink::packet_route::address::AddressMessage;
-use rtnetlink::packet_route::link::LinkMessage;
-use rtnetlink::packet_route::route::RouteMessage;
-use rtnetlink::packet_route::rule::RuleMessage;
+use netlink_packet_route::address::AddressMessage;
+use netlink_packet_route::link::LinkMessage;
+use netlink_packet_route::route::RouteMessage;
+use netlink_packet_route::rule::RuleMessage;
+
+/// Size of a netlink message header in bytes.
+pub const HEADER: usize = 16;
 
 /// An rtnetlink message about a link, address, route or rule.
 #[derive(Clone, Debug, PartialEq, Eq)]

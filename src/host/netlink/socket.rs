@@ -4,12 +4,12 @@ use std::io;
 use std::marker::PhantomData;
 use std::os::fd::{AsFd, BorrowedFd};
 
-use rtnetlink::packet_core::{
+use netlink_packet_core::{
     NLM_F_DUMP, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
     NetlinkPayload, NetlinkSerializable,
 };
-use rtnetlink::sys::Socket;
-use rtnetlink::sys::protocols::NETLINK_ROUTE;
+use netlink_sys::Socket;
+use netlink_sys::protocols::NETLINK_ROUTE;
 use tracing::debug;
 
 use super::{RouteNetlinkMessage, raw_messages};
@@ -63,7 +63,7 @@ impl<M: Message> RequestSocket<M> {
     /// Opens a socket on which every request fails, for tests.
     #[cfg(feature = "test-support")]
     pub fn refused() -> io::Result<Self> {
-        Self::of(rtnetlink::sys::protocols::NETLINK_USERSOCK)
+        Self::of(netlink_sys::protocols::NETLINK_USERSOCK)
     }
 
     //=> with_protocol
@@ -199,8 +199,8 @@ fn is_for_want_of_support(error: &io::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use rtnetlink::packet_route::AddressFamily;
-    use rtnetlink::packet_route::rule::RuleMessage;
+    use netlink_packet_route::AddressFamily;
+    use netlink_packet_route::rule::RuleMessage;
 
     use super::*;
 

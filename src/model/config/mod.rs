@@ -15,6 +15,7 @@ mod firewall_table;
 mod global_defs;
 mod message_bus;
 mod metrics;
+mod model;
 mod netlink_buffers;
 mod notify;
 mod own_interface;
@@ -32,9 +33,6 @@ pub mod virtual_server;
 mod vrrp_instance;
 mod vrrp_script;
 
-use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
-
 pub use address::{AddressFlags, Broadcast, Prefix, VirtualAddress};
 pub use announce_limits::{AnnounceLimits, Gaps, GarpGroup};
 pub use authentication::{Authentication, Hmac, HmacKey, HmacMode, Password};
@@ -49,6 +47,7 @@ pub use firewall_table::FirewallTable;
 pub use global_defs::{ControlGroup, DynamicInterfaces, GlobalDefs};
 pub use message_bus::MessageBus;
 pub use metrics::{MetricNames, Metrics};
+pub use model::Model;
 pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
 pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};
@@ -59,7 +58,6 @@ pub use route::{
 };
 pub use rule::{Rule, RuleAction};
 pub use script::{Account, Command, NotifyScripts};
-use serde::{Deserialize, Serialize};
 pub use snmp::Snmp;
 pub use statics::Statics;
 pub use sync_group::SyncGroup;
@@ -73,80 +71,3 @@ pub use vrrp_instance::{
     TrackScript, Transport, UnicastPeer, UnicastPeers, VrrpInstance,
 };
 pub use vrrp_script::{Test, VrrpScript};
-
-use crate::units::IfName;
-
-/// A validated configuration.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Model {
-    /// `global_defs`, merged over all its blocks.
-    pub global: GlobalDefs,
-    /// `vrrp_script` blocks, in file order. Names may repeat, and a reference resolves to the first script of
-    /// that name.
-    pub scripts: Vec<VrrpScript>,
-    /// `track_file` blocks, in file order; names are unique.
-    pub track_files: Vec<TrackFile>,
-    /// `vrrp_track_process` blocks, in file order; names are unique.
-    pub track_processes: Vec<TrackProcess>,
-    /// `interface_up_down_delays`, capped at the time for which instances may miss adverts. Interface names
-    /// are unique.
-    pub link_delays: Vec<UpDownDelay>,
-    /// Interfaces whose link state is polled every second: `linkbeat_interfaces`, and those of instances with
-    /// `linkbeat_use_polling`. Names are unique.
-    pub linkbeats: Vec<(IfName, Linkbeat)>,
-    /// Rate limits for address announcements: `vrrp_garp_interval`, `vrrp_gna_interval` and `garp_group`.
-    pub announce_limits: AnnounceLimits,
-    /// `vrrp_instance` blocks, in file order. Names are unique. The running instances share these values.
-    pub instances: Vec<Arc<VrrpInstance>>,
-    /// `vrrp_sync_group` blocks that have members, in file order.
-    pub sync_groups: Vec<SyncGroup>,
-    /// `vrrp_takeover` blocks with their services, in file order; names are unique.
-    pub takeovers: Vec<VrrpTakeover>,
-    /// `static_ipaddress`, `static_routes`, `static_rules`.
-    pub statics: Statics,
-    /// `bfd_instance` blocks, in file order; names are unique.
-    pub bfd_instances: Vec<BfdInstance>,
-    /// The interface or VRF of each session with `neighbor_ip ADDRESS%INTERFACE`, by session name. It is not a field of
-    /// [`BfdInstance`], whose layout the BFD session store fixes.
-    pub bfd_interfaces: BTreeMap<String, IfName>,
-    /// `virtual_server_group` blocks, in file order.
-    pub virtual_server_groups: Vec<VirtualServerGroup>,
-    /// `virtual_server` blocks, in file order.
-    pub virtual_servers: Vec<VirtualServer>,
-}
-
-impl Model {
-    /// Clears [`VrrpScript::unproven`] for the scripts in `proven`, which have succeeded before, so that
-    /// their failures take effect immediately.
-    pub fn trust(&mut self, proven: &[Test]) {
-        // There may be thousands of scripts, so avoid a quadratic search.
-        let proven: HashSet<&Test> = proven.iter().collect();
-        let known = self.scripts.iter_mut().filter(|script| proven.contains(&script.test));
-        known.for_each(|script| script.unproven = false);
-    }
-
-    /// Returns the VMAC and ipvlan interfaces of all instances, in file order and without duplicates.
-    pub fn own_interfaces(&self) -> Vec<OwnInterface> {
-        let mut names = HashSet::new();
-        let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
-        all.filter(|own| names.insert(own.name.clone())).cloned().collect()
-    }
-
-    /// The interfaces for which `promote_secondaries` is set.
-    pub fn promoted(&self) -> impl Iterator<Item = &IfName> {
-        let promoted = self.instances.iter().filter(|instance| instance.promote_secondaries);
-        promoted.filter_map(|instance| instance.interface.as_ref())
-    }
-
-    /// Returns the up and down delays of all interfaces. A VMAC or ipvlan without its own entry inherits its
-    /// parent's delays.
-    pub fn all_link_delays(&self) -> Vec<UpDownDelay> {
-        let named = |name: &IfName| self.link_delays.iter().find(|delay| delay.name == *name);
-        let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
-        let of_own = all.filter(|own| named(&own.name).is_none()).filter_map(|own| {
-            named(&own.parent).map(|delay| UpDownDelay { name: own.name.clone(), ..delay.clone() })
-        });
-        self.link_delays.iter().cloned().chain(of_own).collect()
-    }
-}

@@ -3,7 +3,7 @@
 //! Users control some attributes (an interface name need not be UTF-8), and newer kernels may encode others
 //! differently. Neither may hide that a link went down.
 
-use rtnetlink::packet_core::{NetlinkMessage, NlaBuffer, NlasIterator};
+use netlink_packet_core::{NetlinkMessage, NlaBuffer, NlasIterator};
 
 use super::{HEADER, RouteNetlinkMessage};
 

@@ -1,0 +1,87 @@
+//! The root of a validated configuration.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OwnInterface, Statics, SyncGroup, Test, TrackFile,
+    TrackProcess, UpDownDelay, VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
+};
+use crate::units::IfName;
+
+/// A validated configuration.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Model {
+    /// `global_defs`, merged over all its blocks.
+    pub global: GlobalDefs,
+    /// `vrrp_script` blocks, in file order. Names may repeat, and a reference resolves to the first script of
+    /// that name.
+    pub scripts: Vec<VrrpScript>,
+    /// `track_file` blocks, in file order; names are unique.
+    pub track_files: Vec<TrackFile>,
+    /// `vrrp_track_process` blocks, in file order; names are unique.
+    pub track_processes: Vec<TrackProcess>,
+    /// `interface_up_down_delays`, capped at the time for which instances may miss adverts. Interface names
+    /// are unique.
+    pub link_delays: Vec<UpDownDelay>,
+    /// Interfaces whose link state is polled every second: `linkbeat_interfaces`, and those of instances with
+    /// `linkbeat_use_polling`. Names are unique.
+    pub linkbeats: Vec<(IfName, Linkbeat)>,
+    /// Rate limits for address announcements: `vrrp_garp_interval`, `vrrp_gna_interval` and `garp_group`.
+    pub announce_limits: AnnounceLimits,
+    /// `vrrp_instance` blocks, in file order. Names are unique. The running instances share these values.
+    pub instances: Vec<Arc<VrrpInstance>>,
+    /// `vrrp_sync_group` blocks that have members, in file order.
+    pub sync_groups: Vec<SyncGroup>,
+    /// `vrrp_takeover` blocks with their services, in file order; names are unique.
+    pub takeovers: Vec<VrrpTakeover>,
+    /// `static_ipaddress`, `static_routes`, `static_rules`.
+    pub statics: Statics,
+    /// `bfd_instance` blocks, in file order; names are unique.
+    pub bfd_instances: Vec<BfdInstance>,
+    /// The interface or VRF of each session with `neighbor_ip ADDRESS%INTERFACE`, by session name. It is not a field of
+    /// [`BfdInstance`], whose layout the BFD session store fixes.
+    pub bfd_interfaces: BTreeMap<String, IfName>,
+    /// `virtual_server_group` blocks, in file order.
+    pub virtual_server_groups: Vec<VirtualServerGroup>,
+    /// `virtual_server` blocks, in file order.
+    pub virtual_servers: Vec<VirtualServer>,
+}
+
+impl Model {
+    /// Clears [`VrrpScript::unproven`] for the scripts in `proven`, which have succeeded before, so that
+    /// their failures take effect immediately.
+    pub fn trust(&mut self, proven: &[Test]) {
+        // There may be thousands of scripts, so avoid a quadratic search.
+        let proven: HashSet<&Test> = proven.iter().collect();
+        let known = self.scripts.iter_mut().filter(|script| proven.contains(&script.test));
+        known.for_each(|script| script.unproven = false);
+    }
+
+    /// Returns the VMAC and ipvlan interfaces of all instances, in file order and without duplicates.
+    pub fn own_interfaces(&self) -> Vec<OwnInterface> {
+        let mut names = HashSet::new();
+        let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
+        all.filter(|own| names.insert(own.name.clone())).cloned().collect()
+    }
+
+    /// The interfaces for which `promote_secondaries` is set.
+    pub fn promoted(&self) -> impl Iterator<Item = &IfName> {
+        let promoted = self.instances.iter().filter(|instance| instance.promote_secondaries);
+        promoted.filter_map(|instance| instance.interface.as_ref())
+    }
+
+    /// Returns the up and down delays of all interfaces. A VMAC or ipvlan without its own entry inherits its
+    /// parent's delays.
+    pub fn all_link_delays(&self) -> Vec<UpDownDelay> {
+        let named = |name: &IfName| self.link_delays.iter().find(|delay| delay.name == *name);
+        let all = self.instances.iter().flat_map(|instance| instance.own_interfaces());
+        let of_own = all.filter(|own| named(&own.name).is_none()).filter_map(|own| {
+            named(&own.parent).map(|delay| UpDownDelay { name: own.name.clone(), ..delay.clone() })
+        });
+        self.link_delays.iter().cloned().chain(of_own).collect()
+    }
+}
