@@ -99,6 +99,11 @@ impl KnownScript {
 }
 
 impl Context<'_> {
+    /// Reports a keyword whose value is changed or ignored.
+    pub(crate) fn adjusted(&mut self, place: Position, keyword: &'static str, what: impl Into<String>) {
+        self.problems.add(place, Fault::Adjusted { keyword, what: what.into() });
+    }
+
     /// Looks up `name` in an iproute2 database, in the directories that `global_defs` sets.
     pub(crate) fn number_of(&self, file: &'static str, name: &str) -> Option<u32> {
         self.host.number_of(&self.defined.iproute, file, name)

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use vrrpd_model::config::{FenceAction, FenceNode, Fences};
 use vrrpd_model::text::nearest;
 
-use super::takeover::{judge_agent, report, tell};
+use super::agent::check_program;
+use super::takeover_problem::{report, report_block};
 use crate::context::Context;
 use crate::draft::{FenceDraft, Located};
 
@@ -46,7 +47,7 @@ pub(super) fn complete(
                 "switches off the machine of `{}`, whose agent and `params` are the same",
                 other.name
             );
-            tell("fence", &node.name, place, &what, None, context);
+            report_block("fence", &node.name, place, &what, None, context);
         }
         nodes.push(Arc::new(node));
     }
@@ -55,7 +56,7 @@ pub(super) fn complete(
 
 fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
     let FenceDraft { name, agent, action, params, timeout } = draft;
-    let mut wrong = |place, what: &str, near| tell("fence", &name.value, place, what, near, context);
+    let mut wrong = |place, what: &str, near| report_block("fence", &name.value, place, what, near, context);
     if name.value.contains('/') {
         wrong(name.place, "has a name with a `/`, which no node has", None);
     }
@@ -75,8 +76,8 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
         let is_path = node.agent.starts_with('/');
         if is_path { program.with_file_name(near).display().to_string() } else { near.to_owned() }
     };
-    if let Err((what, near)) = judge_agent(&program, context, named) {
-        tell("fence", &node.name, place, &what, near, context);
+    if let Err((what, near)) = check_program(&program, context, named) {
+        report_block("fence", &node.name, place, &what, near, context);
         return None;
     }
     let advice = match context.host.fence_advice(&program) {
@@ -84,11 +85,11 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
         // Offline validation cannot run the agent.
         Ok(None) => return Some(node),
         Err(why) => {
-            tell("fence", &node.name, place, &format!("has an agent that {why}"), None, context);
+            report_block("fence", &node.name, place, &format!("has an agent that {why}"), None, context);
             return None;
         }
     };
-    let mut wrong = |place, what: &str, near| tell("fence", &node.name, place, what, near, context);
+    let mut wrong = |place, what: &str, near| report_block("fence", &node.name, place, what, near, context);
     for Located { value: (param, _), place } in &params {
         if param == "action" {
             wrong(*place, "has `action` among its parameters; it stands beside them", None);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use vrrpd_model::config::{StoreAccess, StoreUser};
 
-use super::takeover::report;
+use super::takeover_problem::report;
 use crate::context::Context;
 use crate::decode_password;
 use crate::draft::{LeaseDraft, Located};

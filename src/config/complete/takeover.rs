@@ -2,7 +2,6 @@
 //! their parameters.
 
 use std::collections::HashMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +9,8 @@ use vrrpd_host::Advice;
 use vrrpd_model::config::{Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover};
 use vrrpd_model::text::nearest;
 
+use super::agent::check_program;
+use super::takeover_problem::{report, report_block};
 use super::{fence, store_access};
 use crate::context::Context;
 use crate::draft::{LeaseDraft, Listed, Located, ServiceDraft, TakeoverDraft};
@@ -92,7 +93,7 @@ pub(super) fn complete(
     }
     for (name, (place, _)) in free {
         let what = "is never started: no vrrp_takeover lists it";
-        tell("vrrp_service", &name, place, what, None, context);
+        report_block("vrrp_service", &name, place, what, None, context);
     }
     done
 }
@@ -157,7 +158,7 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
 fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService> {
     let name = &draft.name;
     let mut wrong = |place: Position, what: &str, near: Option<String>| {
-        tell("vrrp_service", &name.value, place, what, near, context);
+        report_block("vrrp_service", &name.value, place, what, near, context);
     };
     let Some(Located { value: agent, place }) = draft.agent else {
         wrong(name.place, "has no `agent`", None);
@@ -169,7 +170,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     let advice = match advice(&agent, context) {
         Ok(advice) => advice,
         Err((why, near)) => {
-            tell("vrrp_service", &name.value, place, &why, near, context);
+            report_block("vrrp_service", &name.value, place, &why, near, context);
             return None;
         }
     };
@@ -204,13 +205,13 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
             let near =
                 nearest(param, known.iter().map(String::as_str).chain(COMMON_PARAMS)).map(str::to_owned);
             let what = format!("has the parameter `{param}`, which its agent does not know");
-            tell("vrrp_service", &name.value, *place, &what, near, context);
+            report_block("vrrp_service", &name.value, *place, &what, near, context);
         }
     }
     let missing = advice.required.iter().find(|one| !draft.params.iter().any(|known| known.value.0 == **one));
     if let Some(missing) = missing {
         let what = format!("lacks the parameter `{missing}`, which its agent needs");
-        tell("vrrp_service", &name.value, name.place, &what, None, context);
+        report_block("vrrp_service", &name.value, name.place, &what, None, context);
     }
     Some(VrrpService {
         name: draft.name.value,
@@ -224,30 +225,11 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     })
 }
 
-/// Checks that root can safely run an agent's program. The error has a description and, if the directory has
-/// a file with a similar name, a suggestion formatted by `named`.
-pub(super) fn judge_agent(
-    program: &Path,
-    context: &Context<'_>,
-    named: impl FnOnce(&str) -> String,
-) -> Result<(), (String, Option<String>)> {
-    let path = program.to_string_lossy();
-    let judged = context.host.program(&path, true);
-    let judged = judged.and_then(|()| context.host.may_run(Some(("root", None)), &path, true));
-    judged.map_err(|why| {
-        let directory =
-            program.parent().map(|directory| context.host.names_in(directory)).unwrap_or_default();
-        let file = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let near = nearest(file, directory.iter().map(String::as_str)).filter(|near| *near != file);
-        (format!("has an agent that cannot run: `{path}` {why}"), near.map(named))
-    })
-}
-
 /// Queries the agent's meta-data. The error has a description and an optional suggestion.
 //=> query_agent
 fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Option<String>)> {
     let program = agent.program();
-    judge_agent(&program, context, |near| match agent {
+    check_program(&program, context, |near| match agent {
         Agent::Ocf { provider, .. } => format!("ocf:{provider}:{near}"),
         Agent::Systemd(_) | Agent::Program(_) => program.with_file_name(near).display().to_string(),
     })?;
@@ -270,20 +252,4 @@ fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Optio
             context.host.advice(&program).map_err(|why| (format!("has an agent that {why}"), None))
         }
     }
-}
-
-pub(super) fn report(name: &Located<String>, what: &str, near: Option<String>, context: &mut Context<'_>) {
-    tell("vrrp_takeover", &name.value, name.place, what, near, context);
-}
-
-pub(super) fn tell(
-    kind: &'static str,
-    name: &str,
-    place: Position,
-    what: &str,
-    suggestion: Option<String>,
-    context: &mut Context<'_>,
-) {
-    let fault = Fault::Takeover { kind, name: name.to_owned(), what: what.to_owned(), suggestion };
-    context.problems.add(place, fault);
 }

@@ -156,10 +156,6 @@ impl<'b> Block<'b, '_> {
         Some(VirtualServer { sorry_server: sorry.map(|sorry| sorry.value), real_servers, ..server })
     }
 
-    fn adjusted(&mut self, place: Position, keyword: &'static str, what: impl Into<String>) {
-        self.context.problems.add(place, Fault::Adjusted { keyword, what: what.into() });
-    }
-
     /// Resolves the virtual server's group. Returns `false` if it is undefined or of another family, which
     /// keepalived only logs.
     fn group(&mut self, groups: &'b [Located<VirtualServerGroup>]) -> bool {
@@ -201,7 +197,7 @@ impl<'b> Block<'b, '_> {
         if self.draft.server.ha_suspend && self.has_marks() {
             self.draft.server.ha_suspend = false;
             let place = self.draft.place_of("ha_suspend");
-            self.adjusted(place, "ha_suspend", "needs addresses, not marks, and is left out");
+            self.context.adjusted(place, "ha_suspend", "needs addresses, not marks, and is left out");
         }
     }
 
@@ -211,27 +207,27 @@ impl<'b> Block<'b, '_> {
         if ports.is_empty() {
             if self.draft.server.protocol.take().is_some() {
                 let place = self.draft.place_of("protocol");
-                self.adjusted(place, "protocol", "is not used with marks");
+                self.context.adjusted(place, "protocol", "is not used with marks");
             }
         } else {
             if self.draft.server.protocol.is_none() {
                 self.draft.server.protocol = Some(Protocol::Udp);
-                self.adjusted(place, "virtual_server", "has no `protocol`; UDP is used");
+                self.context.adjusted(place, "virtual_server", "has no `protocol`; UDP is used");
             }
             if self.draft.server.one_packet && self.draft.server.protocol != Some(Protocol::Udp) {
                 self.draft.server.one_packet = false;
                 let place = self.draft.place_of("ops");
-                self.adjusted(place, "ops", "needs `protocol UDP` and is left out");
+                self.context.adjusted(place, "ops", "needs `protocol UDP` and is left out");
             }
             if ports.contains(&0) && self.draft.server.persistence.is_none() {
                 self.draft.server.persistence = Some(Duration::from_secs(360));
                 let what = "has no port, which needs persistence; `persistence_timeout 360` is used";
-                self.adjusted(place, "virtual_server", what);
+                self.context.adjusted(place, "virtual_server", what);
             }
         }
         if self.draft.server.scheduler.is_none() {
             self.draft.server.scheduler = Some("wlc".to_owned());
-            self.adjusted(place, "virtual_server", "has no `lb_algo`; wlc is used");
+            self.context.adjusted(place, "virtual_server", "has no `lb_algo`; wlc is used");
         }
     }
 
@@ -242,7 +238,7 @@ impl<'b> Block<'b, '_> {
         let surplus: Vec<_> = self.draft.real_servers.extract_if(.., again).collect();
         for real in surplus {
             let what = format!("{} is listed twice; the first one counts", real.value.address);
-            self.adjusted(real.place, "real_server", what);
+            self.context.adjusted(real.place, "real_server", what);
         }
     }
 
@@ -254,7 +250,7 @@ impl<'b> Block<'b, '_> {
         if open && self.draft.server.forwarding.is_none() {
             self.draft.server.forwarding = Some(Forwarding::Nat);
             let place = self.draft.place;
-            self.adjusted(place, "virtual_server", "has no `lb_kind`; NAT is used");
+            self.context.adjusted(place, "virtual_server", "has no `lb_kind`; NAT is used");
         }
         let own = self.draft.server.forwarding;
         for real in &mut self.draft.real_servers {
@@ -276,7 +272,11 @@ impl<'b> Block<'b, '_> {
         let inhibit = twin.value.defaults.inhibit.or(own).unwrap_or(false);
         if std::mem::replace(&mut sorry.value.inhibit, inhibit) != inhibit {
             let place = sorry.place;
-            self.adjusted(place, "sorry_server", "is a real server too; that one's inhibition counts");
+            self.context.adjusted(
+                place,
+                "sorry_server",
+                "is a real server too; that one's inhibition counts",
+            );
         }
     }
 
@@ -287,7 +287,11 @@ impl<'b> Block<'b, '_> {
         if u64::from(self.draft.server.quorum) > sum {
             self.draft.server.quorum = u32::try_from(sum).unwrap_or(u32::MAX);
             let place = self.draft.place_of("quorum");
-            self.adjusted(place, "quorum", format!("is more than all real servers weigh; {sum} is used"));
+            self.context.adjusted(
+                place,
+                "quorum",
+                format!("is more than all real servers weigh; {sum} is used"),
+            );
         }
         let (quorum, hysteresis) = (self.draft.server.quorum, self.draft.server.hysteresis);
         if hysteresis >= quorum {
@@ -295,7 +299,11 @@ impl<'b> Block<'b, '_> {
             self.draft.server.hysteresis = most;
             let place = self.draft.place_of("hysteresis");
             if quorum > 0 {
-                self.adjusted(place, "hysteresis", format!("is less than the quorum; {most} is used"));
+                self.context.adjusted(
+                    place,
+                    "hysteresis",
+                    format!("is less than the quorum; {most} is used"),
+                );
             }
         }
     }
@@ -330,7 +338,7 @@ impl<'b> Block<'b, '_> {
             }
         }
         for (place, keyword) in wrong {
-            self.adjusted(
+            self.context.adjusted(
                 place,
                 keyword,
                 "has the port of the virtual server without NAT; its own is left out",

@@ -4,69 +4,82 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::config::{InitialState, Preemption, Transport, UnicastPeers, VrrpInstance};
+use vrrpd_model::config::{
+    InitialState, OldChecksum, Preemption, Transport, UnicastPeers, VirtualAddress, VrrpInstance,
+};
 use vrrpd_model::units::{AdvertInterval, Family, Priority, Version};
 
+use super::basics::Basics;
 use super::interval::{centiseconds, whole_seconds};
-use super::{announce, notification};
+use super::{addresses, announce, authentication, own_interface, packets, tracking, unicast_source};
+use crate::complete::notification;
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft};
 use crate::fault::Fault;
-use crate::text::Position;
 
 /// Builds the instance. Returns `None` if it cannot run, which is a fatal error in keepalived.
-pub(super) fn complete(
+pub(in crate::complete) fn complete(
     draft: InstanceDraft,
     global: &GlobalDraft,
     context: &mut Context<'_>,
 ) -> Option<VrrpInstance> {
-    let strict = draft.strict.as_ref().map_or(global.strict, |strict| strict.value);
-    Block { draft, global, context, strict }.run()
+    let has_required = check_required(&draft, context);
+    let basics = Basics::resolve(&draft, global, context);
+    InstanceValidator { draft, global, context, basics }.run(has_required)
+}
+
+/// Checks that the instance has a VRID, and an interface unless it uses unicast.
+fn check_required(draft: &InstanceDraft, context: &mut Context<'_>) -> bool {
+    if draft.vrid.is_none() {
+        let what = if draft.vrid_given { "has no valid" } else { "has no" };
+        report_unusable(draft, &format!("{what} `virtual_router_id`"), context);
+    }
+    let lacks_interface = draft.interface.is_none() && draft.unicast.is_none();
+    if lacks_interface {
+        report_unusable(draft, "has no `interface`", context);
+    }
+    draft.vrid.is_some() && !lacks_interface
+}
+
+fn report_unusable(draft: &InstanceDraft, what: &str, context: &mut Context<'_>) {
+    let name = draft.name.value.clone();
+    context.problems.add(draft.name.place, Fault::Unusable { name, what: what.to_owned() });
 }
 
 /// The state of validating one `vrrp_instance` block.
-pub(super) struct Block<'b, 'c> {
-    pub(super) draft: InstanceDraft,
-    pub(super) global: &'b GlobalDraft,
-    pub(super) context: &'b mut Context<'c>,
-    pub(super) strict: bool,
+struct InstanceValidator<'b, 'c> {
+    draft: InstanceDraft,
+    global: &'b GlobalDraft,
+    context: &'b mut Context<'c>,
+    basics: Basics,
 }
 
-/// The instance settings on which most other checks depend.
-#[derive(Clone, Copy)]
-pub(super) struct Basics {
-    pub(super) family: Family,
-    pub(super) version: Version,
-    pub(super) priority: Priority,
-    pub(super) state: InitialState,
-}
-
-impl Block<'_, '_> {
-    fn run(mut self) -> Option<VrrpInstance> {
-        let usable = self.minimum();
-        let basics = self.basics();
+impl InstanceValidator<'_, '_> {
+    fn run(mut self, usable: bool) -> Option<VrrpInstance> {
+        let basics = self.basics;
         let advert_interval = self.advert_interval(basics.version);
-        let authentication = self.authentication(basics, advert_interval);
+        let authentication = authentication::resolve(&mut self.draft, basics, advert_interval, self.context);
         let authentication_unusable = authentication.is_none();
         let authentication = authentication.unwrap_or_default();
         let transport = self.transport(basics.family);
-        let usable = self.link(&transport) && usable;
-        self.unicast_source(basics.family, &transport);
-        self.addresses(basics, &transport, &authentication);
-        let preemption = self.preemption(basics);
+        let usable = self.check_link(&transport) && usable;
+        unicast_source::check(&self.draft, basics.family, &transport, self.context);
+        addresses::fit_into_advert(&mut self.draft, basics, &transport, &authentication, self.context);
+        let preemption = self.preemption();
         let down_timer_adverts = self.down_timer_adverts();
         let owner_ignore_adverts = self.owner_ignore_adverts(basics.priority);
-        let own = self.own_interface(basics.family);
-        self.tracked(basics.priority);
+        let own = own_interface::resolve(&mut self.draft, basics, self.global, self.context);
+        tracking::check_weights(&mut self.draft, basics.priority, self.context);
         let timer_expired_backup = self.timer_expired_backup();
-        self.leftovers();
-        let usable = self.addresses_left(basics.version) && usable;
+        self.check_dependent_keywords();
+        let usable = self.check_addresses(basics.version) && usable;
         let vrid = self.draft.vrid.as_ref().map(|vrid| vrid.value).filter(|_| usable)?;
-        let lower = self.losing();
-        let receive_buffer = self.receive_buffer(basics, &authentication);
-        let accept = self.accept(basics);
-        let Self { mut draft, global, strict, .. } = self;
-        let said = draft.as_said(vrid, advert_interval);
+        let (lower_prio_no_advert, higher_prio_send_advert) = self.advert_responses();
+        let receive_buffer =
+            packets::receive_buffer(&self.draft, basics, &authentication, self.global, self.context);
+        let accept = self.accept();
+        let Self { mut draft, global, basics: Basics { strict, .. }, .. } = self;
+        let unvalidated = draft.as_said(vrid, advert_interval);
         Some(VrrpInstance {
             name: draft.name.value,
             family: basics.family,
@@ -88,80 +101,33 @@ impl Block<'_, '_> {
             notify: Arc::new(notification::complete(draft.hooks, global)),
             announce: announce::schedule(draft.garp, &global.garp, strict),
             skip_check_adv_addr: draft.skip_check_adv_addr || global.skip_check_adv_addr,
-            lower_prio_no_advert: lower.0,
-            higher_prio_send_advert: lower.1,
+            lower_prio_no_advert,
+            higher_prio_send_advert,
             owner_ignore_adverts,
             timer_expired_backup,
             strict,
             accept,
             receive_buffer,
-            ..said
+            ..unvalidated
         })
     }
 
     /// Reports why the instance cannot run. Always returns `false`.
-    pub(super) fn unusable(&mut self, what: impl Into<String>) -> bool {
-        let name = self.draft.name.value.clone();
-        self.context.problems.add(self.draft.name.place, Fault::Unusable { name, what: what.into() });
+    fn unusable(&mut self, what: &str) -> bool {
+        report_unusable(&self.draft, what, self.context);
         false
-    }
-
-    /// Reports a keyword whose value is changed or ignored.
-    pub(super) fn adjusted(&mut self, place: Position, keyword: &'static str, what: impl Into<String>) {
-        self.context.problems.add(place, Fault::Adjusted { keyword, what: what.into() });
-    }
-
-    /// Checks that the instance has a VRID, and an interface unless it uses unicast.
-    fn minimum(&mut self) -> bool {
-        let mut usable = true;
-        if self.draft.vrid.is_none() {
-            let what = if self.draft.vrid_given { "has no valid" } else { "has no" };
-            usable = self.unusable(format!("{what} `virtual_router_id`"));
-        }
-        if self.draft.interface.is_none() && self.draft.unicast.is_none() {
-            usable = self.unusable("has no `interface`");
-        }
-        usable
-    }
-
-    fn basics(&mut self) -> Basics {
-        let family = self.draft.family.unwrap_or(Family::V4);
-        let given = self.draft.version.as_ref().map(|version| (version.value, version.place));
-        let mut version = match (given, family) {
-            (Some((version, _)), _) => version,
-            (None, Family::V6) => Version::V3,
-            (None, Family::V4) => self.global.version,
-        };
-        if let (Some((Version::V2, place)), Family::V6, true) = (given, family, self.strict) {
-            self.adjusted(place, "version", "2 has no IPv6 in strict mode; 3 is used");
-            version = Version::V3;
-        }
-        let wish = self.draft.state.as_ref().map(|state| state.value);
-        let priority = match (&self.draft.priority, wish) {
-            (Some(priority), _) => priority.value,
-            (None, Some(InitialState::Master)) => Priority::OWNER,
-            (None, _) => Priority::DEFAULT,
-        };
-        let owner = if priority.is_owner() { InitialState::Master } else { InitialState::Backup };
-        let mut state = wish.unwrap_or(owner);
-        if self.strict && state != owner {
-            let place = self.draft.state.as_ref().map_or(self.draft.name.place, |state| state.place);
-            self.adjusted(place, "state", "follows `priority` in strict mode");
-            state = owner;
-        }
-        Basics { family, version, priority, state }
     }
 
     fn transport(&mut self, family: Family) -> Transport {
         if let Some(ttl) = self.draft.unicast_ttl.as_ref().filter(|_| self.draft.peers.is_empty()) {
             let place = ttl.place;
-            self.adjusted(place, "unicast_ttl", "is left out without `unicast_peer`");
+            self.context.adjusted(place, "unicast_ttl", "is left out without `unicast_peer`");
             self.draft.unicast_ttl = None;
         }
         let alone = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
         if !self.draft.peers.is_empty() || alone {
             if let Some(group) = self.draft.mcast_dst_ip.take() {
-                self.adjusted(group.place, "mcast_dst_ip", "is left out beside `unicast_peer`");
+                self.context.adjusted(group.place, "mcast_dst_ip", "is left out beside `unicast_peer`");
             }
             if alone {
                 let place = self.draft.unicast.unwrap_or(self.draft.name.place);
@@ -187,7 +153,7 @@ impl Block<'_, '_> {
     }
 
     /// Checks that the interface and source address suit the transport. Returns whether the instance can run.
-    fn link(&mut self, transport: &Transport) -> bool {
+    fn check_link(&mut self, transport: &Transport) -> bool {
         let unicast = matches!(transport, Transport::Unicast(_));
         let Some(interface) = self.draft.interface.as_ref() else {
             return match (unicast, self.draft.source.as_ref().map(|source| source.value)) {
@@ -203,51 +169,52 @@ impl Block<'_, '_> {
         };
         let (place, link) = (interface.place, self.context.host.link(&interface.value));
         let multicast = link.map(|link| link.multicast);
-        if self.strict && unicast && multicast == Some(true) {
+        if self.basics.strict && unicast && multicast == Some(true) {
             return self.unusable("has unicast peers in strict mode");
         }
         if !unicast && multicast == Some(false) {
-            self.adjusted(place, "interface", "takes no multicast; the instance stays in FAULT");
+            self.context.adjusted(place, "interface", "takes no multicast; the instance stays in FAULT");
         }
         true
     }
 
-    fn preemption(&mut self, basics: Basics) -> Preemption {
+    fn preemption(&mut self) -> Preemption {
+        let basics = self.basics;
         let mut never = self.draft.nopreempt;
         if let Some(place) = never.filter(|_| basics.priority.is_owner()) {
-            self.adjusted(place, "nopreempt", "is left out: the instance has priority 255");
+            self.context.adjusted(place, "nopreempt", "is left out: the instance has priority 255");
             never = None;
         } else if let Some(place) = never.filter(|_| basics.state == InitialState::Master) {
-            self.adjusted(place, "nopreempt", "is left out: the instance has `state MASTER`");
+            self.context.adjusted(place, "nopreempt", "is left out: the instance has `state MASTER`");
             never = None;
         }
         let delay = self.draft.preempt_delay.as_ref().map(|delay| (delay.value, delay.place));
         let Some((delay, place)) = delay.filter(|(delay, _)| !delay.is_zero()) else {
             return if never.is_some() { Preemption::Never } else { Preemption::Immediate };
         };
-        let why = match (basics.state, self.strict, never) {
+        let why = match (basics.state, self.basics.strict, never) {
             (InitialState::Master, _, _) => "`state MASTER`",
             (_, true, _) => "strict mode",
             (_, _, Some(_)) => "`nopreempt`",
             (InitialState::Backup, false, None) => return Preemption::Delayed(delay),
         };
-        self.adjusted(place, "preempt_delay", format!("is left out: the instance has {why}"));
+        self.context.adjusted(place, "preempt_delay", format!("is left out: the instance has {why}"));
         if never.is_some() { Preemption::Never } else { Preemption::Immediate }
     }
 
     fn down_timer_adverts(&mut self) -> u8 {
         const STANDARD: u8 = 3;
         let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.down_timer_adverts);
-        if self.strict && adverts != STANDARD {
-            self.adjusted(self.draft.name.place, "down_timer_adverts", "is 3 in strict mode");
+        if self.basics.strict && adverts != STANDARD {
+            self.context.adjusted(self.draft.name.place, "down_timer_adverts", "is 3 in strict mode");
             return STANDARD;
         }
         adverts
     }
 
     /// Resolves `lower_prio_no_advert` and `higher_prio_send_advert`, in that order.
-    fn losing(&mut self) -> (bool, bool) {
-        if !self.strict {
+    fn advert_responses(&mut self) -> (bool, bool) {
+        if !self.basics.strict {
             return (
                 self.draft.lower_prio_no_advert.unwrap_or(self.global.lower_prio_no_advert),
                 self.draft.higher_prio_send_advert.unwrap_or(self.global.higher_prio_send_advert),
@@ -255,46 +222,48 @@ impl Block<'_, '_> {
         }
         let place = self.draft.name.place;
         if self.draft.lower_prio_no_advert == Some(false) {
-            self.adjusted(place, "lower_prio_no_advert", "is true in strict mode");
+            self.context.adjusted(place, "lower_prio_no_advert", "is true in strict mode");
         }
         if self.draft.higher_prio_send_advert == Some(true) {
-            self.adjusted(place, "higher_prio_send_advert", "is false in strict mode");
+            self.context.adjusted(place, "higher_prio_send_advert", "is false in strict mode");
         }
         if self.draft.garp.lower_prio_repeat.is_some_and(|repeat| repeat > 0) {
-            self.adjusted(place, "garp_lower_prio_repeat", "is 0 in strict mode");
+            self.context.adjusted(place, "garp_lower_prio_repeat", "is 0 in strict mode");
         }
         if self.draft.garp.lower_prio_delay.is_some_and(|delay| delay > 0) {
-            self.adjusted(place, "garp_lower_prio_delay", "is 0 in strict mode");
+            self.context.adjusted(place, "garp_lower_prio_delay", "is 0 in strict mode");
         }
         (true, false)
     }
 
     /// Resolves accept mode. In strict mode only an address owner accepts packets to the VIPs by default (RFC
     /// 9568 §6.4.3), and in strict VRRPv2 an explicit `accept` is ignored (RFC 3768 §6.4.3).
-    fn accept(&mut self, basics: Basics) -> bool {
+    fn accept(&mut self) -> bool {
+        let basics = self.basics;
         let owner = basics.priority.is_owner();
         let asked = self.draft.accept.as_ref().map(|accept| (accept.place, accept.value));
-        if let Some((place, true)) = asked.filter(|_| self.strict && basics.version == Version::V2 && !owner)
+        if let Some((place, true)) =
+            asked.filter(|_| self.basics.strict && basics.version == Version::V2 && !owner)
         {
-            self.adjusted(place, "accept", "is taken back in strict mode, which keeps to RFC 3768");
+            self.context.adjusted(place, "accept", "is taken back in strict mode, which keeps to RFC 3768");
             return false;
         }
-        asked.map_or(!self.strict || owner, |(_, accepts)| accepts)
+        asked.map_or(!self.basics.strict || owner, |(_, accepts)| accepts)
     }
 
     fn owner_ignore_adverts(&mut self, priority: Priority) -> bool {
         let given = self.draft.owner_ignore_adverts.as_ref().map(|given| (given.value, given.place));
         match (given, priority.is_owner()) {
             (Some((true, place)), false) => {
-                self.adjusted(place, "owner_ignore_adverts", "is for priority 255 only and left out");
+                self.context.adjusted(place, "owner_ignore_adverts", "is for priority 255 only and left out");
                 false
             }
             (Some((false, place)), true) => {
-                self.adjusted(place, "owner_ignore_adverts", "is true with priority 255");
+                self.context.adjusted(place, "owner_ignore_adverts", "is true with priority 255");
                 true
             }
             (Some((value, _)), _) => value,
-            (None, true) => self.strict || self.global.owner_ignore_adverts,
+            (None, true) => self.basics.strict || self.global.owner_ignore_adverts,
             (None, false) => false,
         }
     }
@@ -309,23 +278,82 @@ impl Block<'_, '_> {
         };
         if interval.duration() != wanted {
             let what = format!("of VRRPv{} is {interval} here", version.number());
-            self.adjusted(place, "advert_int", what);
+            self.context.adjusted(place, "advert_int", what);
         }
         interval
     }
 
     /// Reports and drops keywords that depend on or conflict with another keyword.
-    fn leftovers(&mut self) {
+    fn check_dependent_keywords(&mut self) {
         if let Some(place) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
-            self.adjusted(place, "vmac_xmit_base", "needs `use_vmac` and is left out");
+            self.context.adjusted(place, "vmac_xmit_base", "needs `use_vmac` and is left out");
         }
         if let Some(place) = self.draft.promote_secondaries.filter(|_| self.draft.vmac.is_some()) {
-            self.adjusted(place, "promote_secondaries", "is implied by `use_vmac`");
+            self.context.adjusted(place, "promote_secondaries", "is implied by `use_vmac`");
             self.draft.promote_secondaries = None;
         }
         if let (Some(vrf), None) = (&self.draft.vrf, self.draft.unicast) {
-            self.adjusted(vrf.place, "vrf", "needs unicast peers and is left out");
+            self.context.adjusted(vrf.place, "vrf", "needs unicast peers and is left out");
             self.draft.vrf = None;
         }
+    }
+
+    /// Resolves `old_unicast_checksum`, which applies only to VRRPv3 over IPv4.
+    fn old_checksum(&self) -> OldChecksum {
+        match self.draft.old_unicast_checksum {
+            None => OldChecksum::Accepted(self.global.group4),
+            Some(true) => OldChecksum::Sent(self.global.group4),
+            Some(false) => OldChecksum::Never,
+        }
+    }
+
+    /// Resolves `timer_expired_backup`. It requires `nopreempt`, because a preempting instance would become
+    /// MASTER again immediately.
+    fn timer_expired_backup(&mut self) -> Option<Priority> {
+        let best = self.draft.timer_expired_backup.take()?;
+        if self.draft.nopreempt.is_none() {
+            self.context.adjusted(best.place, "timer_expired_backup", "needs `nopreempt` and is left out");
+            return None;
+        }
+        Some(best.value)
+    }
+
+    /// Drops VIPs that have no interface. Returns whether the instance can run with the remaining ones.
+    fn check_addresses(&mut self, version: Version) -> bool {
+        if self.draft.interface.is_none() && self.draft.unicast.is_some() {
+            let lacks_interface = |address: &VirtualAddress| address.dev.is_none();
+            let mut dropped = Vec::new();
+            for list in [&mut self.draft.addresses, &mut self.draft.excluded] {
+                dropped.extend(
+                    list.iter()
+                        .filter(|address| lacks_interface(&address.value))
+                        .map(|address| address.place),
+                );
+                list.retain(|address| !lacks_interface(&address.value));
+            }
+            for place in dropped {
+                self.context.adjusted(
+                    place,
+                    "virtual_ipaddress",
+                    "needs `dev` without `interface`; the line is left out",
+                );
+            }
+        }
+        let mut may_be_empty = self.draft.no_virtual_ipaddress;
+        if let Some(place) = may_be_empty.filter(|_| self.basics.strict) {
+            let (keyword, what) = ("no_virtual_ipaddress", "is left out in strict mode".to_owned());
+            self.context.problems.add(place, Fault::Doubtful { keyword, what });
+            may_be_empty = None;
+        }
+        if !self.draft.addresses.is_empty() || may_be_empty.is_some() {
+            return true;
+        }
+        if version == Version::V3 || self.basics.strict {
+            return self.unusable("has no `virtual_ipaddress`");
+        }
+        let (keyword, what) =
+            ("vrrp_instance", format!("`{}` has no `virtual_ipaddress`", self.draft.name.value));
+        self.context.problems.add(self.draft.name.place, Fault::Doubtful { keyword, what });
+        true
     }
 }

@@ -1,0 +1,16 @@
+//! Validates one `vrrp_instance`. `validator` runs the steps in the same order as keepalived, and the other files are the larger
+//! steps.
+
+mod addresses;
+mod announce;
+mod authentication;
+mod basics;
+mod interval;
+mod own_interface;
+mod packets;
+mod tracking;
+mod unicast_source;
+mod validator;
+
+pub(super) use self::own_interface::name_all;
+pub(super) use self::validator::complete;
