@@ -97,7 +97,7 @@ pub fn format_config(asked: &Formatting) -> Outcome {
 }
 
 fn one(file: &Path, how: How, outcome: &mut Outcome) -> Result<(), (u8, String)> {
-    let before = if is_input(file) { input() } else { read_file(file) };
+    let before = if is_input(file) { input() } else { read_file(file).map_err(|error| error.to_string()) };
     let before = before.map_err(|why| (exit::PERMISSION, why))?;
     let after = format(before.clone()).map_err(|why| (exit::REPORTED, why.to_string()))?;
     match how {

@@ -74,5 +74,5 @@ pub use self::problem::{Problem, Related, Severity};
 pub use self::read::read_again;
 pub use self::read::{read, read_update};
 pub use self::request::{Level, Request};
-pub use self::source::{decode_password, format, read_file};
+pub use self::source::{Unreadable, decode_password, format, read_file};
 pub use self::verdict::{Reading, ReloadRefusal, StartRefusal};

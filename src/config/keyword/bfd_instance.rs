@@ -104,7 +104,7 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
         return context.problems.add(name.place, fault);
     }
     let mut block = BfdDraft::default();
-    let statements = statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default();
+    let statements = statement.children();
     BFD_INSTANCE.apply(statements, &mut block, &mut Seen::new(), context);
     context.defined.bfd_instances.insert(name.to_string(), block.known());
     let interface = block.interface.take();

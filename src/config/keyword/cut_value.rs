@@ -1,6 +1,5 @@
 //! Warns when `!` or `#` starts a comment inside a value of a service or takeover, as in `password Str0ng!pass`.
 
-use super::root::inside;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::text::{Lines, Word};
@@ -14,7 +13,7 @@ const TEXT_KEYWORDS: [&str; 6] = ["agent", "user", "password_file", "ca_file", "
 /// Checks all values in `block` and its nested blocks. This is a separate pass because any problem that is reported while
 /// such a block is read rejects the block.
 pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
-    for statement in inside(block) {
+    for statement in block.children() {
         check(statement, context);
         let is_text = block.keyword() == "params" || TEXT_KEYWORDS.contains(&statement.keyword());
         if let (true, [name, value, ..]) = (is_text, &statement.words[..])

@@ -6,6 +6,7 @@
 mod address;
 mod auth_hmac;
 mod bfd_instance;
+mod block_name;
 mod cut_value;
 mod encap;
 mod fence;

@@ -6,6 +6,7 @@ use vrrpd_model::config::{Linkbeat, UpDownDelay};
 use vrrpd_model::units::IfName;
 
 use super::bfd_instance::{self, BFD_INSTANCE};
+use super::block_name::only_name;
 use super::garp_group::{GARP_GROUP, GarpGroupDraft};
 use super::global_defs::GLOBAL_DEFS;
 use super::line::{Line, Rejected, Set};
@@ -166,12 +167,8 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     Ok(())
 }
 
-pub(super) fn inside(statement: &Statement) -> &[Statement] {
-    statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default()
-}
-
 fn global_defs(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
-    GLOBAL_DEFS.apply(inside(statement), &mut draft.global, &mut draft.seen_in_global, context);
+    GLOBAL_DEFS.apply(statement.children(), &mut draft.global, &mut draft.seen_in_global, context);
 }
 
 fn vrrp_service(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
@@ -190,7 +187,7 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
         return context.problems.add(statement.place(), Fault::MissingWord { keyword, what, early: false });
     };
     let mut script = ScriptDraft::default();
-    VRRP_SCRIPT.apply(inside(statement), &mut script, &mut Seen::new(), context);
+    VRRP_SCRIPT.apply(statement.children(), &mut script, &mut Seen::new(), context);
     if !script.has_test() {
         let what = format!("`{}` has no script to run and is left out", &**name);
         return context.problems.add(statement.place(), Fault::Adjusted { keyword: "vrrp_script", what });
@@ -207,7 +204,7 @@ fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context
         return redefined("vrrp_instance", name, first, context);
     }
     let mut instance = InstanceDraft::new(name);
-    VRRP_INSTANCE.apply(inside(statement), &mut instance, &mut Seen::new(), context);
+    VRRP_INSTANCE.apply(statement.children(), &mut instance, &mut Seen::new(), context);
     instance.block_ends();
     draft.instances.push(instance);
 }
@@ -218,7 +215,7 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         return redefined("vrrp_sync_group", name, first.name.place, context);
     }
     let mut group = SyncGroupDraft::new(name);
-    VRRP_SYNC_GROUP.apply(inside(statement), &mut group, &mut Seen::new(), context);
+    VRRP_SYNC_GROUP.apply(statement.children(), &mut group, &mut Seen::new(), context);
     if group.members.names.is_empty() {
         let (name, what) = (group.name.value, "has no members and is left out".to_owned());
         return context.problems.add(group.name.place, Fault::SyncGroup { name, what });
@@ -232,7 +229,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
         return redefined("track_group", name, *first, context);
     }
     let mut members = MembersDraft::default();
-    TRACK_GROUP.apply(inside(statement), &mut members, &mut Seen::new(), context);
+    TRACK_GROUP.apply(statement.children(), &mut members, &mut Seen::new(), context);
     if members.names.is_empty() {
         let what = format!("`{}` has no members and is left out", name.value);
         return context.problems.add(name.place, Fault::Adjusted { keyword: "track_group", what });
@@ -244,7 +241,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
 fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else { return };
     let mut file = FileDraft::default();
-    TRACK_FILE.apply(inside(statement), &mut file, &mut Seen::new(), context);
+    TRACK_FILE.apply(statement.children(), &mut file, &mut Seen::new(), context);
     match file.finish(name, context) {
         Ok(_) if context.defined.files.contains_key(&**name) => {}
         Ok((file, known)) => {
@@ -261,7 +258,7 @@ fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
 fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else { return };
     let mut process = ProcessDraft::default();
-    VRRP_TRACK_PROCESS.apply(inside(statement), &mut process, &mut Seen::new(), context);
+    VRRP_TRACK_PROCESS.apply(statement.children(), &mut process, &mut Seen::new(), context);
     match process.finish(name) {
         Some(_) if context.defined.processes.contains_key(&**name) => {}
         Some((process, known)) => {
@@ -277,32 +274,13 @@ fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context
 
 fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let mut group = GarpGroupDraft::default();
-    GARP_GROUP.apply(inside(statement), &mut group, &mut Seen::new(), context);
+    GARP_GROUP.apply(statement.children(), &mut group, &mut Seen::new(), context);
     if group.limits {
         draft.garp_groups.push(group.group);
     } else {
         let what = "has neither `garp_interval` nor `gna_interval` and is left out".to_owned();
         context.problems.add(statement.place(), Fault::Adjusted { keyword: "garp_group", what });
     }
-}
-
-/// Returns the name of a block, or reports that it does not have exactly one.
-pub(super) fn only_name(
-    keyword: &'static str,
-    statement: &Statement,
-    context: &mut Context<'_>,
-) -> Option<Located<String>> {
-    let Some(name) = statement.words.get(1) else {
-        let (keyword, what) = (keyword.to_owned(), "a name");
-        context.problems.add(statement.place(), Fault::Incomplete { keyword, what });
-        return None;
-    };
-    if let Some(surplus) = statement.words.get(2) {
-        let fault = Fault::SurplusWord { keyword: keyword.to_owned(), word: surplus.to_string() };
-        context.problems.add(surplus.place, fault);
-        return None;
-    }
-    Some(Located::new(name.to_string(), name.place))
 }
 
 fn redefined(kind: &'static str, name: Located<String>, first: Position, context: &mut Context<'_>) {

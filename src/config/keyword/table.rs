@@ -223,7 +223,7 @@ impl<D> Table<D> {
     }
 
     /// Enables caching of identical block bodies for which `are` returns true. The block's parser must handle
-    /// a [`SharedBody`](crate::tree::SharedBody).
+    /// a `SharedBody`.
     //=> reuse_test
     pub(super) const fn alike(mut self, are: fn(&[Statement]) -> bool) -> Self {
         self.alike = Some(are);
@@ -365,8 +365,7 @@ impl<D> Table<D> {
             Takes::Script(set) => line.script().map(|command| set(draft, command.map(Box::new))),
             Takes::Entries(set) => entries(*set, statement, draft, &mut line),
             Takes::Block(table) => {
-                let statements = statement.block.as_ref().map(|block| &block.statements[..]);
-                table.apply(statements.unwrap_or_default(), draft, seen, line.context);
+                table.apply(statement.children(), draft, seen, line.context);
                 Ok(())
             }
             Takes::Opens(_, open) | Takes::OpensEntries(open) => {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Agent, OnFail};
 
+use super::block_name::only_name;
 use super::line::{Line, Rejected, Set, expected};
-use super::root::{inside, only_name};
 use super::table::{Keyword, Table};
 use crate::context::Context;
 use crate::draft::{Draft, Located, Seen, ServiceDraft};
@@ -94,7 +94,7 @@ pub(super) fn read<D>(
         return refuse(kind, statement, context);
     }
     let mut block = new(name);
-    table.apply(inside(statement), &mut block, &mut Seen::new(), context);
+    table.apply(statement.children(), &mut block, &mut Seen::new(), context);
     if context.problems.count() > before {
         refuse(kind, statement, context);
     }

@@ -8,18 +8,9 @@ use vrrpd_model::config::{Model, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::master_down;
 use vrrpd_model::units::{Family, Vrid};
 
-use super::Finding;
 use super::checks::seconds;
 use super::instances::{Reach, reach};
-
-/// One node of a cluster, with its configuration.
-#[derive(Clone, Copy, Debug)]
-pub struct Member<'m> {
-    /// Name of the node.
-    pub name: &'m str,
-    /// The node's configuration.
-    pub model: &'m Model,
-}
+use super::{Finding, Member};
 
 /// The result of comparing the configurations of a cluster.
 #[derive(Debug, Default)]

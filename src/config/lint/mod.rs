@@ -4,7 +4,9 @@
 mod catalog;
 mod checks;
 mod cluster;
+mod finding;
 mod instances;
+mod member;
 mod reading;
 mod servers;
 mod sessions;
@@ -14,26 +16,12 @@ mod takeovers;
 mod tests;
 
 pub use catalog::{ALL, Lint};
-pub use cluster::{Member, judge};
+pub use cluster::judge;
+pub use finding::Finding;
+pub use member::Member;
 pub use reading::READING;
 pub use servers::name as name_of_service;
 use vrrpd_model::config::Model;
-
-/// A lint result, with the block and keyword that it refers to.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    /// The lint's [`Lint::code`].
-    pub code: &'static str,
-    /// Keyword of the block.
-    pub block: &'static str,
-    /// Name of the block, as written in the configuration.
-    pub name: String,
-    /// The keyword within the block. If the block does not contain it, the finding refers to the block
-    /// itself.
-    pub keyword: &'static str,
-    /// The message, as one line.
-    pub text: String,
-}
 
 /// Looks up the documentation of a lint code or a problem code.
 pub fn find(code: &str) -> Option<&'static Lint> {

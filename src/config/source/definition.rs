@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use vrrpd_model::units::any_bytes;
 
-use super::MAX_LINE_BYTES;
+use super::limits::MAX_LINE_BYTES;
 use crate::text::{Segment, is_blank, offset};
 
 /// Maximum number of substitutions on one line, including nested ones. Only a recursive definition needs

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use glob::{MatchOptions, glob_with};
 
+use super::limits::MAX_BYTES;
+
 /// A source of configuration files: the file system, or memory in tests.
 pub(crate) trait Files {
     /// Reads a file. `left` is the number of bytes that remain of the limit for all files.
@@ -57,6 +59,14 @@ impl Files for Disk {
     }
 }
 
+/// Reads a file under the same restrictions as the daemon.
+///
+/// # Errors
+/// The daemon would not read the file.
+pub fn read_file(path: &Path) -> Result<Vec<u8>, Unreadable> {
+    Disk.read(path, MAX_BYTES)
+}
+
 /// Maximum size of one configuration file in bytes.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 /// Attempts at reading a file that is being modified. With the pause between them, a writer has one second to
@@ -68,7 +78,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// Why a configuration file cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unreadable {
+pub enum Unreadable {
     #[error("no such file")]
     Missing,
     /// The path cannot be resolved, for example because of a symbolic link loop.
@@ -131,7 +141,7 @@ fn read(
         let before = file.metadata()?;
         accept(&before)?;
         if before.len() > left {
-            return Err(Unreadable::TooMuch(super::MAX_BYTES));
+            return Err(Unreadable::TooMuch(MAX_BYTES));
         }
         // One extra byte lets the end of the file be detected without reallocating.
         let mut bytes = Vec::with_capacity(usize::try_from(before.len()).unwrap_or_default() + 1);

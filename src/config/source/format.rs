@@ -46,14 +46,6 @@ impl Row<'_> {
     }
 }
 
-/// Reads a file under the same restrictions as the daemon.
-///
-/// # Errors
-/// The daemon would not read the file.
-pub fn read_file(path: &Path) -> Result<Vec<u8>, String> {
-    Disk.read(path, MAX_BYTES).map_err(|why| why.to_string())
-}
-
 /// Formats the content of a configuration file.
 ///
 /// # Errors

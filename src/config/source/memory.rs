@@ -45,7 +45,7 @@ impl Files for Memory<'_> {
     fn read(&self, path: &Path, left: u64) -> Result<Vec<u8>, Unreadable> {
         let bytes = self.find(path).ok_or(Unreadable::Missing)?;
         if bytes.len() as u64 > left {
-            return Err(Unreadable::TooMuch(super::MAX_BYTES));
+            return Err(Unreadable::TooMuch(super::limits::MAX_BYTES));
         }
         Ok(bytes.to_vec())
     }

@@ -3,7 +3,7 @@
 
 use memchr::memchr;
 
-use super::KEEPALIVED_MAX_LINE;
+use super::limits::KEEPALIVED_MAX_LINE;
 
 /// Lines that start with one of these keywords never take the fast path.
 //=> SLOW_PATH_KEYWORDS

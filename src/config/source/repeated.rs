@@ -3,8 +3,10 @@
 
 use std::ops::Range;
 
-use super::{Frame, MAX_LINES, Reader, plain};
-use crate::text::{Origin, Text};
+use super::input::OpenFile;
+use super::nesting::Nesting;
+use super::plain;
+use crate::text::{Lines, Origin, Text, offset};
 
 /// Number of recent block bodies that a new block is compared with.
 //=> CACHE_SIZE
@@ -12,15 +14,15 @@ const KEPT: usize = 4;
 
 /// A cache of the most recently seen block bodies.
 #[derive(Debug, Default)]
-pub(super) struct Repeated {
-    texts: Vec<Repeat>,
+pub(super) struct BodyCache {
+    bodies: Vec<Body>,
     /// Number of distinct bodies seen, which is the next body's ID.
     count: u32,
 }
 
 /// The body of a block: the text after the line with its `{`, through the line with its `}`.
 #[derive(Debug)]
-struct Repeat {
+struct Body {
     text: Text,
     /// ID of this body.
     number: u32,
@@ -40,64 +42,69 @@ struct Opened {
     from: Origin,
 }
 
-impl Reader<'_> {
-    /// Consumes lines inside a block until one needs full preprocessing. For plain lines the result is the
-    /// same as that of [`Self::input`].
-    pub(super) fn plain_lines(&mut self) {
-        let Some(Frame::File(file)) = self.frames.last_mut().filter(|_| self.collecting.is_none()) else {
-            return;
-        };
+impl BodyCache {
+    /// The fast path: consumes at most `max_lines` plain lines inside a block, and returns how many. It stops at the first line
+    /// that needs full preprocessing.
+    pub(super) fn read_plain_lines(
+        &mut self,
+        file: &mut OpenFile,
+        nesting: &mut Nesting,
+        lines: &mut Lines,
+        max_lines: u32,
+    ) -> u32 {
+        let mut consumed = 0;
         let mut opened: Option<Opened> = None;
-        while self.nesting.in_block_without_rulings() && self.inputs < MAX_LINES {
-            let Some(line) = plain::line(file.text.as_bytes(), file.position) else { return };
-            self.inputs += 1;
-            (file.position, file.number) = (line.next, file.number + 1);
+        while nesting.in_block_without_rulings() && consumed < max_lines {
+            let Some(line) = plain::line(file.text.as_bytes(), file.position) else { break };
+            consumed += 1;
+            file.position = line.next;
+            file.number += 1;
             if line.start == line.end {
                 continue;
             }
-            let here = self.lines.next().line;
-            self.lines
+            let here = lines.next().line;
+            lines
                 .push_piece(Origin { file: file.index, number: file.number, start: 0 }, line.start..line.end);
             let Some(opens) = line.brace else { continue };
-            let next = Origin {
-                file: file.index,
-                number: file.number,
-                start: u32::try_from(line.next).unwrap_or(u32::MAX),
-            };
-            match (self.nesting.brace(opens), opens) {
+            let next = Origin { file: file.index, number: file.number, start: offset(line.next) };
+            match (nesting.brace(opens), opens) {
                 (2, true) => {
                     let rest = file.text.as_bytes().get(line.next..).unwrap_or_default();
-                    let is_next = |known: &&Repeat| rest.starts_with(known.text.as_bytes());
-                    let room = MAX_LINES - self.inputs;
-                    match self.repeated.texts.iter().find(is_next).filter(|known| known.height <= room) {
+                    let is_next = |known: &&Body| rest.starts_with(known.text.as_bytes());
+                    match self
+                        .bodies
+                        .iter()
+                        .find(is_next)
+                        .filter(|known| known.height <= max_lines - consumed)
+                    {
                         Some(known) => {
-                            self.lines.repeat(known.lines.clone(), known.from, next);
-                            self.lines.note_block(here, known.number);
-                            self.inputs += known.height;
+                            lines.repeat(known.lines.clone(), known.from, next);
+                            lines.note_block(here, known.number);
+                            consumed += known.height;
                             file.position += known.text.len();
                             file.number += known.height;
-                            self.nesting.brace(false);
+                            nesting.brace(false);
                         }
                         None => opened = Some(Opened { first: here, from: next }),
                     }
                 }
                 (1, false) => {
                     let Some(Opened { first, from }) = opened.take() else { continue };
-                    let number = self.repeated.count;
-                    self.repeated.count += 1;
-                    self.lines.note_block(first, number);
+                    let number = self.count;
+                    self.count += 1;
+                    lines.note_block(first, number);
                     if line.next > file.text.len() {
-                        // Do not cache a body without a final newline: another occurrence could continue on
-                        // the same line.
-                        return;
+                        // Do not cache a body without a final newline: another occurrence could continue on the same line.
+                        break;
                     }
                     let text = file.text.slice(from.start as usize..line.next);
-                    let (height, lines) = (file.number - from.number, first + 1..here + 1);
-                    self.repeated.texts.truncate(KEPT - 1);
-                    self.repeated.texts.insert(0, Repeat { text, number, from, height, lines });
+                    let height = file.number - from.number;
+                    self.bodies.truncate(KEPT - 1);
+                    self.bodies.insert(0, Body { text, number, from, height, lines: first + 1..here + 1 });
                 }
                 _ => {}
             }
         }
+        consumed
     }
 }

@@ -3,12 +3,13 @@
 
 use memchr::{memchr_iter, memchr3};
 
-use super::{Frame, MAX_LINES, OpenFile, Reader};
-use crate::text::is_blank;
+use super::input::OpenFile;
+use crate::incremental::KnownBlocks;
+use crate::text::{Lines, is_blank, offset};
 
 /// The start of a top-level `virtual_server` block.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Begun {
+pub(super) struct BlockStart {
     /// Index of the block's file.
     file: u16,
     /// Byte offset of the block in its file.
@@ -17,60 +18,73 @@ pub(super) struct Begun {
     line: u32,
 }
 
-impl Reader<'_> {
-    /// Returns the start of the `virtual_server` block that begins on the next line, if any.
-    pub(super) fn next_virtual_server(&self) -> Option<Begun> {
-        let file = self.innermost_file().filter(|_| self.nesting.at_root() && self.collecting.is_none())?;
+impl BlockStart {
+    /// Returns the start of the `virtual_server` block that begins on the next line of `file`, if any.
+    pub(super) fn of_next_line(file: &OpenFile, lines: &Lines) -> Option<Self> {
         let line = file.text.get(file.position..)?.trim_start_matches([' ', '\t']);
         let begins = line.strip_prefix("virtual_server").is_some_and(|rest| rest.starts_with(is_blank));
-        begins.then(|| Begun { file: file.index, start: file.position, line: self.lines.next().line })
+        begins.then(|| Self { file: file.index, start: file.position, line: lines.next().line })
+    }
+}
+
+/// Skips the known `virtual_server` blocks, and records the source text of the others so that they can be fingerprinted.
+pub(super) struct ServerBlocks<'k> {
+    known: KnownBlocks<'k>,
+    /// The block that is being read, if it may get a fingerprint.
+    open: Option<BlockStart>,
+}
+
+impl<'k> ServerBlocks<'k> {
+    pub(super) fn new(known: KnownBlocks<'k>) -> Self {
+        Self { known, open: None }
     }
 
-    /// Called after the block's first line. Skips the rest of the block if its fingerprint is known.
-    pub(super) fn begin_virtual_server(&mut self, begun: Begun) {
-        let first = self.lines.live(begun.line).flatten();
-        let opens = |line: &str| line.strip_suffix('{').is_some_and(|words| !words.contains(['{', '}']));
-        if self.lines.next().line != begun.line + 1 || !first.is_some_and(|line| opens(&line)) {
-            return;
+    /// Called after a block's first line. Skips the rest of a known block, unless it has more than `max_lines` lines, and
+    /// returns the number of lines skipped.
+    pub(super) fn begin(
+        &mut self,
+        block: BlockStart,
+        file: &mut OpenFile,
+        lines: &mut Lines,
+        max_lines: u32,
+    ) -> Option<u32> {
+        let first = lines.live(block.line).flatten()?;
+        let opens = first.strip_suffix('{').is_some_and(|words| !words.contains(['{', '}']));
+        if lines.next().line != block.line + 1 || !opens {
+            return None;
         }
-        let Some(Frame::File(file)) = self.frames.last_mut() else { return };
-        let text = file.text.get(begun.start..).unwrap_or_default();
-        let Some((place, length)) = self.before.find(text) else {
-            self.virtual_server = Some(begun);
-            return;
+        let Some((index, length)) = self.known.find(file.text.get(block.start..).unwrap_or_default()) else {
+            self.open = Some(block);
+            return None;
         };
-        let end = begun.start + length;
+        let end = block.start + length;
         let rest = file.text.as_bytes().get(file.position..end).unwrap_or_default();
-        let height = u32::try_from(memchr_iter(b'\n', rest).count()).unwrap_or(u32::MAX);
-        if height > MAX_LINES - self.inputs {
-            return;
+        let skipped = offset(memchr_iter(b'\n', rest).count());
+        if skipped > max_lines {
+            return None;
         }
-        (file.position, file.number) = (end, file.number + height);
-        self.inputs += height;
-        self.nesting.brace(false);
-        self.lines.leave_out(place);
+        file.position = end;
+        file.number += skipped;
+        lines.leave_out(index);
+        Some(skipped)
     }
 
-    /// Records the text of a block that has just ended, unless conditions, definitions or loops affect its
-    /// lines.
-    pub(super) fn end_virtual_server(&mut self) {
-        let Some(begun) = self.virtual_server.take_if(|_| self.nesting.at_root()) else { return };
-        let Some(file) = self.innermost_file().filter(|file| file.index == begun.file) else { return };
-        // Without a final newline, the same text could be the prefix of a longer line next time.
-        let Some(text) = file.text.get(begun.start..file.position) else { return };
+    /// Called at the top level. Records the text of a block that has just ended, unless conditions, definitions or loops affect
+    /// its lines.
+    pub(super) fn end(&mut self, file: &OpenFile, lines: &mut Lines) {
+        let Some(block) = self.open.take().filter(|block| block.file == file.index) else { return };
+        let Some(text) = file.text.get(block.start..file.position) else { return };
         let last = text.trim_end().rsplit('\n').next().unwrap_or_default().trim_start_matches([' ', '\t']);
         let ends = last.strip_prefix('}').map(|rest| rest.trim_start_matches([' ', '\t']));
         let is_last = ends.is_some_and(|rest| rest.is_empty() || rest.starts_with(['#', '!']));
+        // Without a final newline, the same text could be the prefix of a longer line next time.
         if is_last && text.ends_with('\n') && memchr3(b'$', b'@', b'~', text.as_bytes()).is_none() {
-            self.lines.note_virtual_server(begun.line, file.text.slice(begun.start..file.position));
+            lines.note_virtual_server(block.line, file.text.slice(block.start..file.position));
         }
     }
 
-    /// Returns the file that provides the next line, unless a loop or multi-line value does.
-    fn innermost_file(&self) -> Option<&OpenFile> {
-        match self.frames.last()? {
-            Frame::File(file) => Some(file),
-            Frame::Value { .. } | Frame::Loop { .. } => None,
-        }
+    /// Gives the open block no fingerprint, because it depends on text outside itself.
+    pub(super) fn abandon(&mut self) {
+        self.open = None;
     }
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 
-use super::{Alike, Block, Shape, Shapes, Statement};
+use super::statement::{Alike, Block, Shape, Shapes, Statement};
 use crate::fault::Fault;
 use crate::problem::Problems;
 use crate::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
@@ -108,9 +108,14 @@ impl<'l> Tree<'l> {
         Self { blocks, unchanged, ..Self::some(lines, (0, u32::MAX), root) }
     }
 
+    /// Parses one occurrence of a shared block body. It has no problems, because the first occurrence had none.
+    pub(crate) fn parse_body(lines: &'l Lines, body: Alike, shapes: &'static dyn Shapes) -> Vec<Statement> {
+        Self::some(lines, body.lines, shapes).collect()
+    }
+
     /// Creates a parser for the half-open range of lines from `next` to `end`.
     //=> for_range
-    pub(super) fn some(lines: &'l Lines, (next, end): (u32, u32), root: &'static dyn Shapes) -> Self {
+    fn some(lines: &'l Lines, (next, end): (u32, u32), root: &'static dyn Shapes) -> Self {
         Self {
             lines,
             next,

@@ -3,7 +3,6 @@
 use vrrpd_model::config::virtual_server::{BfdCheck, Checker, RealServer};
 use vrrpd_model::text::nearest;
 
-use super::checker::inside;
 use crate::context::Context;
 use crate::draft::Seen;
 use crate::fault::Fault;
@@ -33,7 +32,7 @@ pub(super) struct BfdDraft {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = BfdDraft::default();
-    BFD_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    BFD_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     let BfdDraft { name, given, alpha } = draft;
     match name {
         Some(bfd_instance) => server.checkers.push(Checker::Bfd(BfdCheck { bfd_instance, alpha })),

@@ -155,8 +155,3 @@ pub(super) fn reachable(
     }
     true
 }
-
-/// Returns the statements of a block.
-pub(super) fn inside(statement: &Statement) -> &[Statement] {
-    statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default()
-}

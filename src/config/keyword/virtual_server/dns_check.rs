@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, DnsCheck, DnsType, RealServer, Schedule};
 
-use super::checker::{Draft, Parts, inside, reachable};
+use super::checker::{Draft, Parts, reachable};
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
@@ -42,7 +42,7 @@ impl Parts for DnsCheck {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = Draft::new(Some(server.address));
-    DNS_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    DNS_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     if reachable(&draft.check.connection, server.address, "DNS_CHECK", statement, context) {
         server.checkers.push(Checker::Dns(draft.check));
     }

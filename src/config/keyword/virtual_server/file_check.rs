@@ -3,7 +3,6 @@
 use vrrpd_model::config::virtual_server::{Checker, FileCheck, RealServer};
 use vrrpd_model::text::nearest;
 
-use super::checker::inside;
 use crate::context::Context;
 use crate::draft::Seen;
 use crate::fault::Fault;
@@ -34,7 +33,7 @@ pub(super) struct FileDraft {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = FileDraft::default();
-    FILE_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    FILE_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     let FileDraft { track_file, given, weight, reverse } = draft;
     match track_file {
         Some(track_file) => server.checkers.push(Checker::File(FileCheck { track_file, weight, reverse })),

@@ -22,7 +22,7 @@ pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, contex
         let fault = Fault::MissingWord { keyword: keyword.to_owned(), what, early: false };
         return context.problems.add(statement.place(), fault);
     };
-    let lines = statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default();
+    let lines = statement.children();
     let mut entries = Vec::new();
     for line in lines.iter().filter(|line| !line.keyword().is_empty()) {
         if line.block.is_some() {

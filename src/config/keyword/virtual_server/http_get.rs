@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, HttpGet, HttpProtocol, RealServer, Schedule};
 
-use super::checker::{Draft, Parts, inside, reachable};
+use super::checker::{Draft, Parts, reachable};
 use super::shared::{Rows, U32, last};
 use super::url::{HTTP_URL, SSL_URL, UrlDraft};
 use crate::context::Context;
@@ -69,7 +69,7 @@ fn open(
 ) {
     let mut draft = HttpDraft::new(Some(server.address));
     draft.check.tls = keyword == "SSL_GET";
-    table.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    table.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     if draft.check.urls.is_empty() {
         let what = "has no url that can be asked for and is left out".to_owned();
         return context.problems.add(statement.place(), Fault::Adjusted { keyword, what });
@@ -86,7 +86,7 @@ fn url(
     context: &mut Context<'_>,
 ) {
     let mut url = UrlDraft::default();
-    table.apply(inside(statement), &mut url, &mut Seen::new(), context);
+    table.apply(statement.children(), &mut url, &mut Seen::new(), context);
     match url.finish() {
         Some(url) => draft.check.urls.push(url),
         None => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd_model::config::virtual_server::{Checker, MiscCheck, RealServer, Schedule};
 use vrrpd_model::config::{Account, Command};
 
-use super::checker::{Scheduled, inside};
+use super::checker::Scheduled;
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
@@ -55,7 +55,7 @@ impl Scheduled for MiscDraft {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = MiscDraft::default();
-    MISC_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    MISC_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     let MiscDraft { schedule, command, account, unknown_user, timeout, dynamic, is_too_long } = draft;
     let Some(command) = command else {
         let what = "has no `misc_path` and is left out".to_owned();

@@ -16,13 +16,13 @@ use super::shared::{HasDefaults, Rows, U32, port};
 use super::smtp_check::{self, SMTP_CHECK};
 use super::tcp_check::{PING_CHECK, TCP_CHECK};
 use super::udp_check::{self, UDP_CHECK};
-use super::{checker, dns_check, tcp_check};
+use super::{dns_check, tcp_check};
 use crate::context::Context;
 use crate::draft::{Located, Seen, ServerDraft};
 use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, plain_address};
 use crate::keyword::table::{Keyword, Table};
-use crate::tree::Statement;
+use crate::tree::{Statement, Tree};
 
 type Row = Keyword<RealServer>;
 
@@ -110,9 +110,9 @@ fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> Re
         notify_down: None,
         checkers: Checkers::default(),
     };
-    let skipped = alike.filter(|_| checker::inside(statement).is_empty());
-    let skipped = skipped.map(|alike| alike.statements(context.lines, &REAL_SERVER));
-    let statements = skipped.as_deref().unwrap_or(checker::inside(statement));
+    let skipped = alike.filter(|_| statement.children().is_empty());
+    let skipped = skipped.map(|alike| Tree::parse_body(context.lines, alike, &REAL_SERVER));
+    let statements = skipped.as_deref().unwrap_or(statement.children());
     let problems = context.problems.count();
     REAL_SERVER.apply(statements, &mut server, &mut Seen::new(), context);
     if let Some(text) = text.filter(|_| context.problems.count() == problems) {

@@ -132,7 +132,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     if block.unchanged.is_some() {
         return draft.virtual_servers.push(block);
     }
-    let statements = statement.block.as_ref().map(|block| &block.statements[..]).unwrap_or_default();
+    let statements = statement.children();
     block.commands = commands(statements);
     let real_servers = statements.iter().filter(|statement| statement.keyword() == "real_server");
     block.real_servers.reserve_exact(real_servers.count());

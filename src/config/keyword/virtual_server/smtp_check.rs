@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, SmtpCheck};
 
-use super::checker::{Draft, Parts, inside, reachable};
+use super::checker::{Draft, Parts, reachable};
 use super::shared::{Rows, last};
 use crate::context::Context;
 use crate::draft::Seen;
@@ -35,7 +35,7 @@ impl Parts for SmtpCheck {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = Draft::<SmtpCheck>::new(None);
-    SMTP_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    SMTP_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     let checks = if draft.hosts.is_empty() { vec![draft.check] } else { draft.hosts };
     for check in checks {
         if reachable(&check.connection, server.address, "SMTP_CHECK", statement, context) {
@@ -49,6 +49,6 @@ fn host(draft: &mut Draft<SmtpCheck>, statement: &Statement, context: &mut Conte
     let what = "is deprecated: write one `SMTP_CHECK` for each host".to_owned();
     context.problems.add(statement.place(), Fault::Remark { keyword: "host", what });
     let mut host = Draft { server: None, check: draft.check.clone(), hosts: Vec::new() };
-    HOST.apply(inside(statement), &mut host, &mut Seen::new(), context);
+    HOST.apply(statement.children(), &mut host, &mut Seen::new(), context);
     draft.hosts.push(host.check);
 }

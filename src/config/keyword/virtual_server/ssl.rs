@@ -2,7 +2,6 @@
 
 use vrrpd_model::config::TlsClient;
 
-use super::checker::inside;
 use super::shared::last;
 use crate::context::Context;
 use crate::draft::{Draft, Seen};
@@ -34,6 +33,6 @@ pub(in crate::keyword) fn ssl(draft: &mut Draft, statement: &Statement, context:
         context.problems.add(statement.place(), Fault::Adjusted { keyword: "SSL", what });
     }
     let mut block = SslDraft::default();
-    SSL.apply(inside(statement), &mut block, &mut Seen::new(), context);
+    SSL.apply(statement.children(), &mut block, &mut Seen::new(), context);
     draft.global.model.balancing.tls = block.0;
 }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, PingCheck, RealServer, Schedule, TcpCheck};
 
-use super::checker::{Draft, Parts, inside, reachable};
+use super::checker::{Draft, Parts, reachable};
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
@@ -32,7 +32,7 @@ impl Parts for PingCheck {
 
 pub(super) fn tcp(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = Draft::new(Some(server.address));
-    TCP_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    TCP_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     if reachable(&draft.check.connection, server.address, "TCP_CHECK", statement, context) {
         server.checkers.push(Checker::Tcp(draft.check));
     }
@@ -40,7 +40,7 @@ pub(super) fn tcp(server: &mut RealServer, statement: &Statement, context: &mut 
 
 pub(super) fn ping(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = Draft::new(Some(server.address));
-    PING_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    PING_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     if reachable(&draft.check.connection, server.address, "PING_CHECK", statement, context) {
         server.checkers.push(Checker::Ping(draft.check));
     }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::virtual_server::{Checker, Connection, RealServer, Schedule, UdpCheck};
 
-use super::checker::{Draft, Parts, inside, reachable};
+use super::checker::{Draft, Parts, reachable};
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
@@ -39,7 +39,7 @@ impl Parts for UdpCheck {
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
     let mut draft = Draft::new(Some(server.address));
-    UDP_CHECK.apply(inside(statement), &mut draft, &mut Seen::new(), context);
+    UDP_CHECK.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     let check: UdpCheck = draft.check;
     if check.min_reply > check.max_reply {
         let (least, most) = (check.min_reply, check.max_reply);

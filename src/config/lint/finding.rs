@@ -1,0 +1,17 @@
+//! The result of a lint.
+
+/// A lint result, with the block and keyword that it refers to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// The lint's [`code`](super::Lint::code).
+    pub code: &'static str,
+    /// Keyword of the block.
+    pub block: &'static str,
+    /// Name of the block, as written in the configuration.
+    pub name: String,
+    /// The keyword within the block. If the block does not contain it, the finding refers to the block
+    /// itself.
+    pub keyword: &'static str,
+    /// The message, as one line.
+    pub text: String,
+}

@@ -1,0 +1,62 @@
+//! An open file and the lines that the preprocessor takes from it.
+
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::include::Strictness;
+use crate::text::{Origin, Segment, Text, offset};
+
+/// A file that is being read.
+pub(super) struct OpenFile {
+    /// Index of the file in [`Lines`].
+    pub(super) index: u16,
+    pub(super) path: Arc<Path>,
+    pub(super) directory: PathBuf,
+    /// The directory as text, for `$_PWD`.
+    pub(super) directory_text: Rc<str>,
+    pub(super) text: Text,
+    /// Byte offset of the next line in `text`.
+    pub(super) position: usize,
+    /// Number of the last line read, from 1.
+    pub(super) number: u32,
+    /// The include strictness to restore at the end of this file.
+    pub(super) outer_strictness: Strictness,
+}
+
+/// A line that is being preprocessed.
+#[derive(Clone)]
+pub(super) struct Input {
+    pub(super) text: Text,
+    pub(super) origin: Origin,
+    /// Offset of the first byte in the physical line. If `copied` is set, the other bytes follow it there.
+    pub(super) from: u32,
+    pub(super) copied: bool,
+}
+
+impl Input {
+    pub(super) fn skip(mut self, bytes: usize) -> Self {
+        if bytes > 0 {
+            self.from += if self.copied { offset(bytes) } else { 0 };
+            self.text = self.text.slice(bytes..self.text.len());
+        }
+        self
+    }
+
+    /// Returns the source map segment of a line without substitutions.
+    pub(super) fn segment(&self) -> Segment {
+        Segment { at: 0, from: self.from, copied: self.copied }
+    }
+}
+
+impl OpenFile {
+    pub(super) fn next_line(&mut self) -> Option<Input> {
+        let rest = self.text.get(self.position..).filter(|rest| !rest.is_empty())?;
+        let (start, length) = (offset(self.position), rest.find('\n').unwrap_or(rest.len()));
+        let line = self.text.slice(self.position..self.position + length);
+        self.position += length + 1;
+        self.number = self.number.saturating_add(1);
+        let origin = Origin { file: self.index, number: self.number, start };
+        Some(Input { text: line, origin, from: 0, copied: true })
+    }
+}

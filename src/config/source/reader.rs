@@ -1,0 +1,545 @@
+//! Drives preprocessing: takes lines from files, loops and multi-line values, and applies each step to them.
+
+use std::collections::{HashSet, VecDeque};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use vrrpd_model::units::any_bytes::{self, bytes_of};
+
+use super::condition::Judged;
+use super::definition::{Definitions, Surroundings};
+use super::file::{Files, Unreadable};
+use super::include::Strictness;
+use super::input::{Input, OpenFile};
+use super::limits::{
+    KEEPALIVED_MAX_LINE, LINE_OVERHEAD, MAX_BYTES, MAX_FRAMES, MAX_INCLUDE_DEPTH, MAX_LINE_BYTES, MAX_LINES,
+    MAX_REFERENCES,
+};
+use super::nesting::{Nesting, Ruling};
+use super::repeated::BodyCache;
+use super::sequence::Loop;
+use super::virtual_server::{BlockStart, ServerBlocks};
+use super::{comment, condition, definition, encoding, include, lookalike, pattern, sequence};
+use crate::fault::Fault;
+use crate::incremental::KnownBlocks;
+use crate::problem::Problems;
+use crate::request::Request;
+use crate::text::{Lines, Origin, Position, Segment, Text, is_blank, offset};
+
+/// Preprocesses the main file or files of `request` with their includes. Virtual servers that match a
+/// fingerprint in `before` are skipped.
+pub(crate) fn read(
+    request: &Request<'_>,
+    files: &dyn Files,
+    before: KnownBlocks<'_>,
+    problems: &mut Problems,
+) -> Lines {
+    let strictness = if request.strict_includes { Strictness::ALL } else { Strictness::default() };
+    let mut reader = Reader {
+        files,
+        config_id: request.config_id,
+        problems,
+        lines: Lines::default(),
+        definitions: Definitions::default(),
+        collecting: None,
+        frames: Vec::new(),
+        nesting: Nesting::default(),
+        bodies: BodyCache::default(),
+        server_blocks: ServerBlocks::new(before),
+        strictness,
+        inputs: 0,
+        references: 0,
+        bytes: 0,
+        given_up: false,
+        reported_characters: HashSet::new(),
+    };
+    reader.read_main_files(request.file);
+    reader.lines
+}
+
+/// The state of the preprocessor.
+struct Reader<'r> {
+    files: &'r dyn Files,
+    config_id: &'r str,
+    problems: &'r mut Problems,
+    lines: Lines,
+    definitions: Definitions,
+    /// The name and the lines so far of a multi-line definition that is still being read.
+    collecting: Option<(String, Vec<Rc<str>>)>,
+    /// The stack of line sources. The last one provides the next line.
+    frames: Vec<Frame>,
+    nesting: Nesting,
+    bodies: BodyCache,
+    server_blocks: ServerBlocks<'r>,
+    strictness: Strictness,
+    /// Number of lines read so far.
+    inputs: u32,
+    /// Number of substitutions so far.
+    references: u32,
+    /// Total size of the files read and the lines substituted so far.
+    bytes: u64,
+    /// A limit was exceeded, so reading has stopped.
+    given_up: bool,
+    /// The lookalike characters that have already been reported.
+    reported_characters: HashSet<char>,
+}
+
+/// A source of input lines.
+enum Frame {
+    File(OpenFile),
+    /// The remaining lines of a multi-line value, with the position of the reference.
+    Value {
+        lines: VecDeque<Rc<str>>,
+        origin: Origin,
+        from: u32,
+    },
+    /// A `~SEQ` or `~LST` loop with the text that it repeats.
+    Loop {
+        rounds: Loop,
+        input: Input,
+    },
+}
+
+impl Reader<'_> {
+    fn read_main_files(&mut self, file: &Path) {
+        let name = file.to_string_lossy();
+        let wildcard = name.contains(['*', '?', '[']) && !self.files.exists(file);
+        let paths = if wildcard {
+            let found = pattern::find(&name, Path::new(""), self.files).unwrap_or_default();
+            let paths: Result<Vec<Vec<PathBuf>>, _> = found.into_iter().map(|found| found.paths).collect();
+            match paths {
+                Ok(paths) => paths.concat(),
+                Err(why) => return self.report_file(file, Fault::NoMainFile { why: why.to_string() }),
+            }
+        } else {
+            vec![file.to_owned()]
+        };
+        if paths.is_empty() {
+            self.report_file(file, Fault::NoMainFile { why: "no file matches".into() });
+        }
+        if paths.len() > 1 {
+            self.report_file(file, Fault::SeveralMainFiles { count: paths.len() });
+        }
+        for path in paths {
+            let opened = match self.open(&path) {
+                // A pattern may also match the scripts that are kept beside the configuration.
+                Err(Unreadable::Executable) if !wildcard => self.open_executable(&path),
+                opened => opened,
+            };
+            match opened {
+                Ok(()) => self.run(),
+                Err(why) => self.report_file(&path, Fault::NoMainFile { why: why.to_string() }),
+            }
+            if self.given_up {
+                return;
+            }
+        }
+        self.finish_definition();
+    }
+
+    fn run(&mut self) {
+        loop {
+            let mut server_start = None;
+            if let Some(Frame::File(file)) = self.frames.last_mut() {
+                if self.collecting.is_none() {
+                    let max_lines = MAX_LINES.saturating_sub(self.inputs);
+                    self.inputs +=
+                        self.bodies.read_plain_lines(file, &mut self.nesting, &mut self.lines, max_lines);
+                }
+                if self.nesting.at_root() {
+                    self.server_blocks.end(file, &mut self.lines);
+                    server_start =
+                        BlockStart::of_next_line(file, &self.lines).filter(|_| self.collecting.is_none());
+                }
+            } else if self.nesting.at_root() {
+                self.server_blocks.abandon();
+            }
+            let Some(input) = self.next_input() else { return };
+            self.inputs += 1;
+            if self.inputs > MAX_LINES {
+                return self.give_up(&input, Fault::TooManyLines { most: MAX_LINES });
+            }
+            self.preprocess(input);
+            if let (Some(start), Some(Frame::File(file))) = (server_start, self.frames.last_mut())
+                && let Some(skipped) =
+                    self.server_blocks.begin(start, file, &mut self.lines, MAX_LINES - self.inputs)
+            {
+                self.inputs += skipped;
+                self.nesting.brace(false);
+            }
+        }
+    }
+
+    /// Returns the next line of the innermost source, popping exhausted sources.
+    fn next_input(&mut self) -> Option<Input> {
+        loop {
+            let next = match self.frames.last_mut()? {
+                Frame::File(file) => file.next_line(),
+                Frame::Value { lines, origin, from } => lines.pop_front().map(|line| Input {
+                    text: String::from(&*line).into(),
+                    origin: *origin,
+                    from: *from,
+                    copied: false,
+                }),
+                Frame::Loop { rounds, input } => rounds.next().map(|values| {
+                    for (name, value) in values {
+                        self.definitions.set(&name, vec![value.into()]);
+                    }
+                    input.clone()
+                }),
+            };
+            if next.is_some() {
+                return next;
+            }
+            if let Some(Frame::File(file)) = self.frames.pop() {
+                self.strictness = file.outer_strictness;
+            }
+        }
+    }
+
+    /// Applies all preprocessing steps to one line, in the same order as keepalived.
+    fn preprocess(&mut self, input: Input) {
+        let most = KEEPALIVED_MAX_LINE;
+        if input.copied && input.from == 0 && input.text.len() > most && bytes_of(&input.text).len() > most {
+            if self.without_comment(&input.text).len() > MAX_LINE_BYTES {
+                return self.give_up(&input, Fault::LineTooLong { most: MAX_LINE_BYTES });
+            }
+            self.report(&input, Fault::LongEnd { most });
+        }
+        if input.text.contains('\0') {
+            return self.report(&input, Fault::NulByte);
+        }
+        let escaped_start = input.text.trim_start_matches(is_blank).starts_with(['\\']);
+        let mut input = input;
+        let stripped = self.without_comment(&input.text);
+        // keepalived uses such lines as internal markers and crashes on them. Treat them as ordinary words.
+        if !(escaped_start && stripped.is_empty()) {
+            input.text = stripped;
+        }
+        if self.continues_definition(&input.text) {
+            return self.check_quotes(&input);
+        }
+        let whole = input.clone();
+        let Some(input) = self.apply_condition(input) else { return self.check_quotes(&whole) };
+        if input.text.is_empty() || self.try_define(&input.text) {
+            return self.check_quotes(&whole);
+        }
+        match sequence::parse(&input.text, &self.definitions) {
+            None => self.substitute(input),
+            Some(Err(bad @ sequence::Bad::TooManyRounds)) => {
+                self.give_up(&input, Fault::Endless { why: bad.to_string() });
+            }
+            Some(Err(bad)) => self.report(&input, Fault::BadLoop { why: bad.to_string() }),
+            Some(Ok((rounds, start))) => {
+                let input = input.skip(start);
+                self.push(Frame::Loop { rounds, input: input.clone() }, &input);
+            }
+        }
+    }
+
+    /// Evaluates and strips the line's condition, which may come from a definition. Returns `None` if the
+    /// condition is false.
+    fn apply_condition(&mut self, input: Input) -> Option<Input> {
+        let named = if input.text.trim_start_matches(is_blank).starts_with('$') {
+            let directory = self.directory_text();
+            let builtins = Surroundings { directory: &directory, config_id: self.config_id };
+            self.definitions.condition(&input.text, &builtins)
+        } else {
+            None
+        };
+        let Some(named) = named else {
+            return match condition::judge(&input.text, self.config_id) {
+                Judged::Kept(start) => Some(input.skip(start)),
+                Judged::Dropped => None,
+            };
+        };
+        if !named.further.is_empty() {
+            let (origin, from) = (input.origin, input.from);
+            self.push(Frame::Value { lines: named.further.into(), origin, from }, &input);
+        }
+        let length = named.text.len();
+        let line = named.text + input.text.get(named.end..).unwrap_or_default();
+        match condition::judge(&line, self.config_id) {
+            Judged::Dropped => None,
+            Judged::Kept(start) if start >= length => Some(input.skip(named.end + start - length)),
+            Judged::Kept(start) => {
+                let text = line.get(start..).unwrap_or_default().to_owned().into();
+                Some(Input { text, copied: false, ..input })
+            }
+        }
+    }
+
+    /// Checks a skipped line for an unclosed quote, as keepalived does.
+    fn check_quotes(&mut self, input: &Input) {
+        let physical = input.copied && input.from == 0;
+        if let Some(at) = comment::open_quote(&input.text).filter(|_| physical) {
+            self.problems.add(self.lines.next(), Fault::UnclosedQuote);
+            self.lines.push_nothing(input.origin, offset(at));
+        }
+    }
+
+    fn without_comment(&self, line: &Text) -> Text {
+        match comment::strip(line, self.nesting.in_global_defs()) {
+            std::borrow::Cow::Borrowed(text) => line.slice(0..text.len()),
+            std::borrow::Cow::Owned(text) => text.into(),
+        }
+    }
+
+    /// Appends the line to a pending multi-line definition. Returns whether there was one.
+    fn continues_definition(&mut self, line: &str) -> bool {
+        let Some((_, lines)) = &mut self.collecting else { return false };
+        if line.is_empty() {
+            self.finish_definition();
+            return true;
+        }
+        match line.strip_suffix('\\') {
+            Some(part) => lines.push(part.into()),
+            None => {
+                lines.push(line.into());
+                self.finish_definition();
+            }
+        }
+        true
+    }
+
+    fn finish_definition(&mut self) {
+        if let Some((name, lines)) = self.collecting.take() {
+            self.definitions.set(&name, lines);
+        }
+    }
+
+    fn try_define(&mut self, line: &str) -> bool {
+        let Some((name, value)) = definition::definition(line) else { return false };
+        match value.strip_suffix('\\') {
+            Some("") => self.collecting = Some((name.to_owned(), Vec::new())),
+            Some(part) => self.collecting = Some((name.to_owned(), vec![part.into()])),
+            None => self.definitions.set(name, vec![value.into()]),
+        }
+        true
+    }
+
+    fn substitute(&mut self, input: Input) {
+        if !input.text.contains('$') {
+            return self.emit(input, None);
+        }
+        let directory = self.directory_text();
+        let builtins = Surroundings { directory: &directory, config_id: self.config_id };
+        let done = self.definitions.substitute(&input.text, input.from, &builtins);
+        self.references = self.references.saturating_add(done.steps);
+        if self.references > MAX_REFERENCES {
+            return self.give_up(&input, Fault::TooManyReferences { most: MAX_REFERENCES });
+        }
+        self.bytes += done.text.len() as u64 + LINE_OVERHEAD;
+        if self.bytes > MAX_BYTES {
+            return self.give_up(&input, Fault::TooMuchText { most: MAX_BYTES });
+        }
+        for (_, trouble) in &done.trouble {
+            let why = trouble.to_string();
+            match trouble {
+                definition::Trouble::TooLong => return self.give_up(&input, Fault::Endless { why }),
+                definition::Trouble::Endless(_) => {
+                    return self.report(&input, Fault::EndlessDefinition { why });
+                }
+                definition::Trouble::Parameters(..) => self.report(&input, Fault::Substitution { why }),
+            }
+        }
+        let segments = if input.copied { done.segments } else { vec![input.segment()] };
+        let text = comment::strip(&done.text, self.nesting.in_global_defs()).into_owned();
+        if !done.further.is_empty() {
+            let (origin, from) = (input.origin, input.from);
+            self.push(Frame::Value { lines: done.further.into(), origin, from }, &input);
+        }
+        self.emit(Input { text: text.into(), ..input }, Some(segments.into()));
+    }
+
+    /// Processes an include, or emits the line for the parser. `segments` is its source map if it was
+    /// substituted.
+    fn emit(&mut self, input: Input, segments: Option<Box<[Segment]>>) {
+        if input.text.is_empty() {
+            return;
+        }
+        if let Some((strictness, pattern)) =
+            include::parse(input.text.trim_start_matches(is_blank), self.strictness)
+        {
+            let (place, pattern) = (self.lines.next(), pattern.to_owned());
+            self.lines.push_nothing(input.origin, input.from);
+            self.server_blocks.abandon();
+            return self.include(place, strictness, &pattern);
+        }
+        match self.nesting.read(&input.text, self.strictness) {
+            Some(Ruling::Includes(strictness)) => self.strictness = strictness,
+            Some(Ruling::Seed(seed)) => self.definitions.seed(seed),
+            None => {}
+        }
+        match segments {
+            Some(segments) => self.lines.push_substituted(input.text, input.origin, segments),
+            None => {
+                let run = input.segment();
+                self.lines.push(input.text, input.origin, run);
+            }
+        }
+    }
+
+    fn directory(&self) -> &Path {
+        self.file().map_or(Path::new(""), |file| &file.directory)
+    }
+
+    /// Returns the file that is currently being read.
+    fn file(&self) -> Option<&OpenFile> {
+        self.frames.iter().rev().find_map(|frame| match frame {
+            Frame::File(file) => Some(file),
+            Frame::Value { .. } | Frame::Loop { .. } => None,
+        })
+    }
+
+    /// Returns the directory of the current file, for `$_PWD`.
+    fn directory_text(&self) -> Rc<str> {
+        self.file().map_or_else(|| "".into(), |file| Rc::clone(&file.directory_text))
+    }
+
+    fn push(&mut self, frame: Frame, input: &Input) {
+        if self.frames.len() >= MAX_FRAMES {
+            return self.give_up(input, Fault::NestedTooDeep { most: MAX_FRAMES });
+        }
+        self.frames.push(frame);
+    }
+
+    /// Reports a problem that makes the configuration incomplete, and stops reading.
+    fn give_up(&mut self, input: &Input, fault: Fault) {
+        self.report(input, fault);
+        self.stop();
+    }
+
+    fn stop(&mut self) {
+        self.frames.clear();
+        self.given_up = true;
+    }
+
+    /// Reports a problem with a line that is not passed to the parser.
+    fn report(&mut self, input: &Input, fault: Fault) {
+        self.problems.add(self.lines.next(), fault);
+        self.lines.push_nothing(input.origin, input.from);
+    }
+
+    fn report_file(&mut self, path: &Path, fault: Fault) {
+        let place = self.lines.whole_file(path);
+        self.problems.add(place, fault);
+    }
+
+    /// Queues the files that an include names, so that they are read before the next line.
+    fn include(&mut self, place: Position, strictness: Strictness, pattern: &str) {
+        let depth = self.frames.iter().filter(|frame| matches!(frame, Frame::File(_))).count();
+        if depth >= MAX_INCLUDE_DEPTH {
+            return self.abort_include(place, Fault::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
+        }
+        let directory = self.directory().to_owned();
+        let Some(alternatives) = pattern::find(pattern, &directory, self.files) else {
+            return self.abort_include(place, Fault::TooManyAlternatives { most: pattern::MOST });
+        };
+        let several = alternatives.len() > 1;
+        let mut opened = Vec::new();
+        for found in &alternatives {
+            let paths = match &found.paths {
+                Ok(paths) => paths,
+                Err(why) => {
+                    let (path, why) = (found.pattern.clone(), why.to_string());
+                    return self.abort_include(place, Fault::IncludeLost { path, why });
+                }
+            };
+            if paths.is_empty() {
+                let strict = if several { strictness.brace } else { strictness.wildcard };
+                if strict || (several && !found.wildcard) {
+                    let pattern = found.pattern.clone();
+                    self.problems.add(place, Fault::IncludeWithoutMatch { pattern, strict });
+                }
+            }
+            for path in paths {
+                if self.is_open(path) {
+                    let path = path.display().to_string();
+                    self.problems.add(place, Fault::IncludeLoop { path });
+                } else if let Err(why) = self.open(path) {
+                    let strict = match why {
+                        Unreadable::Missing if several => strictness.brace,
+                        Unreadable::Missing => strictness.matched,
+                        _ => strictness.read,
+                    };
+                    let (path, lost, why) = (path.display().to_string(), why.loses_text(), why.to_string());
+                    if lost && !strict {
+                        return self.abort_include(place, Fault::IncludeLost { path, why });
+                    }
+                    self.problems.add(place, Fault::IncludeUnread { path, why, strict });
+                } else {
+                    opened.extend(self.frames.pop());
+                }
+            }
+        }
+        // Frames form a stack, so push the first file last.
+        self.frames.extend(opened.into_iter().rev());
+    }
+
+    /// Reports an include whose content is unavailable, and stops reading.
+    fn abort_include(&mut self, place: Position, fault: Fault) {
+        self.problems.add(place, fault);
+        self.stop();
+    }
+
+    /// Opens a file and makes it the source of the next lines.
+    fn open(&mut self, path: &Path) -> Result<(), Unreadable> {
+        let bytes = self.files.read(path, MAX_BYTES.saturating_sub(self.bytes))?;
+        self.push_file(path, bytes)
+    }
+
+    /// Like [`Self::open`], for a main file that has an execute bit, such as the temporary copy that Ansible validates.
+    fn open_executable(&mut self, path: &Path) -> Result<(), Unreadable> {
+        let bytes = self.files.read_executable(path, MAX_BYTES.saturating_sub(self.bytes))?;
+        self.report_file(path, Fault::ExecutableMainFile);
+        self.push_file(path, bytes)
+    }
+
+    fn push_file(&mut self, path: &Path, bytes: Vec<u8>) -> Result<(), Unreadable> {
+        self.bytes += bytes.len() as u64;
+        let decoded = encoding::decode(bytes);
+        let (text, lookalikes) = lookalike::replace(decoded.text);
+        let text = Text::from(text);
+        let path: Arc<Path> = path.into();
+        let index = self.lines.file(Arc::clone(&path), text.clone());
+        let index = index.ok_or(Unreadable::TooMany(usize::from(u16::MAX)))?;
+        let lone = decoded.lone_return.map(|at| (at, '\r', Fault::LoneReturn));
+        let odd = lookalikes
+            .into_iter()
+            .map(|found| (found.at, found.character, Fault::Lookalike { what: found.what }));
+        for (at, character, fault) in lone.into_iter().chain(odd) {
+            if self.reported_characters.insert(character) {
+                self.report_byte(index, &text, at, fault);
+            }
+        }
+        let directory = path.parent().map(Path::to_owned).unwrap_or_default();
+        self.frames.push(Frame::File(OpenFile {
+            index,
+            directory_text: any_bytes::text_of(directory.as_os_str().as_bytes().to_vec()).into(),
+            directory,
+            path,
+            text,
+            position: 0,
+            number: 0,
+            outer_strictness: self.strictness,
+        }));
+        Ok(())
+    }
+
+    /// Reports a problem at a byte offset of a file whose lines have not been read yet.
+    fn report_byte(&mut self, file: u16, text: &str, at: usize, fault: Fault) {
+        let before = text.get(..at).unwrap_or_default();
+        let start = before.rfind('\n').map_or(0, |newline| newline + 1);
+        let number = offset(before.bytes().filter(|byte| *byte == b'\n').count()) + 1;
+        self.problems.add(self.lines.next(), fault);
+        self.lines.push_nothing(Origin { file, number, start: offset(start) }, offset(at - start));
+    }
+
+    /// Whether the file is being read already.
+    fn is_open(&self, path: &Path) -> bool {
+        self.frames.iter().any(|frame| matches!(frame, Frame::File(file) if *file.path == *path))
+    }
+}

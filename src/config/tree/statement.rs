@@ -1,0 +1,80 @@
+//! The nodes of the syntax tree, and the keyword syntax that the parser needs.
+
+use crate::text::{Position, Word};
+
+/// The words up to a brace or the end of a line, with the block that follows them.
+#[derive(Clone, Debug)]
+pub(crate) struct Statement {
+    /// The keyword and its arguments. Never empty.
+    pub(crate) words: Vec<Word>,
+    /// The raw text after the first word, quotes included.
+    pub(crate) rest: Word,
+    pub(crate) block: Option<Block>,
+}
+
+impl Statement {
+    /// Returns the statement's first word.
+    #[inline]
+    pub(crate) fn keyword(&self) -> &str {
+        self.words.first().map(|word| &**word).unwrap_or_default()
+    }
+
+    /// Returns the statements of this statement's block, or none if it has no block.
+    pub(crate) fn children(&self) -> &[Statement] {
+        self.block.as_ref().map_or(&[], |block| &block.statements)
+    }
+
+    /// Returns the position of the statement's first word.
+    pub(crate) fn place(&self) -> Position {
+        self.words.first().map_or(self.rest.place, |word| word.place)
+    }
+}
+
+/// The statements between `{` and `}`.
+#[derive(Clone, Debug)]
+pub(crate) struct Block {
+    pub(crate) statements: Vec<Statement>,
+    /// Whether the statement's keyword takes a block. If not, the brace has been reported.
+    pub(crate) expected: bool,
+    /// Set if the block's body is shared with other blocks.
+    //=> shared_body
+    pub(crate) alike: Option<Alike>,
+    /// The block's index in the previous configuration, if its text is unchanged. `statements` is then empty.
+    pub(crate) unchanged: Option<u32>,
+}
+
+/// A block body that several blocks share, so that its parsed result can be cached. Only the first such block
+/// has its statements.
+#[derive(Clone, Copy, Debug)]
+//=> SharedBody
+pub(crate) struct Alike {
+    /// ID of the body. Identical bodies have the same ID.
+    pub(crate) text: u32,
+    /// The half-open range of the body's logical lines.
+    pub(super) lines: (u32, u32),
+}
+
+/// The syntax that follows a keyword.
+#[derive(Clone, Copy)]
+pub(crate) enum Shape {
+    /// Arguments only.
+    Line,
+    /// A command line, which has its own quoting rules.
+    Script,
+    /// A block whose lines are entries, not keywords.
+    Entries,
+    /// A block of keywords.
+    Block(&'static dyn Shapes),
+}
+
+/// The keywords of a block, as far as the parser needs them.
+pub(crate) trait Shapes: Sync {
+    /// Returns the syntax of a keyword, or `None` if it is not valid in this block.
+    fn shape(&self, keyword: &str) -> Option<Shape>;
+    /// For a block type that supports [`SharedBody`], returns a test of whether a body means the same in
+    /// every context.
+    //=> reuse_test
+    fn are_alike(&self) -> Option<fn(&[Statement]) -> bool> {
+        None
+    }
+}
