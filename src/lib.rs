@@ -19,11 +19,15 @@ pub mod config {
     #[expect(deprecated, reason = "part of the stable API")]
     pub use vrrpd_config::read_again;
     pub use vrrpd_config::{
-        Class, Consequence, Excerpt, Fault, Fingerprint, Level, Listed, Origin, Problem, Reading, Related,
-        ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read,
+        Class, Consequence, Excerpt, Fingerprint, Level, Listed, Origin, Problem, ProblemKind, Reading,
+        Related, ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read,
     };
     pub use vrrpd_model::config as model;
     pub use vrrpd_model::text::{visible, visible_path};
+
+    /// The former name of [`ProblemKind`].
+    #[deprecated(note = "renamed to `ProblemKind`")]
+    pub type Fault = ProblemKind;
 }
 
 /// The argument with which the daemon executes itself to start a script; see [`main`].

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use vrrpd_config::lint::{self, Finding};
-use vrrpd_config::{Fault, Outline, Problem, Request, Severity};
+use vrrpd_config::{Outline, Problem, ProblemKind, Request, Severity};
 use vrrpd_model::config::{Authentication, Model};
 use vrrpd_model::text::nearest;
 
@@ -34,7 +34,7 @@ impl Judging {
     /// # Errors
     /// One that nothing has, with the one that was meant.
     pub(super) fn of(allowed: &[OsString], denied: &[OsString]) -> Result<Self, String> {
-        let known = || Fault::CODES.iter().copied().chain(lint::ALL.iter().map(|lint| lint.code));
+        let known = || ProblemKind::CODES.iter().copied().chain(lint::ALL.iter().map(|lint| lint.code));
         let read = |option: &str, words: &[OsString], more: &[&'static str]| {
             let words = words
                 .iter()

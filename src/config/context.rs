@@ -8,8 +8,8 @@ use vrrpd_model::config::VrrpScript;
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
 
-use super::fault::Fault;
 use super::problem::Problems;
+use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
 
 /// The state that keyword parsers and validators share.
@@ -100,8 +100,8 @@ impl KnownScript {
 
 impl Context<'_> {
     /// Reports a keyword whose value is changed or ignored.
-    pub(crate) fn adjusted(&mut self, place: Position, keyword: &'static str, what: impl Into<String>) {
-        self.problems.add(place, Fault::Adjusted { keyword, what: what.into() });
+    pub(crate) fn adjusted(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
+        self.problems.add(position, ProblemKind::Adjusted { keyword, what: what.into() });
     }
 
     /// Looks up `name` in an iproute2 database, in the directories that `global_defs` sets.
@@ -110,25 +110,25 @@ impl Context<'_> {
     }
 
     /// Whether the configuration may name this interface: it exists, existed earlier, or may be created later.
-    pub(crate) fn accepts_interface(&mut self, name: &IfName, place: Position) -> bool {
-        self.dynamic_interfaces || self.host.link(name).is_some() || self.accepts_vanished(name, place)
+    pub(crate) fn accepts_interface(&mut self, name: &IfName, position: Position) -> bool {
+        self.dynamic_interfaces || self.host.link(name).is_some() || self.accepts_vanished(name, position)
     }
 
     /// Whether an interface that does not exist was there earlier in the daemon's lifetime; warns once if so.
-    pub(crate) fn accepts_vanished(&mut self, name: &IfName, place: Position) -> bool {
+    pub(crate) fn accepts_vanished(&mut self, name: &IfName, position: Position) -> bool {
         let has_vanished = self.host.had_link(name);
         if has_vanished && self.defined.vanished_interfaces.insert(name.clone()) {
             let what = format!("{name} no longer exists; settings that use it take effect when it returns");
-            self.problems.add(place, Fault::Remark { keyword: "interface", what });
+            self.problems.add(position, ProblemKind::Remark { keyword: "interface", what });
         }
         has_vanished
     }
 
     /// Reports an interface that the configuration may not name.
-    pub(crate) fn check_interface(&mut self, name: &IfName, place: Position) {
-        if !self.accepts_interface(name, place) {
+    pub(crate) fn check_interface(&mut self, name: &IfName, position: Position) {
+        if !self.accepts_interface(name, position) {
             self.interface_missing = true;
-            self.problems.add(place, Fault::NoInterface { name: name.to_string(), ends: true });
+            self.problems.add(position, ProblemKind::NoInterface { name: name.to_string(), ends: true });
         }
     }
 }

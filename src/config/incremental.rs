@@ -128,7 +128,7 @@ pub(crate) fn add_fingerprints(
     };
     let add = |located: Located<ServerUpdate>| match located.value {
         ServerUpdate::Parsed(server, _) if is_self_contained(&server) => {
-            ServerUpdate::Parsed(server, fingerprint_at(located.place.line))
+            ServerUpdate::Parsed(server, fingerprint_at(located.position.line))
         }
         other => other,
     };

@@ -28,10 +28,10 @@ pub fn lines_have_places(bytes: &[u8]) {
     for (line, text) in live {
         let length = text.map_or(0, |text| text.len());
         for offset in 0..=u32::try_from(length).unwrap_or(u32::MAX) {
-            let place = Position { line, offset };
-            let physical = lines.physical(place).expect("a line has a physical one");
-            assert!(physical.text.is_char_boundary(physical.byte), "{place:?}: {physical:?}");
-            assert!(!physical.text.contains('\n'), "{place:?}: {physical:?}");
+            let position = Position { line, offset };
+            let physical = lines.physical(position).expect("a line has a physical one");
+            assert!(physical.text.is_char_boundary(physical.byte), "{position:?}: {physical:?}");
+            assert!(!physical.text.contains('\n'), "{position:?}: {physical:?}");
         }
     }
     for problem in problems.into_problems(&lines) {

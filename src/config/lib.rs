@@ -1,7 +1,7 @@
 //! Reads keepalived.conf into a validated [`Model`](vrrpd_model::config::Model) and a list of problems. The crate also has the
 //! formatter and the lints.
 //!
-//! The stages are `source` (the preprocessor), `tree` (the parser), `keyword` (which fills the types in `draft`) and `complete`
+//! The stages are `source` (the preprocessor), `tree` (the parser), `keyword` (which fills the types in `draft`) and `validate`
 //! (validation). Apart from reading the configuration files, they access the host only through [`Host`](vrrpd_host::Host).
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
@@ -10,13 +10,12 @@
 mod authentication_tests;
 #[cfg(test)]
 mod block_tests;
-mod complete;
 mod consequence;
 mod context;
 mod draft;
+#[cfg(test)]
+mod encoding_tests;
 mod excerpt;
-mod fault;
-mod fault_code;
 #[cfg(test)]
 mod fence_tests;
 #[cfg(test)]
@@ -30,26 +29,29 @@ mod incremental;
 mod incremental_tests;
 #[cfg(any(test, fuzzing))]
 pub mod invariants;
-mod keepalived_words;
+mod keepalived_messages;
 mod keyword;
+#[cfg(test)]
+mod limit_tests;
 pub mod lint;
 #[cfg(test)]
 mod model_tests;
-#[cfg(test)]
-mod naming_tests;
 mod outline;
-mod permitted;
 mod problem;
+mod problem_code;
+mod problem_kind;
 #[cfg(test)]
 mod process_tests;
 mod read;
+mod reading;
+#[cfg(test)]
+mod reference_tests;
 #[cfg(test)]
 mod repeated_tests;
 mod request;
 #[cfg(test)]
 mod routing_tests;
-#[cfg(test)]
-mod saved_tests;
+mod script_permissions;
 mod source;
 #[cfg(test)]
 mod takeover_tests;
@@ -57,22 +59,20 @@ mod takeover_tests;
 mod tests;
 mod text;
 mod tree;
+mod validate;
 #[cfg(test)]
 mod vanished_tests;
-mod verdict;
-#[cfg(test)]
-mod whole_tests;
 
 pub use self::consequence::{Class, Consequence};
 pub use self::excerpt::Excerpt;
-pub use self::fault::Fault;
 pub use self::incremental::{Fingerprint, ModelUpdate, Origin, ServerUpdate};
 pub use self::keyword::{Listed, Status, keywords};
 pub use self::outline::Outline;
 pub use self::problem::{Problem, Related, Severity};
+pub use self::problem_kind::ProblemKind;
 #[expect(deprecated, reason = "part of the stable API")]
 pub use self::read::read_again;
 pub use self::read::{read, read_update};
+pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
 pub use self::source::{Unreadable, decode_password, format, read_file};
-pub use self::verdict::{Reading, ReloadRefusal, StartRefusal};

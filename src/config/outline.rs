@@ -22,7 +22,7 @@ struct Block {
     keyword: String,
     /// The block's arguments, joined by spaces.
     name: String,
-    place: Position,
+    position: Position,
     keywords: Vec<(String, Position)>,
 }
 
@@ -45,11 +45,11 @@ impl Outline {
         text: &str,
     ) -> Option<Problem> {
         let found = self.blocks.iter().find(|one| one.keyword == block && one.name == name);
-        let place = found.map_or(self.whole_file, |block| {
+        let position = found.map_or(self.whole_file, |block| {
             let inside = block.keywords.iter().find(|(word, _)| word == keyword);
-            inside.map_or(block.place, |(_, place)| *place)
+            inside.map_or(block.position, |(_, position)| *position)
         });
-        remark(&self.lines, place, code, text)
+        remark(&self.lines, position, code, text)
     }
 
     /// The files that were read.
@@ -64,7 +64,7 @@ fn block(statement: Statement) -> Block {
     Block {
         keyword: statement.keyword().to_owned(),
         name: name.join(" "),
-        place: statement.place(),
-        keywords: inside.map(|one| (one.keyword().to_owned(), one.place())).collect(),
+        position: statement.position(),
+        keywords: inside.map(|one| (one.keyword().to_owned(), one.position())).collect(),
     }
 }

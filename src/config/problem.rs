@@ -9,8 +9,8 @@ use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
-use super::fault::Fault;
-use super::keepalived_words::words;
+use super::keepalived_messages::words;
+use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
 
 /// The severity of a configuration problem.
@@ -108,8 +108,8 @@ const MOST: usize = 10_000;
 #[derive(Debug)]
 //=> Recorded
 struct Found {
-    place: Position,
-    fault: Fault,
+    position: Position,
+    kind: ProblemKind,
     related: Option<(Position, &'static str)>,
 }
 
@@ -132,8 +132,8 @@ pub(super) struct Problems {
 impl Problems {
     /// Adds a problem. Beyond [`MAX_PROBLEMS`], only problems with a new consequence are stored, so that a
     /// file that is not a configuration cannot exhaust memory.
-    pub(super) fn add(&mut self, place: Position, fault: Fault) {
-        self.add_related(place, fault, None);
+    pub(super) fn add(&mut self, position: Position, kind: ProblemKind) {
+        self.add_related(position, kind, None);
     }
 
     /// Whether part of the text could not be read. Other problems may then be spurious.
@@ -150,31 +150,37 @@ impl Problems {
     /// Adds a problem with a labelled second position.
     pub(super) fn add_related(
         &mut self,
-        place: Position,
-        fault: Fault,
+        position: Position,
+        kind: ProblemKind,
         related: Option<(Position, &'static str)>,
     ) {
         self.added += 1;
-        let consequence = fault.consequence();
+        let consequence = kind.consequence();
         let is_new_consequence = self.consequences.insert(consequence);
         if is_new_consequence || self.found.len() < MOST {
-            self.found.push(Found { place, fault, related });
+            self.found.push(Found { position, kind, related });
         }
     }
 
     /// Adds a problem that is reported once per block type and keyword, at its earliest position in the file.
-    pub(super) fn once(&mut self, place: Position, block: &'static str, keyword: &'static str, fault: Fault) {
+    pub(super) fn once(
+        &mut self,
+        position: Position,
+        block: &'static str,
+        keyword: &'static str,
+        kind: ProblemKind,
+    ) {
         let next = self.found.len();
         match self.told.get(&(block, keyword)) {
             None => {
-                self.add(place, fault);
+                self.add(position, kind);
                 let kept = (self.found.len() > next).then_some(next);
                 self.told.insert((block, keyword), kept);
             }
             Some(index) => {
-                self.told_again.push(place.line);
+                self.told_again.push(position.line);
                 if let Some(found) = index.and_then(|index| self.found.get_mut(index)) {
-                    found.place = found.place.min(place);
+                    found.position = found.position.min(position);
                 }
             }
         }
@@ -183,8 +189,8 @@ impl Problems {
     /// Adds the problems that another step collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();
-        for Found { place, fault, related } in other.found {
-            self.add_related(place, fault, related);
+        for Found { position, kind, related } in other.found {
+            self.add_related(position, kind, related);
         }
     }
 
@@ -192,8 +198,8 @@ impl Problems {
     /// stored.
     pub(super) fn lines(&self) -> Option<Vec<u32>> {
         let found = self.found.iter().flat_map(|found| {
-            let related = found.related.map(|(place, _)| place.line);
-            [found.place.line].into_iter().chain(related)
+            let related = found.related.map(|(position, _)| position.line);
+            [found.position.line].into_iter().chain(related)
         });
         let mut lines: Vec<u32> = found.chain(self.told_again.iter().copied()).collect();
         lines.sort_unstable();
@@ -202,14 +208,14 @@ impl Problems {
 
     /// All problems in the order of the input.
     pub(super) fn into_problems(mut self, lines: &Lines) -> Vec<Problem> {
-        self.found.sort_by_key(|found| found.place);
+        self.found.sort_by_key(|found| found.position);
         self.found.into_iter().filter_map(|found| problem(lines, &found)).collect()
     }
 }
 
 fn problem(lines: &Lines, found: &Found) -> Option<Problem> {
-    let Found { place, fault, related } = found;
-    let consequence = fault.consequence();
+    let Found { position, kind, related } = found;
+    let consequence = kind.consequence();
     let severity = match consequence {
         Consequence::Noted
         | Consequence::NoEffectYet
@@ -218,23 +224,23 @@ fn problem(lines: &Lines, found: &Found) -> Option<Problem> {
         ) => Severity::Warning,
         _ => Severity::Error,
     };
-    let mut remark = remark(lines, *place, fault.code(), &fault.to_string())?;
-    if matches!(fault, Fault::CutValue { .. }) {
+    let mut remark = remark(lines, *position, kind.code(), &kind.to_string())?;
+    if matches!(kind, ProblemKind::CutValue { .. }) {
         remark.excerpt = remark.excerpt.map(Excerpt::redacted);
     }
     Some(Problem {
         severity,
-        keepalived: words(fault).map(|words| visible(&words).into_owned()),
-        suggestion: fault.suggestion().map(|word| visible(&word).into_owned()),
+        keepalived: words(kind).map(|words| visible(&words).into_owned()),
+        suggestion: kind.suggestion().map(|word| visible(&word).into_owned()),
         consequence,
-        related: related.and_then(|(place, label)| elsewhere(lines, place, label)),
+        related: related.and_then(|(position, label)| elsewhere(lines, position, label)),
         ..remark
     })
 }
 
 /// Creates a warning without consequences. Returns `None` if the position does not exist.
-pub(super) fn remark(lines: &Lines, place: Position, code: &'static str, text: &str) -> Option<Problem> {
-    let spot = lines.spot(place)?;
+pub(super) fn remark(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
+    let spot = lines.spot(position)?;
     Some(Problem {
         file: spot.file,
         line: spot.line,
@@ -245,13 +251,13 @@ pub(super) fn remark(lines: &Lines, place: Position, code: &'static str, text: &
         keepalived: None,
         suggestion: None,
         consequence: Consequence::Noted,
-        excerpt: lines.physical(place).and_then(Excerpt::of),
+        excerpt: lines.physical(position).and_then(Excerpt::of),
         related: None,
     })
 }
 
 //=> to_related
-fn elsewhere(lines: &Lines, place: Position, label: &'static str) -> Option<Related> {
-    let (spot, excerpt) = (lines.spot(place)?, Excerpt::of(lines.physical(place)?)?);
+fn elsewhere(lines: &Lines, position: Position, label: &'static str) -> Option<Related> {
+    let (spot, excerpt) = (lines.spot(position)?, Excerpt::of(lines.physical(position)?)?);
     Some(Related { label, file: spot.file, line: spot.line, column: spot.column, excerpt })
 }

@@ -7,14 +7,14 @@ use vrrpd_host::{Host, Offline, ThisHost};
 use vrrpd_model::units::IfName;
 
 use crate::context::{Context, Defined};
-use crate::fault::Fault;
 use crate::incremental::{Fingerprint, KnownBlocks, ModelUpdate, Origin, ServerUpdate};
 use crate::problem::Problems;
+use crate::problem_kind::ProblemKind;
+use crate::reading::Reading;
 use crate::request::{Level, Request};
 use crate::source::{Disk, Files};
 use crate::tree::Tree;
-use crate::verdict::Reading;
-use crate::{complete, keyword, permitted, source};
+use crate::{keyword, script_permissions, source, validate};
 
 /// Reads and validates a configuration. All problems of all files are found in one run.
 pub fn read(request: &Request<'_>) -> Reading {
@@ -99,8 +99,8 @@ fn read_once(
     }
     let missing_namespace = request.namespace.filter(|namespace| !host.enter(namespace));
     if let Some(name) = missing_namespace {
-        let place = lines.whole_file(request.file);
-        problems.add(place, Fault::NoNamespace { name: name.to_owned() });
+        let position = lines.whole_file(request.file);
+        problems.add(position, ProblemKind::NoNamespace { name: name.to_owned() });
     }
     let mut context = Context {
         lines: &lines,
@@ -123,9 +123,9 @@ fn read_once(
     if context.problems.read_in_part() {
         return (Reading::in_part(problems.into_problems(&lines)), true);
     }
-    permitted::judge(&mut draft, &mut context);
+    script_permissions::judge(&mut draft, &mut context);
     let has_ssl = draft.ssl.is_some();
-    let update = complete::complete(draft, &mut context);
+    let update = validate::complete(draft, &mut context);
     let namespace_unavailable = context.elsewhere;
     let wants_copy = update.base.global.reload.copies.is_some();
     let copy = wants_copy.then(|| lines.copy());

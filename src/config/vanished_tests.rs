@@ -1,5 +1,7 @@
 //! Reloads of configurations that name an interface which has been deleted since the daemon started.
 
+use vrrpd_model::units::IfName;
+
 use super::*;
 
 const VANISHED: &str = "vanished0";

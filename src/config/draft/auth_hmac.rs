@@ -9,7 +9,7 @@ use crate::text::Position;
 /// An `auth_hmac` block before validation.
 #[derive(Debug)]
 pub(crate) struct HmacDraft {
-    pub(crate) place: Position,
+    pub(crate) position: Position,
     pub(crate) keys: Vec<HmacKey>,
     /// `active_key`.
     pub(crate) active: Option<u8>,
@@ -21,9 +21,9 @@ pub(crate) struct HmacDraft {
 }
 
 impl HmacDraft {
-    pub(crate) fn new(place: Position) -> Self {
+    pub(crate) fn new(position: Position) -> Self {
         Self {
-            place,
+            position,
             keys: Vec::new(),
             active: None,
             mode: HmacMode::default(),

@@ -9,7 +9,7 @@ use vrrpd_model::units::Version;
 use super::announcements::GarpDefaults;
 use super::located::Located;
 use super::notification::NotifyDefaults;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 /// The global settings before validation, including the defaults for instances.
@@ -46,7 +46,7 @@ pub(crate) struct GlobalDraft {
     pub(crate) sync_daemon: Option<Position>,
     /// Set if `script_user` does not exist on this host. Scripts without their own user must then not fall
     /// back to root.
-    pub(crate) unknown_script_user: Option<Located<Fault>>,
+    pub(crate) unknown_script_user: Option<Located<ProblemKind>>,
     /// `startup_script_timeout`.
     pub(crate) startup_timeout: Duration,
     /// `shutdown_script_timeout`.

@@ -6,12 +6,12 @@ use crate::text::Position;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Located<T> {
     pub(crate) value: T,
-    pub(crate) place: Position,
+    pub(crate) position: Position,
 }
 
 impl<T> Located<T> {
-    pub(crate) fn new(value: T, place: Position) -> Self {
-        Self { value, place }
+    pub(crate) fn new(value: T, position: Position) -> Self {
+        Self { value, position }
     }
 }
 

@@ -5,11 +5,12 @@
 
 mod announcements;
 mod auth_hmac;
+mod duplicates;
 mod global_defs;
 mod located;
 mod notification;
-mod once;
 mod own_interface;
+mod root;
 mod statics;
 mod sync_group;
 mod takeover;
@@ -17,19 +18,18 @@ mod track;
 mod track_group;
 mod virtual_server;
 mod vrrp_instance;
-mod whole_file;
 
 pub(super) use self::announcements::{GarpDefaults, GarpDraft};
 pub(super) use self::auth_hmac::HmacDraft;
+pub(super) use self::duplicates::Seen;
 pub(super) use self::global_defs::{GlobalDraft, GlobalScript, ReceivePolicy};
 pub(super) use self::located::Located;
-pub(super) use self::notification::{FifoDraft, FifoPath, Hook, HookDrafts};
-pub(super) use self::once::Seen;
+pub(super) use self::notification::{FifoDraft, FifoPath, NotifyDraft, NotifySlot};
 pub(super) use self::own_interface::OwnWords;
+pub(super) use self::root::Draft;
 pub(super) use self::statics::StaticsDraft;
 pub(super) use self::sync_group::SyncGroupDraft;
 pub(super) use self::takeover::{FenceDraft, LeaseDraft, Listed, ServiceDraft, TakeoverDraft};
 pub(super) use self::track_group::{MembersDraft, TrackGroupDraft};
 pub(super) use self::virtual_server::{Commands, ServerDraft};
 pub(super) use self::vrrp_instance::{AuthType, InstanceDraft};
-pub(super) use self::whole_file::Draft;

@@ -16,7 +16,7 @@ pub(crate) struct NotifyDefaults {
     /// `smtp_alert_vrrp`.
     pub(crate) smtp_alert_vrrp: Option<bool>,
     /// `notify_alert`.
-    pub(crate) alert: Hook,
+    pub(crate) alert: NotifySlot,
     /// `notify_fifo`.
     pub(crate) fifo: FifoDraft,
     /// `vrrp_notify_fifo`.
@@ -32,31 +32,31 @@ pub(crate) type FifoPath = (String, Option<Account>);
 #[derive(Debug, Default)]
 pub(crate) struct FifoDraft {
     pub(crate) path: Option<Located<FifoPath>>,
-    pub(crate) reader: Hook,
+    pub(crate) reader: NotifySlot,
 }
 
 /// An optional notify script with its position. It is boxed because most instances have none.
-pub(crate) type Hook = Option<Box<Located<Command>>>;
+pub(crate) type NotifySlot = Option<Box<Located<Command>>>;
 
 /// The `notify*` keywords of an instance or sync group, with their positions.
 #[derive(Debug, Default)]
-pub(crate) struct HookDrafts {
-    pub(crate) master: Hook,
-    pub(crate) backup: Hook,
-    pub(crate) fault: Hook,
-    pub(crate) stop: Hook,
-    pub(crate) deleted: Hook,
+pub(crate) struct NotifyDraft {
+    pub(crate) master: NotifySlot,
+    pub(crate) backup: NotifySlot,
+    pub(crate) fault: NotifySlot,
+    pub(crate) stop: NotifySlot,
+    pub(crate) deleted: NotifySlot,
     pub(crate) reports_deleted: bool,
-    pub(crate) every: Hook,
-    pub(crate) master_rx_lower_pri: Hook,
-    pub(crate) alert: Hook,
+    pub(crate) every: NotifySlot,
+    pub(crate) master_rx_lower_pri: NotifySlot,
+    pub(crate) alert: NotifySlot,
     pub(crate) priority_changes: Option<bool>,
     pub(crate) smtp_alert: Option<bool>,
 }
 
-impl HookDrafts {
+impl NotifyDraft {
     /// Returns all notify script slots, whether set or not.
-    pub(crate) fn all(&mut self) -> [&mut Hook; 8] {
+    pub(crate) fn all(&mut self) -> [&mut NotifySlot; 8] {
         [
             &mut self.master,
             &mut self.backup,

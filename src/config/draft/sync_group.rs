@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{NotifyScripts, SyncGroup};
 
 use super::located::{Located, values};
-use super::notification::HookDrafts;
+use super::notification::NotifyDraft;
 use super::track::TrackDrafts;
 use super::track_group::MembersDraft;
 
@@ -16,7 +16,7 @@ pub(crate) struct SyncGroupDraft {
     pub(crate) name: Located<String>,
     pub(crate) members: MembersDraft,
     pub(crate) tracks: TrackDrafts,
-    pub(crate) hooks: HookDrafts,
+    pub(crate) notify: NotifyDraft,
     /// `sync_group_tracking_weight`: members may track objects with weights.
     pub(crate) tracking_weight: bool,
 }

@@ -16,36 +16,40 @@ pub(crate) struct ServerDraft {
     /// The block's index in the previous configuration, if its text is unchanged. Its body is then not
     /// parsed.
     pub(crate) unchanged: Option<u32>,
-    pub(crate) place: Position,
+    pub(crate) position: Position,
     /// Positions of the block's commands.
     pub(crate) commands: Commands,
     /// Positions of the keywords that validation may report.
-    places: Vec<(&'static str, Position)>,
+    positions: Vec<(&'static str, Position)>,
     pub(crate) sorry: Option<Located<SorryServer>>,
     pub(crate) real_servers: Vec<Located<RealServer>>,
 }
 
 impl ServerDraft {
-    pub(crate) fn new(service: Service, place: Position) -> Self {
+    pub(crate) fn new(service: Service, position: Position) -> Self {
         Self {
             server: VirtualServer::of(service),
             unchanged: None,
-            place,
+            position,
             commands: Commands::default(),
-            places: Vec::new(),
+            positions: Vec::new(),
             sorry: None,
             real_servers: Vec::new(),
         }
     }
 
     /// Records the position of a keyword.
-    pub(crate) fn remember(&mut self, keyword: &'static str, place: Position) {
-        self.places.push((keyword, place));
+    pub(crate) fn remember(&mut self, keyword: &'static str, position: Position) {
+        self.positions.push((keyword, position));
     }
 
     /// Returns the position of the keyword's last occurrence, or else that of the block.
-    pub(crate) fn place_of(&self, keyword: &str) -> Position {
-        self.places.iter().rev().find(|(known, _)| *known == keyword).map_or(self.place, |(_, place)| *place)
+    pub(crate) fn position_of(&self, keyword: &str) -> Position {
+        self.positions
+            .iter()
+            .rev()
+            .find(|(known, _)| *known == keyword)
+            .map_or(self.position, |(_, position)| *position)
     }
 
     /// Whether a real server with this forwarding method and family is allowed. The first one without a
@@ -63,6 +67,6 @@ impl Commands {
     /// Removes the first command with these arguments and returns its position.
     pub(crate) fn next(&mut self, argv: &[String]) -> Option<Position> {
         let at = self.0.iter().position(|known| known.value == argv)?;
-        Some(self.0.remove(at).place)
+        Some(self.0.remove(at).position)
     }
 }

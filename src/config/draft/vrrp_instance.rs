@@ -9,9 +9,9 @@ use vrrpd_model::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid
 
 use super::announcements::GarpDraft;
 use super::auth_hmac::HmacDraft;
+use super::duplicates::Once;
 use super::located::{Located, values};
-use super::notification::HookDrafts;
-use super::once::Once;
+use super::notification::NotifyDraft;
 use super::own_interface::OwnWords;
 use super::track::TrackDrafts;
 use crate::text::Position;
@@ -80,7 +80,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) dont_track_primary: bool,
     pub(crate) linkbeat_polling: bool,
     pub(crate) tracks: TrackDrafts,
-    pub(crate) hooks: HookDrafts,
+    pub(crate) notify: NotifyDraft,
     pub(crate) garp: GarpDraft,
     pub(crate) skip_check_adv_addr: bool,
     pub(crate) lower_prio_no_advert: Option<bool>,

@@ -8,7 +8,7 @@ use vrrpd_model::units::{Family, IfName};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::track::twice;
 use crate::draft::{Draft, InstanceDraft, Located};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 /// Longest interface label in bytes (`IFNAMSIZ` without its NUL).
@@ -21,8 +21,8 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set 
     let address = parsed.prefix.address();
     if !draft.accepts(parsed.prefix.family()) {
         let what = "is of another family than what stands before it; the line is left out".to_owned();
-        let fault = Fault::Adjusted { keyword: line.keyword, what };
-        return Err(Rejected { place: line.place(), fault });
+        let problem = ProblemKind::Adjusted { keyword: line.keyword, what };
+        return Err(Rejected { position: line.position(), problem });
     }
     let listed = draft.listed();
     let new = listed.addresses.insert(address)
@@ -31,7 +31,7 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set 
     if !new {
         return stands_already(draft, address, line);
     }
-    draft.addresses.push(Located::new(parsed, line.place()));
+    draft.addresses.push(Located::new(parsed, line.position()));
     Ok(())
 }
 
@@ -44,14 +44,14 @@ pub(super) fn excluded(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Se
     if !new {
         return stands_already(draft, parsed.prefix.address(), line);
     }
-    draft.excluded.push(Located::new(parsed, line.place()));
+    draft.excluded.push(Located::new(parsed, line.position()));
     Ok(())
 }
 
 fn of_instance(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Result<VirtualAddress, Rejected> {
     let Parsed { mut address, vmac, .. } = parse(line, Kind::Virtual)?;
     address.on_vmac = vmac.is_some();
-    draft.address_vmacs.extend(vmac.map(|place| Located::new(address.dev.clone(), place)));
+    draft.address_vmacs.extend(vmac.map(|position| Located::new(address.dev.clone(), position)));
     Ok(address)
 }
 
@@ -65,14 +65,14 @@ pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set 
     if address.dev.is_none() {
         let name = line.context.defined.default_interface.clone().or_else(|| IfName::new(DEFAULT));
         let name = name.ok_or_else(|| line.missing("an interface"))?;
-        if !line.context.accepts_interface(&name, line.place()) {
+        if !line.context.accepts_interface(&name, line.position()) {
             line.context.interface_missing = true;
-            let fault = Fault::NoInterface { name: name.to_string(), ends: false };
-            return Err(Rejected { place: line.place(), fault });
+            let problem = ProblemKind::NoInterface { name: name.to_string(), ends: false };
+            return Err(Rejected { position: line.position(), problem });
         }
         address.dev = Some(name);
     }
-    let group = track_group.map(|name| Located::new(name.to_string(), name.place));
+    let group = track_group.map(|name| Located::new(name.to_string(), name.position));
     draft.statics.follow(group, address.dev.as_ref());
     draft.statics.addresses.push(address);
     Ok(())
@@ -97,7 +97,7 @@ fn stands_already(draft: &InstanceDraft, address: IpAddr, line: &mut Line<'_, '_
     const LOOKED_AT: usize = 1_000;
     let lists = [&draft.addresses, &draft.excluded].into_iter();
     let mut known = lists.flat_map(|list| list.iter().take(LOOKED_AT));
-    let first = known.find(|known| known.value.prefix.address() == address).map(|known| known.place);
+    let first = known.find(|known| known.value.prefix.address() == address).map(|known| known.position);
     if let Some(word) = line.all().first() {
         twice("address", word, first, line);
     }
@@ -126,7 +126,7 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "dev" => {
                 let word = value("an interface after `dev`")?;
                 if address.dev.is_some() {
-                    return Err(Rejected { place: option.place, fault: again("dev") });
+                    return Err(Rejected { position: option.position, problem: again("dev") });
                 }
                 address.dev = Some(line.interface(word)?);
             }
@@ -147,10 +147,10 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "track_group" if kind == Kind::Static => {
                 let name = value("a name after `track_group`")?;
                 if track_group.replace(name).is_some() {
-                    return Err(Rejected { place: option.place, fault: again("track_group") });
+                    return Err(Rejected { position: option.position, problem: again("track_group") });
                 }
             }
-            "use_vmac" if kind == Kind::Virtual => vmac = Some(option.place),
+            "use_vmac" if kind == Kind::Virtual => vmac = Some(option.position),
             _ => {
                 let unknown = line.unknown_option(option);
                 line.reject(unknown);
@@ -164,8 +164,8 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
 }
 
 //=> repeated
-fn again(keyword: &str) -> Fault {
-    Fault::Repeated { keyword: keyword.to_owned() }
+fn again(keyword: &str) -> ProblemKind {
+    ProblemKind::Repeated { keyword: keyword.to_owned() }
 }
 
 /// Parses `ADDRESS[/LENGTH]`. The flag is whether a length was given.
@@ -184,8 +184,8 @@ pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bo
         let (host, begun) = (Prefix::host(address), begun_length(address, length));
         let want = format!("a prefix length of 0 to {}", host.length());
         let instead = if begun.is_some() { "what stands before is used" } else { "the full length is used" };
-        let fault = Fault::Expected { want, found: length.to_owned(), instead };
-        line.report(word.place.plus(text.len() + 1), fault);
+        let problem = ProblemKind::Expected { want, found: length.to_owned(), instead };
+        line.report(word.position.plus(text.len() + 1), problem);
         begun.unwrap_or(host)
     });
     Ok((prefix, true))
@@ -212,8 +212,10 @@ fn scope(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {
         return line.reject(expected(word, "global, site, link, host, nowhere or 0 to 255"));
     };
     if address.prefix.family() == Family::V6 {
-        return line
-            .redundant(word.place, "ignores `scope` on an IPv6 address: the address determines its scope");
+        return line.redundant(
+            word.position,
+            "ignores `scope` on an IPv6 address: the address determines its scope",
+        );
     }
     address.scope = scope;
 }
@@ -223,7 +225,7 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
         return Err(expected(word, "a label of 1 to 15 characters"));
     }
     if address.prefix.family() == Family::V6 {
-        line.adjusted(word.place, "has no label for IPv6; it is left out");
+        line.adjusted(word.position, "has no label for IPv6; it is left out");
         return Ok(());
     }
     address.label = Some(word.to_string());
@@ -232,14 +234,14 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
 
 fn peer(address: &mut VirtualAddress, word: &Word, prefix_given: bool, line: &mut Line<'_, '_>) -> Set {
     if address.peer.is_some() {
-        return Err(Rejected { place: word.place, fault: again("peer") });
+        return Err(Rejected { position: word.position, problem: again("peer") });
     }
     let peer: IpAddr = word.parse().map_err(|_| expected(word, "the peer's IP address, without /prefix"))?;
     if Family::of(peer) != address.prefix.family() {
         return Err(expected(word, "a peer of the address's family"));
     }
     if prefix_given {
-        line.adjusted(line.place(), "takes no prefix length beside `peer`; the full length is used");
+        line.adjusted(line.position(), "takes no prefix length beside `peer`; the full length is used");
         address.prefix = Prefix::host(address.prefix.address());
     }
     address.peer = Some(peer);
@@ -262,14 +264,14 @@ fn set_broadcast(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, 
         return Err(expected(word, "no broadcast address with IPv6"));
     };
     if address.peer.is_some() {
-        line.adjusted(word.place, "has no broadcast address beside `peer`; it is left out");
+        line.adjusted(word.position, "has no broadcast address beside `peer`; it is left out");
         return Ok(());
     }
     let length = address.prefix.length();
     let hosts = u32::MAX.checked_shr(u32::from(length)).unwrap_or(0);
     address.broadcast = match &**word {
         "+" | "-" if length > 30 => {
-            line.adjusted(word.place, "has no broadcast address with a prefix longer than 30");
+            line.adjusted(word.position, "has no broadcast address with a prefix longer than 30");
             None
         }
         "+" => Some(Ipv4Addr::from_bits(own.to_bits() | hosts)),

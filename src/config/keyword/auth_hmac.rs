@@ -9,7 +9,7 @@ use vrrpd_model::units::any_bytes::{bytes_of, path_of};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::table::{Keyword, Table};
 use crate::draft::{HmacDraft, InstanceDraft};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 type Row = Keyword<InstanceDraft>;
@@ -47,7 +47,7 @@ pub(super) static AUTH_HMAC: Table<InstanceDraft> = Table::new(
 );
 
 fn hmac<'d>(draft: &'d mut InstanceDraft, line: &Line<'_, '_>) -> &'d mut HmacDraft {
-    draft.hmac.get_or_insert_with(|| HmacDraft::new(line.place()))
+    draft.hmac.get_or_insert_with(|| HmacDraft::new(line.position()))
 }
 
 fn one_of<'l>(line: &Line<'l, '_>, words: &[&str]) -> Result<&'l str, Rejected> {
@@ -58,21 +58,20 @@ fn one_of<'l>(line: &Line<'l, '_>, words: &[&str]) -> Result<&'l str, Rejected> 
 /// Parses a `key` line. The secret must never appear in a problem.
 fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let [id, word, ..] = line.arguments() else { return Err(line.missing("an id and a secret")) };
-    let id_place = id.place;
-    let (number, place): (u8, Position) = (number(id, 1, 255)?, word.place);
+    let id_place = id.position;
+    let (number, position): (u8, Position) = (number(id, 1, 255)?, word.position);
     if hmac(draft, line).has_key(number) {
-        let fault = Fault::ListedTwice { kind: "key", name: number.to_string() };
-        return Err(Rejected { place: id_place, fault });
+        let problem = ProblemKind::ListedTwice { kind: "key", name: number.to_string() };
+        return Err(Rejected { position: id_place, problem });
     }
     let secret = match word.strip_prefix("file:") {
-        Some(path) => read_key_file(path, place, line).and_then(|text| decode(&text)),
+        Some(path) => read_key_file(path, position, line).and_then(|text| decode(&text)),
         None => decode(&bytes_of(word)),
     };
     match secret {
         Ok(secret) => hmac(draft, line).keys.push(HmacKey { id: number, secret }),
-        Err(why) => {
-            line.adjusted(place, format!("takes a secret of 32 to 64 bytes, but {why}; the key is left out"))
-        }
+        Err(why) => line
+            .adjusted(position, format!("takes a secret of 32 to 64 bytes, but {why}; the key is left out")),
     }
     Ok(())
 }
@@ -90,8 +89,8 @@ enum KeyError {
 
 /// Reads a key file as keepalived does. A relative path starts at the configuration file that names it, and the text
 /// ends at a NUL byte.
-fn read_key_file(path: &str, place: Position, line: &mut Line<'_, '_>) -> Result<Vec<u8>, KeyError> {
-    let named_in = line.context.lines.spot(place).map(|spot| spot.file);
+fn read_key_file(path: &str, position: Position, line: &mut Line<'_, '_>) -> Result<Vec<u8>, KeyError> {
+    let named_in = line.context.lines.spot(position).map(|spot| spot.file);
     let directory = named_in.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let resolved = directory.join(path_of(path));
     let mut file = line.context.host.secret(&resolved);
@@ -100,7 +99,7 @@ fn read_key_file(path: &str, place: Position, line: &mut Line<'_, '_>) -> Result
         file = line.context.host.secret(&path_of(path));
     }
     if file.exposed {
-        line.report(place, Fault::ExposedSecret { path: path.to_owned() });
+        line.report(position, ProblemKind::ExposedSecret { path: path.to_owned() });
     }
     let mut text = file.bytes.ok_or_else(|| KeyError::Unreadable(resolved.display().to_string()))?;
     if let Some(end) = text.iter().position(|byte| *byte == 0) {

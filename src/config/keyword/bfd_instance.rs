@@ -12,7 +12,7 @@ use super::number::decimal;
 use super::table::{Keyword, Table};
 use crate::context::{Context, KnownBfd, KnownScript};
 use crate::draft::{Draft, Located, Seen};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 use crate::tree::Statement;
 
@@ -31,7 +31,7 @@ pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
         Row::words("neighbour_ip", "<address>[%<interface>]", neighbor),
         Row::words("source_ip", "<address>", |d, l| {
             let word = l.first()?;
-            d.source = Some(Located::new(plain_address(word)?, word.place));
+            d.source = Some(Located::new(plain_address(word)?, word.position));
             Ok(())
         }),
         Row::words("min_rx", "<milliseconds>", |d, l| {
@@ -55,7 +55,7 @@ pub(super) static BFD_INSTANCE: Table<BfdDraft> = Table::new(
         Row::words("hoplimit", "<1-255>", ttl),
         Row::words("max_hops", "<-1..255>", |d, l| {
             let hops: i16 = l.number(-1, 255)?;
-            d.max_hops = Some(Located::new(u8::try_from(hops).unwrap_or(u8::MAX), l.place()));
+            d.max_hops = Some(Located::new(u8::try_from(hops).unwrap_or(u8::MAX), l.position()));
             Ok(())
         }),
         Row::boolean("multihop", |d, yes| d.multihop = yes),
@@ -92,29 +92,29 @@ pub(super) struct BfdDraft {
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else {
         let (keyword, what) = ("bfd_instance".to_owned(), "a name");
-        return context.problems.add(statement.place(), Fault::Incomplete { keyword, what });
+        return context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what });
     };
     if name.len() > MAX_NAME_LEN {
         let want = format!("a name of at most {MAX_NAME_LEN} characters");
         let rejected = expected(name, want);
-        return context.problems.add(rejected.place, rejected.fault);
+        return context.problems.add(rejected.position, rejected.problem);
     }
     if context.defined.bfd_instances.contains_key(&**name) {
-        let fault = Fault::Redefined { kind: "bfd_instance", name: name.to_string() };
-        return context.problems.add(name.place, fault);
+        let problem = ProblemKind::Redefined { kind: "bfd_instance", name: name.to_string() };
+        return context.problems.add(name.position, problem);
     }
     let mut block = BfdDraft::default();
     let statements = statement.children();
     BFD_INSTANCE.apply(statements, &mut block, &mut Seen::new(), context);
     context.defined.bfd_instances.insert(name.to_string(), block.known());
     let interface = block.interface.take();
-    let Some(made) = block.finish(name.to_string(), name.place, context) else { return };
+    let Some(made) = block.finish(name.to_string(), name.position, context) else { return };
     let is_twin = |known: &&BfdInstance| {
         same_session(known, &made) && draft.bfd_interfaces.get(&known.name) == interface.as_ref()
     };
     if let Some(twin) = draft.bfd_instances.iter().find(is_twin) {
         let what = format!("`{}` watches what `{}` watches and is left out", made.name, twin.name);
-        return context.problems.add(name.place, Fault::Adjusted { keyword: "bfd_instance", what });
+        return context.problems.add(name.position, ProblemKind::Adjusted { keyword: "bfd_instance", what });
     }
     draft.bfd_interfaces.extend(interface.map(|interface| (made.name.clone(), interface)));
     draft.bfd_instances.push(made);
@@ -138,19 +138,19 @@ impl BfdDraft {
         }
     }
 
-    fn finish(self, name: String, place: Position, context: &mut Context<'_>) -> Option<BfdInstance> {
+    fn finish(self, name: String, position: Position, context: &mut Context<'_>) -> Option<BfdInstance> {
         let known = self.known();
         let mut adjusted =
-            |place, keyword, what| context.problems.add(place, Fault::Adjusted { keyword, what });
+            |position, keyword, what| context.problems.add(position, ProblemKind::Adjusted { keyword, what });
         let Some(neighbor) = self.neighbor else {
             if !self.neighbor_given {
-                adjusted(place, "bfd_instance", format!("`{name}` has no `neighbor_ip` and is left out"));
+                adjusted(position, "bfd_instance", format!("`{name}` has no `neighbor_ip` and is left out"));
             }
             return None;
         };
         if let Some(source) = self.source.as_ref().filter(|source| !same_family(source.value, neighbor)) {
             let what = "is not of the neighbour's family; the block is left out".to_owned();
-            adjusted(source.place, "source_ip", what);
+            adjusted(source.position, "source_ip", what);
             return None;
         }
         let ttl = self.ttl.unwrap_or(NonZeroU8::MAX);
@@ -159,7 +159,7 @@ impl BfdDraft {
             if self.ttl.is_none() && neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { ttl.get() };
         let mut max_hops = self.max_hops.as_ref().map_or(0, |hops| hops.value);
         if let Some(hops) = self.max_hops.filter(|hops| hops.value > expected) {
-            adjusted(hops.place, "max_hops", format!("is more than the ttl; {expected} is used"));
+            adjusted(hops.position, "max_hops", format!("is more than the ttl; {expected} is used"));
             max_hops = expected;
         }
         let ms = Duration::from_millis;
@@ -220,7 +220,7 @@ fn milliseconds(line: &mut Line<'_, '_>, low: i64) -> Result<Duration, Rejected>
     let read = decimal(word, 3).filter(|read| fits(read.micros));
     let read = read.ok_or_else(|| expected(word, format!("{low} to {HIGH} milliseconds")))?;
     if read.rounded {
-        line.adjusted(word.place, "takes 3 decimal places; the value is rounded");
+        line.adjusted(word.position, "takes 3 decimal places; the value is rounded");
     }
     Ok(Duration::from_nanos(read.micros.unsigned_abs()))
 }

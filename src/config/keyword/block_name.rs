@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::draft::Located;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 /// Returns the name of a block, or reports that it does not have exactly one.
@@ -13,13 +13,13 @@ pub(super) fn only_name(
 ) -> Option<Located<String>> {
     let Some(name) = statement.words.get(1) else {
         let (keyword, what) = (keyword.to_owned(), "a name");
-        context.problems.add(statement.place(), Fault::Incomplete { keyword, what });
+        context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what });
         return None;
     };
     if let Some(surplus) = statement.words.get(2) {
-        let fault = Fault::SurplusWord { keyword: keyword.to_owned(), word: surplus.to_string() };
-        context.problems.add(surplus.place, fault);
+        let problem = ProblemKind::SurplusWord { keyword: keyword.to_owned(), word: surplus.to_string() };
+        context.problems.add(surplus.position, problem);
         return None;
     }
-    Some(Located::new(name.to_string(), name.place))
+    Some(Located::new(name.to_string(), name.position))
 }

@@ -1,7 +1,7 @@
 //! Warns when `!` or `#` starts a comment inside a value of a service or takeover, as in `password Str0ng!pass`.
 
 use crate::context::Context;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Lines, Word};
 use crate::tree::Statement;
 
@@ -19,14 +19,14 @@ pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
         if let (true, [name, value, ..]) = (is_text, &statement.words[..])
             && statement.words.last().is_some_and(|last| is_cut(last, context.lines))
         {
-            context.problems.add(value.place, Fault::CutValue { name: name.to_string() });
+            context.problems.add(value.position, ProblemKind::CutValue { name: name.to_string() });
         }
     }
 }
 
 /// Whether a comment cuts `word` on its own line, or in a `$NAME=value` definition that it uses.
 fn is_cut(word: &Word, lines: &Lines) -> bool {
-    let Some(written) = lines.physical(word.place).and_then(|line| line.text.get(line.byte..)) else {
+    let Some(written) = lines.physical(word.position).and_then(|line| line.text.get(line.byte..)) else {
         return false;
     };
     let written = first_word(written);

@@ -8,7 +8,7 @@ use vrrpd_model::units::Family;
 use super::iproute::{TOS, c_number, named_byte};
 use super::line::{Line, Rejected, address, expected, number};
 use super::words::Words;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Largest MPLS label.
@@ -60,7 +60,7 @@ fn tunnel(
         return Ok(tunnel);
     }
     let (keyword, what) = (format!("encap {}", &**kind), "`id` or `dst`");
-    Err(Rejected { place: kind.place, fault: Fault::Incomplete { keyword, what } })
+    Err(Rejected { position: kind.position, problem: ProblemKind::Incomplete { keyword, what } })
 }
 
 fn is_option(word: &str, family: Family) -> bool {

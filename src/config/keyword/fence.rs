@@ -68,6 +68,6 @@ fn agent(draft: &mut FenceDraft, line: &mut Line<'_, '_>) -> Set {
     if !is_name && !word.starts_with('/') {
         return Err(expected(word, "the name of a fence agent, as fence_ipmilan, or a path from /"));
     }
-    draft.agent = Some(Located::new(word.to_string(), word.place));
+    draft.agent = Some(Located::new(word.to_string(), word.position));
     Ok(())
 }

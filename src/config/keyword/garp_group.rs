@@ -9,7 +9,7 @@ use super::line::{Line, Rejected, Set, expected};
 use super::table::{Keyword, Table};
 use super::track::twice;
 use crate::context::Context;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
@@ -57,9 +57,9 @@ fn interval(draft: &mut GarpGroupDraft, line: &mut Line<'_, '_>) -> Result<Durat
 
 fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -> Set {
     let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-    line.context.check_interface(&name, word.place);
-    let first = *line.context.defined.grouped_interfaces.entry(name.clone()).or_insert(word.place);
-    if first != word.place {
+    line.context.check_interface(&name, word.position);
+    let first = *line.context.defined.grouped_interfaces.entry(name.clone()).or_insert(word.position);
+    if first != word.position {
         twice("interface", word, Some(first), line);
     } else {
         draft.group.interfaces.push(name);
@@ -71,6 +71,6 @@ fn interface(draft: &mut GarpGroupDraft, word: &Word, line: &mut Line<'_, '_>) -
 fn interfaces_wanted(_: &mut GarpGroupDraft, statement: &Statement, context: &mut Context<'_>) {
     if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
         let (keyword, what) = ("interfaces", "is empty".to_owned());
-        context.problems.add(statement.place(), Fault::Doubtful { keyword, what });
+        context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
     }
 }

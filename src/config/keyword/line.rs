@@ -11,15 +11,15 @@ use super::number::{begun, decimal, whole};
 use super::script::{Lexed, command, for_a_shell};
 use crate::context::Context;
 use crate::draft::Located;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 use crate::tree::Statement;
 
 /// The problem for which a line is ignored.
 #[derive(Debug)]
 pub(super) struct Rejected {
-    pub(super) place: Position,
-    pub(super) fault: Fault,
+    pub(super) position: Position,
+    pub(super) problem: ProblemKind,
 }
 
 /// The result of parsing one line into a draft.
@@ -56,36 +56,39 @@ impl<'l, 'c> Line<'l, 'c> {
         self.arguments().first().ok_or_else(|| self.missing("a value"))
     }
 
-    pub(super) fn place(&self) -> Position {
-        self.statement.place()
+    pub(super) fn position(&self) -> Position {
+        self.statement.position()
     }
 
     /// Reports a problem without rejecting the line.
-    pub(super) fn report(&mut self, place: Position, fault: Fault) {
-        self.context.problems.add(place, fault);
+    pub(super) fn report(&mut self, position: Position, problem: ProblemKind) {
+        self.context.problems.add(position, problem);
     }
 
     pub(super) fn reject(&mut self, rejected: Rejected) {
-        self.report(rejected.place, rejected.fault);
+        self.report(rejected.position, rejected.problem);
     }
 
     pub(super) fn missing(&self, what: &'static str) -> Rejected {
-        Rejected { place: self.place(), fault: Fault::Incomplete { keyword: self.keyword.to_owned(), what } }
+        Rejected {
+            position: self.position(),
+            problem: ProblemKind::Incomplete { keyword: self.keyword.to_owned(), what },
+        }
     }
 
     /// Reports that an argument is changed or ignored.
-    pub(super) fn adjusted(&mut self, place: Position, what: impl Into<String>) {
-        self.report(place, Fault::Adjusted { keyword: self.keyword, what: what.into() });
+    pub(super) fn adjusted(&mut self, position: Position, what: impl Into<String>) {
+        self.report(position, ProblemKind::Adjusted { keyword: self.keyword, what: what.into() });
     }
 
     /// Warns about a part of the line that is ignored without changing the behaviour.
-    pub(super) fn redundant(&mut self, place: Position, what: impl Into<String>) {
-        self.report(place, Fault::Redundant { keyword: self.keyword, what: what.into() });
+    pub(super) fn redundant(&mut self, position: Position, what: impl Into<String>) {
+        self.report(position, ProblemKind::Redundant { keyword: self.keyword, what: what.into() });
     }
 
     pub(super) fn unknown_option(&self, word: &Word) -> Rejected {
-        let fault = Fault::UnknownOption { keyword: self.keyword.to_owned(), word: word.to_string() };
-        Rejected { place: word.place, fault }
+        let problem = ProblemKind::UnknownOption { keyword: self.keyword.to_owned(), word: word.to_string() };
+        Rejected { position: word.position, problem }
     }
 
     /// Rejects the line if it has more than `count` arguments.
@@ -97,8 +100,8 @@ impl<'l, 'c> Line<'l, 'c> {
     }
 
     pub(super) fn surplus(&self, word: &Word) -> Rejected {
-        let fault = Fault::SurplusWord { keyword: self.keyword.to_owned(), word: word.to_string() };
-        Rejected { place: word.place, fault }
+        let problem = ProblemKind::SurplusWord { keyword: self.keyword.to_owned(), word: word.to_string() };
+        Rejected { position: word.position, problem }
     }
 
     /// Parses the first argument as an integer in `low..=high`. As in keepalived, `3;` yields 3 and the
@@ -113,9 +116,12 @@ impl<'l, 'c> Line<'l, 'c> {
         let Some(value) = value.and_then(|value| T::try_from(value).ok()) else {
             return number(word, low, high);
         };
-        let Rejected { place, fault } = expected(word, format!("{low} to {high}"));
-        if let Fault::Expected { want, found, .. } = fault {
-            self.report(place, Fault::Expected { want, found, instead: "what stands before is used" });
+        let Rejected { position, problem } = expected(word, format!("{low} to {high}"));
+        if let ProblemKind::Expected { want, found, .. } = problem {
+            self.report(
+                position,
+                ProblemKind::Expected { want, found, instead: "what stands before is used" },
+            );
         }
         Ok(value)
     }
@@ -125,7 +131,7 @@ impl<'l, 'c> Line<'l, 'c> {
         let word = self.first()?;
         let value: u32 = self.begun(word, 0, high)?;
         if value == 0 {
-            self.adjusted(word.place, "is at least 1, which is used instead of 0");
+            self.adjusted(word.position, "is at least 1, which is used instead of 0");
         }
         Ok(value.max(1))
     }
@@ -150,7 +156,7 @@ impl<'l, 'c> Line<'l, 'c> {
             return Err(expected(word, want()));
         }
         if read.rounded {
-            self.adjusted(word.place, format!("takes {places} decimal places; the value is rounded"));
+            self.adjusted(word.position, format!("takes {places} decimal places; the value is rounded"));
         }
         Ok(Duration::from_micros(read.micros.unsigned_abs()))
     }
@@ -171,7 +177,7 @@ impl<'l, 'c> Line<'l, 'c> {
     pub(super) fn interface(&mut self, word: &Word) -> Result<IfName, Rejected> {
         let name =
             IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-        self.context.check_interface(&name, word.place);
+        self.context.check_interface(&name, word.position);
         Ok(name)
     }
 
@@ -184,7 +190,7 @@ impl<'l, 'c> Line<'l, 'c> {
         }
         // As everywhere else, a double quote is significant even after a backslash.
         if rest.matches('"').count() % 2 == 1 {
-            return Err(Rejected { place: rest.place, fault: Fault::UnclosedQuote });
+            return Err(Rejected { position: rest.position, problem: ProblemKind::UnclosedQuote });
         }
         let Lexed::Words(made) = command(rest) else {
             return Err(expected(rest, "a script with its quotes closed"));
@@ -196,11 +202,11 @@ impl<'l, 'c> Line<'l, 'c> {
             let why = format!("runs as {} that does not exist", account_name(account));
             let path = made.argv.first().cloned().unwrap_or_default();
             let noted = !matches!(self.keyword, "startup_script" | "shutdown_script");
-            self.report(rest.place, Fault::Script { path, why, noted });
+            self.report(rest.position, ProblemKind::Script { path, why, noted });
             return Ok(None);
         }
         self.warn_of_shell_syntax(self.keyword);
-        Ok(Some(Located::new(made, rest.place)))
+        Ok(Some(Located::new(made, rest.position)))
     }
 
     /// Warns about shell syntax in the command line, which no shell interprets. Returns whether it is
@@ -208,7 +214,7 @@ impl<'l, 'c> Line<'l, 'c> {
     pub(super) fn warn_of_shell_syntax(&mut self, keyword: &'static str) -> bool {
         let rest = &self.statement.rest;
         let Some(syntax) = for_a_shell(rest) else { return false };
-        self.report(rest.place, Fault::Remark { keyword, what: syntax.remark() });
+        self.report(rest.position, ProblemKind::Remark { keyword, what: syntax.remark() });
         syntax.sure
     }
 
@@ -229,8 +235,8 @@ impl<'l, 'c> Line<'l, 'c> {
         if self.context.host.account(&account.user, account.group.as_deref()) {
             return Ok(account);
         }
-        let fault = Fault::UnknownUser { keyword: self.keyword, who: account_name(&account), what };
-        Err(Rejected { place: user.place, fault })
+        let problem = ProblemKind::UnknownUser { keyword: self.keyword, who: account_name(&account), what };
+        Err(Rejected { position: user.position, problem })
     }
 
     /// The raw text after the keyword.
@@ -249,8 +255,8 @@ pub(super) fn account_name(account: &Account) -> String {
 
 /// Creates the error for an invalid argument. `want` describes the valid values.
 pub(super) fn expected(word: &Word, want: impl Into<String>) -> Rejected {
-    let fault = Fault::Expected { want: want.into(), found: word.to_string(), instead: "" };
-    Rejected { place: word.place, fault }
+    let problem = ProblemKind::Expected { want: want.into(), found: word.to_string(), instead: "" };
+    Rejected { position: word.position, problem }
 }
 
 /// Parses an integer in `low..=high`.

@@ -23,7 +23,7 @@ use super::vrrp_service::{self, VRRP_SERVICE};
 use super::{address, cut_value, route, rule};
 use crate::context::{Context, KnownScript};
 use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 use crate::tree::{Shapes, Statement, Tree};
 
@@ -126,7 +126,7 @@ pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut
     let mut seen = Seen::new();
     let mut waiting = Vec::new();
     for statement in tree.by_ref() {
-        let behind = last_global.is_none_or(|last| statement.place().line > last);
+        let behind = last_global.is_none_or(|last| statement.position().line > last);
         waiting.push(statement);
         if behind {
             break;
@@ -162,7 +162,7 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     if !elsewhere && (!usable || !line.context.host.enter(name)) {
         line.context.elsewhere = true;
         let what = format!("names `{}`, which cannot be entered; interfaces are not looked up", &**name);
-        line.report(name.place, Fault::Remark { keyword: "net_namespace", what });
+        line.report(name.position, ProblemKind::Remark { keyword: "net_namespace", what });
     }
     Ok(())
 }
@@ -184,23 +184,27 @@ fn vrrp_takeover(draft: &mut Draft, statement: &Statement, context: &mut Context
 fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = statement.words.get(1) else {
         let (keyword, what) = ("vrrp_script".to_owned(), "a name");
-        return context.problems.add(statement.place(), Fault::MissingWord { keyword, what, early: false });
+        return context
+            .problems
+            .add(statement.position(), ProblemKind::MissingWord { keyword, what, early: false });
     };
     let mut script = ScriptDraft::default();
     VRRP_SCRIPT.apply(statement.children(), &mut script, &mut Seen::new(), context);
     if !script.has_test() {
         let what = format!("`{}` has no script to run and is left out", &**name);
-        return context.problems.add(statement.place(), Fault::Adjusted { keyword: "vrrp_script", what });
+        return context
+            .problems
+            .add(statement.position(), ProblemKind::Adjusted { keyword: "vrrp_script", what });
     }
     let Some(script) = script.finish(name.to_string()) else { return };
     context.scripts.entry(name.to_string()).or_insert_with(|| KnownScript::of(&script));
-    draft.scripts.push(Located::new(script, statement.place()));
+    draft.scripts.push(Located::new(script, statement.position()));
 }
 
 fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = only_name("vrrp_instance", statement, context) else { return };
-    let first = *draft.instance_names.entry(name.value.clone()).or_insert(name.place);
-    if first != name.place {
+    let first = *draft.instance_names.entry(name.value.clone()).or_insert(name.position);
+    if first != name.position {
         return redefined("vrrp_instance", name, first, context);
     }
     let mut instance = InstanceDraft::new(name);
@@ -212,13 +216,13 @@ fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context
 fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = only_name("vrrp_sync_group", statement, context) else { return };
     if let Some(first) = draft.sync_groups.iter().find(|known| known.name.value == name.value) {
-        return redefined("vrrp_sync_group", name, first.name.place, context);
+        return redefined("vrrp_sync_group", name, first.name.position, context);
     }
     let mut group = SyncGroupDraft::new(name);
     VRRP_SYNC_GROUP.apply(statement.children(), &mut group, &mut Seen::new(), context);
     if group.members.names.is_empty() {
         let (name, what) = (group.name.value, "has no members and is left out".to_owned());
-        return context.problems.add(group.name.place, Fault::SyncGroup { name, what });
+        return context.problems.add(group.name.position, ProblemKind::SyncGroup { name, what });
     }
     draft.sync_groups.push(group);
 }
@@ -232,9 +236,9 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     TRACK_GROUP.apply(statement.children(), &mut members, &mut Seen::new(), context);
     if members.names.is_empty() {
         let what = format!("`{}` has no members and is left out", name.value);
-        return context.problems.add(name.place, Fault::Adjusted { keyword: "track_group", what });
+        return context.problems.add(name.position, ProblemKind::Adjusted { keyword: "track_group", what });
     }
-    context.defined.track_groups.insert(name.value.clone(), name.place);
+    context.defined.track_groups.insert(name.value.clone(), name.position);
     draft.track_groups.push(TrackGroupDraft { name: name.value, members });
 }
 
@@ -248,9 +252,9 @@ fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
             context.defined.files.insert(name.to_string(), known);
             draft.track_files.push(file);
         }
-        Err((place, why)) => {
-            let (place, what) = (place.unwrap_or(name.place), format!("`{}` {why}", &**name));
-            context.problems.add(place, Fault::Adjusted { keyword: "track_file", what });
+        Err((position, why)) => {
+            let (position, what) = (position.unwrap_or(name.position), format!("`{}` {why}", &**name));
+            context.problems.add(position, ProblemKind::Adjusted { keyword: "track_file", what });
         }
     }
 }
@@ -267,7 +271,9 @@ fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context
         }
         None => {
             let what = format!("`{}` has no `process` and is left out", &**name);
-            context.problems.add(name.place, Fault::Adjusted { keyword: "vrrp_track_process", what });
+            context
+                .problems
+                .add(name.position, ProblemKind::Adjusted { keyword: "vrrp_track_process", what });
         }
     }
 }
@@ -279,13 +285,13 @@ fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         draft.garp_groups.push(group.group);
     } else {
         let what = "has neither `garp_interval` nor `gna_interval` and is left out".to_owned();
-        context.problems.add(statement.place(), Fault::Adjusted { keyword: "garp_group", what });
+        context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "garp_group", what });
     }
 }
 
 fn redefined(kind: &'static str, name: Located<String>, first: Position, context: &mut Context<'_>) {
-    let fault = Fault::Redefined { kind, name: name.value };
-    context.problems.add_related(name.place, fault, Some((first, "this one counts")));
+    let problem = ProblemKind::Redefined { kind, name: name.value };
+    context.problems.add_related(name.position, problem, Some((first, "this one counts")));
 }
 
 /// Parses an entry of `linkbeat_interfaces`: `IF [MII|ETHTOOL|IOCTL]`.
@@ -311,7 +317,7 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     let name = link_that_exists(line)?;
     if line.arguments().is_empty() {
         let what = "has no delay for this interface; the line is left out".to_owned();
-        line.report(line.place(), Fault::Remark { keyword: line.keyword, what });
+        line.report(line.position(), ProblemKind::Remark { keyword: line.keyword, what });
         return Ok(());
     }
     let mut delays = [Duration::ZERO; 2];
@@ -320,7 +326,7 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
     }
     let [down, up] = delays;
     draft.link_delays.retain(|known| known.value.name != name);
-    draft.link_delays.push(Located::new(UpDownDelay { name, down, up }, line.place()));
+    draft.link_delays.push(Located::new(UpDownDelay { name, down, up }, line.position()));
     Ok(())
 }
 
@@ -328,7 +334,7 @@ fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> Set {
 //=> existing_interface
 fn link_that_exists(line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
-    let there = |name: &IfName| line.context.accepts_interface(name, first.place);
-    let fault = Fault::NoInterface { name: first.to_string(), ends: false };
-    IfName::new(first).filter(there).ok_or(Rejected { place: first.place, fault })
+    let there = |name: &IfName| line.context.accepts_interface(name, first.position);
+    let problem = ProblemKind::NoInterface { name: first.to_string(), ends: false };
+    IfName::new(first).filter(there).ok_or(Rejected { position: first.position, problem })
 }

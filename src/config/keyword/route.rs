@@ -14,7 +14,7 @@ use super::route_family::{RouteFamily, mixed};
 use super::route_metric::{metric, whole};
 use super::words::Words;
 use crate::draft::{Draft, InstanceDraft, Located};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 /// The destination prefix of `default` in each family.
@@ -86,8 +86,8 @@ impl RouteLine {
         if self.everywhere && self.family.known() == Some(Family::V6) {
             self.model.destination = DEFAULT6;
         }
-        if let Some(place) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.adjusted(place, "are tracked with protocol 18 only, which is used; or write `no_track`");
+        if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
+            line.adjusted(position, "are tracked with protocol 18 only, which is used; or write `no_track`");
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(second) = self.second_gateway {
@@ -97,7 +97,7 @@ impl RouteLine {
         }
         match &self.track_group {
             Some(group) if self.model.dev.is_none() => {
-                Err(without_interface(group.place, "`dev` beside `track_group`"))
+                Err(without_interface(group.position, "`dev` beside `track_group`"))
             }
             _ => Ok((self.model, self.track_group)),
         }
@@ -123,12 +123,12 @@ impl RouteLine {
                 if &**words.value(word)? == "to" {
                     words.next();
                 }
-                line.adjusted(word.place, "take `as` for MPLS only; it is left out");
+                line.adjusted(word.position, "take `as` for MPLS only; it is left out");
             }
             "via" => self.model.gateway = Some(self.family.gateway(word, words)?),
             "gw" => {
-                let fault = Fault::Deprecated { keyword: "gw", what: "write `via`" };
-                line.report(word.place, fault);
+                let problem = ProblemKind::Deprecated { keyword: "gw", what: "write `via`" };
+                line.report(word.position, problem);
                 self.model.gateway = Some(self.family.gateway(word, words)?);
             }
             "or" => self.second_gateway(word, words, line)?,
@@ -142,7 +142,7 @@ impl RouteLine {
                 let value = words.value(word)?;
                 self.model.protocol = named_byte(value, &PROTOCOLS, line)?;
                 let own = self.model.protocol == Route::KEEPALIVED;
-                self.foreign_protocol = (!own).then_some(value.place);
+                self.foreign_protocol = (!own).then_some(value.position);
             }
             "metric" | "priority" | "preference" => self.model.metric = Some(whole(words.value(word)?)?),
             "onlink" => self.model.onlink = true,
@@ -191,7 +191,7 @@ impl RouteLine {
                 self.family.is_of(Family::V6, word)?;
                 self.everywhere = true;
                 let what = "of `default6` is an old spelling of `::/0`".to_owned();
-                line.report(word.place, Fault::Remark { keyword: line.keyword, what });
+                line.report(word.position, ProblemKind::Remark { keyword: line.keyword, what });
             }
             _ => {
                 let (prefix, _) = super::address::prefix(word, line)?;
@@ -205,11 +205,14 @@ impl RouteLine {
     }
 
     fn second_gateway(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> Set {
-        let fault = Fault::Deprecated { keyword: "or", what: "write `nexthop`" };
-        line.report(word.place, fault);
+        let problem = ProblemKind::Deprecated { keyword: "or", what: "write `nexthop`" };
+        line.report(word.position, problem);
         let value = words.value(word)?;
         if self.second_gateway.is_some() {
-            return Err(Rejected { place: word.place, fault: Fault::Repeated { keyword: "or".to_owned() } });
+            return Err(Rejected {
+                position: word.position,
+                problem: ProblemKind::Repeated { keyword: "or".to_owned() },
+            });
         }
         self.second_gateway = Some(address(value)?);
         self.family.is_of(Family::of(address(value)?), value)
@@ -268,7 +271,7 @@ fn vrf(word: &Word, line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     let host = line.context.host;
     match host.link(&name) {
         Some(link) if link.kind == Kind::Vrf || !host.is_real() => Ok(name),
-        None if line.context.accepts_vanished(&name, word.place) => Ok(name),
+        None if line.context.accepts_vanished(&name, word.position) => Ok(name),
         _ => Err(expected(word, "an existing VRF")),
     }
 }
@@ -281,15 +284,15 @@ pub(super) fn track_group(
     line: &Line<'_, '_>,
 ) -> Set {
     if known.is_some() {
-        let fault = Fault::Repeated { keyword: "track_group".to_owned() };
-        return Err(Rejected { place: word.place, fault });
+        let problem = ProblemKind::Repeated { keyword: "track_group".to_owned() };
+        return Err(Rejected { position: word.position, problem });
     }
     let name = words.value(word)?;
-    *known = Some(Located::new(name.to_string(), word.place));
+    *known = Some(Located::new(name.to_string(), word.position));
     super::track_group::defined(name, line)
 }
 
 /// Creates the error for a `track_group` on an entry without an interface.
-pub(super) fn without_interface(place: Position, what: &'static str) -> Rejected {
-    Rejected { place, fault: Fault::Incomplete { keyword: "track_group".to_owned(), what } }
+pub(super) fn without_interface(position: Position, what: &'static str) -> Rejected {
+    Rejected { position, problem: ProblemKind::Incomplete { keyword: "track_group".to_owned(), what } }
 }

@@ -8,7 +8,7 @@ use super::line::{Line, Rejected, Set, expected, number};
 use super::route::{track_group, without_interface};
 use super::words::Words;
 use crate::draft::{Draft, InstanceDraft, Located};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 const U32: i64 = 4_294_967_295;
@@ -90,15 +90,15 @@ impl RuleLine {
                 let value = words.value(word)?;
                 self.is_of(Family::V4, word)?;
                 self.realms = Some(realms(value, line)?);
-                self.of_table = Some(word.place);
+                self.of_table = Some(word.position);
             }
             "suppress_prefixlength" | "sup_pl" => {
                 self.suppress_prefix_length = Some(number(words.value(word)?, 0, i64::from(i32::MAX))?);
-                self.of_table = Some(word.place);
+                self.of_table = Some(word.position);
             }
             "suppress_ifgroup" | "sup_group" => {
                 self.suppress_group = Some(named(words.value(word)?, &GROUPS, line)?);
-                self.of_table = Some(word.place);
+                self.of_table = Some(word.position);
             }
             "dev" | "iif" => self.incoming = Some(line.interface(words.value(word)?)?),
             "oif" => self.outgoing = Some(line.interface(words.value(word)?)?),
@@ -112,7 +112,7 @@ impl RuleLine {
             "dport" => self.destination_ports = Some(range(words.value(word)?)?),
             "protocol" => {
                 let value = words.value(word)?;
-                self.protocol = Some(Located::new(number(value, 0, 255)?, value.place));
+                self.protocol = Some(Located::new(number(value, 0, 255)?, value.position));
             }
             "ipproto" => {
                 let value = words.value(word)?;
@@ -181,13 +181,16 @@ impl RuleLine {
     fn finish(self, line: &mut Line<'_, '_>) -> Result<(Rule, Option<Located<String>>), Rejected> {
         let Some(action) = self.action else { return Err(line.missing("an action")) };
         let looks_up = matches!(action, RuleAction::Table(_) | RuleAction::L3mdev);
-        if let Some(place) = self.of_table.filter(|_| !looks_up) {
+        if let Some(position) = self.of_table.filter(|_| !looks_up) {
             let what = "take `suppress_*` and `realms` with a table only; the line is left out".to_owned();
-            return Err(Rejected { place, fault: Fault::Adjusted { keyword: line.keyword, what } });
+            return Err(Rejected {
+                position,
+                problem: ProblemKind::Adjusted { keyword: line.keyword, what },
+            });
         }
         let protocol = self.tracked_protocol(line);
         if let Some(group) = self.track_group.as_ref().filter(|_| self.incoming.is_none()) {
-            return Err(without_interface(group.place, "`dev` or `iif` beside it"));
+            return Err(without_interface(group.position, "`dev` or `iif` beside it"));
         }
         let family = self.family.unwrap_or(Family::V4);
         let priority = self.priority(action, family, line)?;
@@ -223,7 +226,10 @@ impl RuleLine {
         if given.value == Route::KEEPALIVED || self.no_track {
             return given.value;
         }
-        line.adjusted(given.place, "are tracked with protocol 18 only, which is used; or write `no_track`");
+        line.adjusted(
+            given.position,
+            "are tracked with protocol 18 only, which is used; or write `no_track`",
+        );
         Route::KEEPALIVED
     }
 
@@ -237,7 +243,7 @@ impl RuleLine {
             (_, None) => {
                 let next = line.context.defined.rule_preferences.next(family);
                 line.adjusted(
-                    line.place(),
+                    line.position(),
                     format!("need a `preference`; {next} is used, and one less for each further rule"),
                 );
                 Ok(next)

@@ -4,7 +4,7 @@ use super::table::{Keyword, Table};
 use super::track;
 use super::track_group::{members, members_wanted};
 use crate::draft::SyncGroupDraft;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<SyncGroupDraft>;
 
@@ -30,18 +30,18 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
         Row::entries("track_bfd", "{ <bfd_instance> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::bfd(&mut d.tracks.bfds, l)
         }),
-        Row::script("notify", |d, script| d.hooks.every = script),
-        Row::script("notify_master", |d, script| d.hooks.master = script),
-        Row::script("notify_backup", |d, script| d.hooks.backup = script),
-        Row::script("notify_fault", |d, script| d.hooks.fault = script),
-        Row::script("notify_stop", |d, script| d.hooks.stop = script),
-        Row::boolean("smtp_alert", |d, yes| d.hooks.smtp_alert = Some(yes)),
-        Row::boolean("notify_priority_changes", |d, yes| d.hooks.priority_changes = Some(yes)),
+        Row::script("notify", |d, script| d.notify.every = script),
+        Row::script("notify_master", |d, script| d.notify.master = script),
+        Row::script("notify_backup", |d, script| d.notify.backup = script),
+        Row::script("notify_fault", |d, script| d.notify.fault = script),
+        Row::script("notify_stop", |d, script| d.notify.stop = script),
+        Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
+        Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         Row::flag("sync_group_tracking_weight", |d| d.tracking_weight = true),
         Row::words("global_tracking", "", |d, l| {
             d.tracking_weight = true;
             let what = "put what is tracked into the sync group";
-            l.report(l.place(), Fault::Deprecated { keyword: "global_tracking", what });
+            l.report(l.position(), ProblemKind::Deprecated { keyword: "global_tracking", what });
             Ok(())
         })
         .bare_is_fine(),

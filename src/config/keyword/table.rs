@@ -8,7 +8,7 @@ use vrrpd_model::text::nearest;
 use super::line::{Line, Set};
 use crate::context::Context;
 use crate::draft::{Located, Seen};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::tree::{Shape, Shapes, Statement};
 
 /// Whether a keyword is implemented.
@@ -313,26 +313,26 @@ impl<D> Table<D> {
             return;
         }
         let Some(row) = self.find(word) else {
-            return context.problems.add(statement.place(), self.unknown(word, context.home));
+            return context.problems.add(statement.position(), self.unknown(word, context.home));
         };
         if row.once {
-            let place = statement.place();
-            let first = seen.first(row.name, place);
-            if first != place {
-                let fault = Fault::Repeated { keyword: word.to_owned() };
-                return context.problems.add_related(place, fault, Some((first, "this one counts")));
+            let position = statement.position();
+            let first = seen.first(row.name, position);
+            if first != position {
+                let problem = ProblemKind::Repeated { keyword: word.to_owned() };
+                return context.problems.add_related(position, problem, Some((first, "this one counts")));
             }
         }
         self.row(row, statement, draft, seen, context);
     }
 
-    fn unknown(&self, word: &str, home: fn(&str) -> Option<&'static str>) -> Fault {
+    fn unknown(&self, word: &str, home: fn(&str) -> Option<&'static str>) -> ProblemKind {
         let block = self.called();
         if let Some(right) = home(word).filter(|right| *right != block) {
-            return Fault::Misplaced { word: word.to_owned(), block, right };
+            return ProblemKind::Misplaced { word: word.to_owned(), block, right };
         }
         let suggestion = nearest(word, self.rows().map(|row| row.name));
-        Fault::UnknownKeyword { word: word.to_owned(), block, suggestion }
+        ProblemKind::UnknownKeyword { word: word.to_owned(), block, suggestion }
     }
 
     fn row(
@@ -376,7 +376,7 @@ impl<D> Table<D> {
         match set {
             Ok(()) if !line.idle => self.tell_status(row, statement, context),
             Ok(()) => {}
-            Err(rejected) => context.problems.add(rejected.place, rejected.fault),
+            Err(rejected) => context.problems.add(rejected.position, rejected.problem),
         }
     }
 
@@ -387,9 +387,11 @@ impl<D> Table<D> {
         let early = matches!(self.block, "/" | "global_defs");
         match row.bare {
             Bare::Fine => return true,
-            Bare::Error => context.problems.add(statement.place(), Fault::Incomplete { keyword, what }),
+            Bare::Error => {
+                context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what })
+            }
             Bare::Ends => {
-                context.problems.add(statement.place(), Fault::MissingWord { keyword, what, early })
+                context.problems.add(statement.position(), ProblemKind::MissingWord { keyword, what, early })
             }
         }
         false
@@ -398,12 +400,12 @@ impl<D> Table<D> {
     //=> report_status
     fn tell_status(&self, row: &'static Keyword<D>, statement: &Statement, context: &mut Context<'_>) {
         let keyword = row.name;
-        let fault = match row.status {
+        let problem = match row.status {
             Status::Effective => return,
-            Status::NoEffectYet => Fault::NoEffectYet { keyword },
-            Status::Refused => Fault::Refused { keyword },
+            Status::NoEffectYet => ProblemKind::NoEffectYet { keyword },
+            Status::Refused => ProblemKind::Refused { keyword },
         };
-        context.problems.once(statement.place(), self.block, keyword, fault);
+        context.problems.once(statement.position(), self.block, keyword, problem);
     }
 }
 
@@ -415,8 +417,9 @@ fn entries<D>(
     line: &mut Line<'_, '_>,
 ) -> Set {
     if let Some(surplus) = statement.words.get(1) {
-        let fault = Fault::SurplusWord { keyword: statement.keyword().to_owned(), word: surplus.to_string() };
-        line.context.problems.add(surplus.place, fault);
+        let problem =
+            ProblemKind::SurplusWord { keyword: statement.keyword().to_owned(), word: surplus.to_string() };
+        line.context.problems.add(surplus.position, problem);
     }
     let Some(block) = &statement.block else { return Ok(()) };
     for entry in &block.statements {
@@ -425,7 +428,7 @@ fn entries<D>(
         }
         let mut line = Line::new(entry, line.keyword, line.context);
         if let Err(rejected) = set(draft, &mut line) {
-            line.context.problems.add(rejected.place, rejected.fault);
+            line.context.problems.add(rejected.position, rejected.problem);
         }
     }
     Ok(())

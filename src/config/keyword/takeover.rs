@@ -8,7 +8,7 @@ use super::table::{Keyword, Table};
 use super::vrrp_service::read;
 use crate::context::Context;
 use crate::draft::{Draft, LeaseDraft, Listed, Located, TakeoverDraft};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
@@ -21,7 +21,7 @@ pub(super) static VRRP_TAKEOVER: Table<TakeoverDraft> = Table::new(
         Row::entries("services", "{ <vrrp_service>|address ... }", services).first(),
         Row::words("fail_limit", "<number> <seconds>", fail_limit).bare_is_error().first(),
         Row::block("lease", &LEASE).first().when_opened(|d, statement, _| {
-            d.lease = Some(Located::new(LeaseDraft::default(), statement.place()));
+            d.lease = Some(Located::new(LeaseDraft::default(), statement.position()));
         }),
         Row::opens("fence", "<node> { ... }", &FENCE, fence::open).bare_is_error(),
     ],
@@ -53,7 +53,7 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
         Row::words("ttl", "<seconds>", |d, line| {
             line.at_most(1)?;
             let word = line.first()?;
-            lease(d).ttl = Some(Located::new(number(word, 4, LeaseStore::LONGEST.into())?, word.place));
+            lease(d).ttl = Some(Located::new(number(word, 4, LeaseStore::LONGEST.into())?, word.position));
             Ok(())
         })
         .bare_is_error()
@@ -67,7 +67,7 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
         Row::words("password_file", "<path>", |d, line| {
             line.at_most(1)?;
             let word = line.first()?;
-            lease(d).password_file = Some(Located::new(word.to_string(), word.place));
+            lease(d).password_file = Some(Located::new(word.to_string(), word.position));
             Ok(())
         })
         .bare_is_error()
@@ -76,13 +76,13 @@ pub(super) static LEASE: Table<TakeoverDraft> = Table::new(
 );
 
 fn lease(draft: &mut TakeoverDraft) -> &mut LeaseDraft {
-    &mut draft.lease.get_or_insert_with(|| Located::new(LeaseDraft::default(), draft.name.place)).value
+    &mut draft.lease.get_or_insert_with(|| Located::new(LeaseDraft::default(), draft.name.position)).value
 }
 
 //=> single_argument
-fn one(place: &mut Option<String>, line: &Line<'_, '_>) -> Set {
+fn one(position: &mut Option<String>, line: &Line<'_, '_>) -> Set {
     line.at_most(1)?;
-    *place = Some(line.first()?.to_string());
+    *position = Some(line.first()?.to_string());
     Ok(())
 }
 
@@ -127,10 +127,10 @@ fn services(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> Set {
     for word in line.all() {
         let listed = if &**word == "address" { Listed::Address } else { Listed::Service(word.to_string()) };
         if draft.services.iter().any(|known| known.value == listed) {
-            let fault = Fault::ListedTwice { kind: "vrrp_service", name: word.to_string() };
-            return Err(Rejected { place: word.place, fault });
+            let problem = ProblemKind::ListedTwice { kind: "vrrp_service", name: word.to_string() };
+            return Err(Rejected { position: word.position, problem });
         }
-        draft.services.push(Located::new(listed, word.place));
+        draft.services.push(Located::new(listed, word.position));
     }
     Ok(())
 }

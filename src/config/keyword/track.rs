@@ -9,7 +9,7 @@ use super::line::{Line, Rejected, Set, expected};
 use super::number::whole;
 use crate::context::KnownScript;
 use crate::draft::Located;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 /// Largest weight that does not overflow a priority.
@@ -28,15 +28,15 @@ pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Lin
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
     let name =
         IfName::new(first).ok_or_else(|| expected(first, "an interface name of 1 to 15 characters"))?;
-    line.context.check_interface(&name, first.place);
+    line.context.check_interface(&name, first.position);
     if let Some(known) = known.iter().find(|known| known.value.name == name) {
-        twice("interface", first, Some(known.place), line);
+        twice("interface", first, Some(known.position), line);
         return Ok(());
     }
     let options = options(line, &["reverse"], MOST)?;
     let weight = options.weight.unwrap_or_default();
     let reverse = options.reverse.unwrap_or(false);
-    known.push(Located::new(TrackInterface { name, weight, reverse }, first.place));
+    known.push(Located::new(TrackInterface { name, weight, reverse }, first.position));
     Ok(())
 }
 
@@ -46,14 +46,14 @@ pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, 
     let first = line.all().first().ok_or_else(|| line.missing("a script"))?;
     let script = defined("vrrp_script", first, &line.context.scripts)?;
     if let Some(known) = known.iter().find(|known| known.value.name == **first) {
-        twice("script", first, Some(known.place), line);
+        twice("script", first, Some(known.position), line);
         return Ok(());
     }
     let options = options(line, &["reverse", "noreverse"], MOST)?;
     let name = first.to_string();
     let weight = options.weight.unwrap_or(script.weight);
     let reverse = options.reverse.unwrap_or(script.reverse);
-    known.push(Located::new(TrackScript { name, weight, reverse }, first.place));
+    known.push(Located::new(TrackScript { name, weight, reverse }, first.position));
     Ok(())
 }
 
@@ -92,13 +92,13 @@ fn other(
     line: &mut Line<'_, '_>,
 ) -> Set {
     if let Some(known) = known.iter().find(|known| known.value.name == **first) {
-        twice(kind, first, Some(known.place), line);
+        twice(kind, first, Some(known.position), line);
         return Ok(());
     }
     let options = options(line, &["reverse", "noreverse"], max)?;
     let weight = options.weight.unwrap_or(defined.weight);
     let reverse = options.reverse.unwrap_or(defined.reverse);
-    known.push(Located::new(Tracked { name: first.to_string(), weight, reverse }, first.place));
+    known.push(Located::new(Tracked { name: first.to_string(), weight, reverse }, first.position));
     Ok(())
 }
 
@@ -113,15 +113,15 @@ fn defined(
 
 fn undefined<'n>(kind: &'static str, name: &Word, known: impl Iterator<Item = &'n str>) -> Rejected {
     let suggestion = nearest(name, known).map(str::to_owned);
-    let fault = Fault::Undefined { kind, name: name.to_string(), suggestion };
-    Rejected { place: name.place, fault }
+    let problem = ProblemKind::Undefined { kind, name: name.to_string(), suggestion };
+    Rejected { position: name.position, problem }
 }
 
 /// Reports a duplicate entry, with the position of the first one if it is known.
 //=> report_listed_twice
 pub(super) fn twice(kind: &'static str, word: &Word, first: Option<Position>, line: &mut Line<'_, '_>) {
-    let fault = Fault::ListedTwice { kind, name: word.to_string() };
-    line.context.problems.add_related(word.place, fault, first.map(|first| (first, "this one counts")));
+    let problem = ProblemKind::ListedTwice { kind, name: word.to_string() };
+    line.context.problems.add_related(word.position, problem, first.map(|first| (first, "this one counts")));
 }
 
 fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options, Rejected> {
@@ -158,7 +158,7 @@ fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     let limited = value.clamp(-max, max);
     if value.abs() > max {
         line.adjusted(
-            word.place,
+            word.position,
             format!("has a weight of at most {max}; {limited} is used instead of {value}"),
         );
     }

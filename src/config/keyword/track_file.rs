@@ -11,7 +11,7 @@ use super::line::{Line, Set, expected};
 use super::number::whole;
 use super::table::{Keyword, Table};
 use crate::context::{Context, KnownScript};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
 type Row = Keyword<FileDraft>;
@@ -66,7 +66,7 @@ impl FileDraft {
         name: &str,
         context: &Context<'_>,
     ) -> Result<(TrackFile, KnownScript), (Option<Position>, String)> {
-        let Some((path, place)) = self.path else {
+        let Some((path, position)) = self.path else {
             return Err((None, "has no `file` and is left out".to_owned()));
         };
         let named = path_of(&path);
@@ -88,7 +88,7 @@ impl FileDraft {
                 Ok((file, known))
             }
             _ => Err((
-                Some(place),
+                Some(position),
                 format!("`{path}` is not in a directory that can be watched; it is left out"),
             )),
         }
@@ -97,15 +97,15 @@ impl FileDraft {
 
 fn file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
-    draft.path = Some((word.to_string(), word.place));
+    draft.path = Some((word.to_string(), word.position));
     Ok(())
 }
 
 /// Parses `weight N [reverse]`. Repeating it is an error unless the earlier value was the default.
 pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_, '_>) -> Set {
     if weight.value.is_some_and(|value| value != default) {
-        let fault = Fault::Repeated { keyword: "weight".to_owned() };
-        return Err(super::line::Rejected { place: line.place(), fault });
+        let problem = ProblemKind::Repeated { keyword: "weight".to_owned() };
+        return Err(super::line::Rejected { position: line.position(), problem });
     }
     let word = line.first()?;
     weight.value = Some(checked(word)?);
@@ -133,7 +133,7 @@ fn init_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
         };
         initial.value = value;
         if i64::from(value).abs() > MOST {
-            line.adjusted(word.place, format!("is {value}, beyond what moves a priority"));
+            line.adjusted(word.position, format!("is {value}, beyond what moves a priority"));
         }
     }
     draft.initial = Some(initial);

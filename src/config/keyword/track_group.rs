@@ -6,7 +6,7 @@ use super::line::{Line, Rejected, Set};
 use super::table::{Keyword, Table};
 use crate::context::Context;
 use crate::draft::{Located, MembersDraft};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
@@ -20,7 +20,7 @@ pub(super) static TRACK_GROUP: Table<MembersDraft> = Table::new(
 
 /// Parses a line of `group`, which may have any number of instance names.
 pub(super) fn members(draft: &mut MembersDraft, line: &mut Line<'_, '_>) -> Set {
-    draft.names.extend(line.all().iter().map(|word| Located::new(word.to_string(), word.place)));
+    draft.names.extend(line.all().iter().map(|word| Located::new(word.to_string(), word.position)));
     Ok(())
 }
 
@@ -29,7 +29,7 @@ pub(super) fn members(draft: &mut MembersDraft, line: &mut Line<'_, '_>) -> Set 
 pub(super) fn members_wanted<D>(_: &mut D, statement: &Statement, context: &mut Context<'_>) {
     if statement.block.as_ref().is_none_or(|block| block.statements.is_empty()) {
         let (keyword, what) = ("group", "is empty".to_owned());
-        context.problems.add(statement.place(), Fault::Doubtful { keyword, what });
+        context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
     }
 }
 
@@ -40,6 +40,6 @@ pub(super) fn defined(name: &Word, line: &Line<'_, '_>) -> Set {
         return Ok(());
     }
     let suggestion = nearest(name, known.keys().map(String::as_str)).map(str::to_owned);
-    let fault = Fault::Undefined { kind: "track_group", name: name.to_string(), suggestion };
-    Err(Rejected { place: name.place, fault })
+    let problem = ProblemKind::Undefined { kind: "track_group", name: name.to_string(), suggestion };
+    Err(Rejected { position: name.position, problem })
 }

@@ -5,7 +5,7 @@ use vrrpd_model::units::Family;
 
 use super::line::{Line, Rejected, Set, expected, number, plain_address};
 use crate::draft::InstanceDraft;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 
 /// Parses `ADDR [min_ttl N] [max_ttl N]`.
 pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
@@ -16,15 +16,15 @@ pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
         return Err(expected(first, "a peer of the instance's family"));
     }
     if draft.listed().peers.contains(&address) {
-        let fault = Fault::ListedTwice { kind: "peer", name: first.to_string() };
-        return Err(Rejected { place: first.place, fault });
+        let problem = ProblemKind::ListedTwice { kind: "peer", name: first.to_string() };
+        return Err(Rejected { position: first.position, problem });
     }
     let mut peer = UnicastPeer { address, min_ttl: 0, max_ttl: 255 };
     if let Err(rejected) = options(&mut peer, draft, line) {
         line.reject(rejected);
     }
     if peer.min_ttl > peer.max_ttl {
-        line.adjusted(line.place(), "has a `min_ttl` above its `max_ttl`: nothing will be heard from it");
+        line.adjusted(line.position(), "has a `min_ttl` above its `max_ttl`: nothing will be heard from it");
     }
     draft.listed().peers.insert(address);
     draft.peers.push(peer);

@@ -10,12 +10,12 @@ use super::iproute::{GROUPS, named};
 use super::line::{Line, Rejected, Set, expected, number};
 use super::words::Words;
 use crate::draft::{InstanceDraft, Located};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Parses `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
 pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
-    draft.vmac = Some(line.place());
+    draft.vmac = Some(line.position());
     let (mut name, mut mac) = (false, false);
     let mut words = Words::new(line.arguments());
     while let Some(word) = words.next() {
@@ -28,7 +28,7 @@ pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Se
                 once(word, &mut mac)?;
                 draft.own_words().mac =
                     Some(bytes(text).ok_or_else(|| expected(word, "a unicast Ethernet address"))?);
-                draft.vmac_mac = Some(word.place);
+                draft.vmac_mac = Some(word.position);
             }
             _ => draft.own_words().name = Some(interface(word, &mut name, line)?),
         }
@@ -38,8 +38,8 @@ pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Se
 
 /// Parses `use_ipvlan [[name] IFNAME] [ADDR[/MASK]] [group GROUP] [bridge|private|vepa]`.
 pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
-    draft.vmac = Some(line.place());
-    draft.ipvlan = Some(Located::new(false, line.place()));
+    draft.vmac = Some(line.position());
+    draft.ipvlan = Some(Located::new(false, line.position()));
     let (mut name, mut mode, mut address) = (false, false, false);
     let mut words = Words::new(line.arguments());
     while let Some(word) = words.next() {
@@ -61,7 +61,7 @@ pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> 
                     return Err(expected(word, "an address of the instance's family"));
                 }
                 draft.own_words().address = Some(prefix);
-                draft.ipvlan = Some(Located::new(true, line.place()));
+                draft.ipvlan = Some(Located::new(true, line.position()));
             }
             (_, None) => draft.own_words().name = Some(interface(word, &mut name, line)?),
         }
@@ -91,7 +91,10 @@ fn prefix(word: &str) -> Option<Prefix> {
 
 fn once(word: &Word, seen: &mut bool) -> Set {
     if std::mem::replace(seen, true) {
-        return Err(Rejected { place: word.place, fault: Fault::Repeated { keyword: word.to_string() } });
+        return Err(Rejected {
+            position: word.position,
+            problem: ProblemKind::Repeated { keyword: word.to_string() },
+        });
     }
     Ok(())
 }
@@ -102,12 +105,12 @@ fn interface(word: &Word, seen: &mut bool, line: &mut Line<'_, '_>) -> Result<If
     let name = IfName::new(word).filter(|_| !matches!(&**word, "." | "..") && !word.contains(['/', ':']));
     let name = name.ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
     if !line.context.defined.own_interfaces.contains(&name) {
-        super::taken_name::refuse(word, &name, line)?;
+        super::interface_name::refuse(word, &name, line)?;
         line.context.defined.own_interfaces.insert(name.clone());
         return Ok(name);
     }
-    let fault = Fault::ListedTwice { kind: "interface", name: word.to_string() };
-    Err(Rejected { place: word.place, fault })
+    let problem = ProblemKind::ListedTwice { kind: "interface", name: word.to_string() };
+    Err(Rejected { position: word.position, problem })
 }
 
 /// Parses a MAC address of six bytes, or five if the VRID is to be appended. Multicast and VRRP addresses are

@@ -11,7 +11,7 @@ use super::line::{Line, Set, expected, number, plain_address};
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<InstanceDraft>;
 
@@ -29,22 +29,22 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.vrid = None;
             d.vrid_given = true;
             let value = number(l.first()?, 1, 255)?;
-            d.vrid = Vrid::new(value).map(|vrid| Located::new(vrid, l.place()));
+            d.vrid = Vrid::new(value).map(|vrid| Located::new(vrid, l.position()));
             Ok(())
         }),
         Row::words("interface", "<interface>", interface),
         Row::words("state", "MASTER|BACKUP", state),
         Row::words("priority", "<1-255>", |d, l| {
-            d.priority = Some(Located::new(Priority::DEFAULT, l.place()));
+            d.priority = Some(Located::new(Priority::DEFAULT, l.position()));
             let value = number(l.first()?, 1, 255)?;
-            d.priority = Priority::new(value).map(|priority| Located::new(priority, l.place()));
+            d.priority = Priority::new(value).map(|priority| Located::new(priority, l.position()));
             Ok(())
         }),
         Row::words("version", "2|3", version),
         Row::words("native_ipv6", "", native_ipv6).bare_is_fine(),
         Row::words("advert_int", "<seconds>", |d, l| {
             let interval = l.seconds(6, 10_000, 255_000_000)?;
-            d.advert_int = Some(Located::new(interval, l.place()));
+            d.advert_int = Some(Located::new(interval, l.position()));
             Ok(())
         }),
         Row::words("down_timer_adverts", "<1-100>", |d, l| {
@@ -53,20 +53,20 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         }),
         Row::flag("preempt", |d| d.nopreempt = None),
         Row::words("nopreempt", "", |d, l| {
-            d.nopreempt = Some(l.place());
+            d.nopreempt = Some(l.position());
             Ok(())
         })
         .bare_is_fine(),
         Row::words("preempt_delay", "<seconds>", |d, l| {
             d.preempt_delay = None;
             let delay = l.seconds(6, 0, 1_000_000_000)?;
-            d.preempt_delay = Some(Located::new(delay, l.place()));
+            d.preempt_delay = Some(Located::new(delay, l.position()));
             Ok(())
         }),
         Row::boolean("lower_prio_no_advert", |d, yes| d.lower_prio_no_advert = Some(yes)),
         Row::boolean("higher_prio_send_advert", |d, yes| d.higher_prio_send_advert = Some(yes)),
         Row::words("owner_ignore_adverts", "[<bool>]", |d, l| {
-            d.owner_ignore_adverts = Some(Located::new(l.boolean()?, l.place()));
+            d.owner_ignore_adverts = Some(Located::new(l.boolean()?, l.position()));
             Ok(())
         })
         .bare_is_fine(),
@@ -80,41 +80,41 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("timer_expired_backup", "[<1-254>]", |d, l| timer_expired(d, l)).bare_is_fine(),
         Row::words("thread_timer_expired", "[<1-254>]", |d, l| {
             let what = "write `timer_expired_backup`";
-            l.report(l.place(), Fault::Deprecated { keyword: "thread_timer_expired", what });
+            l.report(l.position(), ProblemKind::Deprecated { keyword: "thread_timer_expired", what });
             timer_expired(d, l)
         })
         .bare_is_error(),
         Row::words("strict_mode", "[<bool>]", |d, l| {
             let value = l.boolean()?;
-            d.strict = Some(Located::new(value, l.place()));
+            d.strict = Some(Located::new(value, l.position()));
             Ok(())
         })
         .bare_is_fine(),
         // Where adverts come from and go to.
         Row::words("mcast_src_ip", "<address>", source),
         Row::words("unicast_src_ip", "<address>", |d, l| {
-            d.unicast.get_or_insert(l.place());
+            d.unicast.get_or_insert(l.position());
             source(d, l)
         }),
         Row::flag("track_src_ip", |d| d.track_src_ip = true),
         Row::words("mcast_dst_ip", "<address>", mcast_dst_ip),
         Row::entries("unicast_peer", "{ <address> [min_ttl <n>] [max_ttl <n>] ... }", unicast_peer::peer)
             .when_opened(|d, statement, _| {
-                d.unicast.get_or_insert(statement.place());
+                d.unicast.get_or_insert(statement.position());
             }),
         Row::words("unicast_ttl", "<0-255>", |d, l| {
             let ttl = l.number(0, 255)?;
-            d.unicast_ttl = Some(Located::new(ttl, l.place()));
+            d.unicast_ttl = Some(Located::new(ttl, l.position()));
             Ok(())
         }),
         Row::words("unicast_fault_no_peer", "", |d, l| {
-            d.unicast.get_or_insert(l.place());
+            d.unicast.get_or_insert(l.position());
             d.unicast_fault_no_peer = true;
             Ok(())
         })
         .bare_is_fine(),
         Row::words("check_unicast_src", "", |d, l| {
-            d.unicast.get_or_insert(l.place());
+            d.unicast.get_or_insert(l.position());
             d.check_unicast_src = true;
             Ok(())
         })
@@ -129,18 +129,18 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         .bare_is_error(),
         Row::block("authentication", &AUTHENTICATION),
         Row::block("auth_hmac", &AUTH_HMAC).when_opened(|d, statement, _| {
-            d.hmac.get_or_insert_with(|| HmacDraft::new(statement.place()));
+            d.hmac.get_or_insert_with(|| HmacDraft::new(statement.position()));
         }),
         // Addresses.
         Row::entries("virtual_ipaddress", "{ <address>[/<prefix>] [dev <interface>] ... }", address::listed),
         Row::entries("virtual_ipaddress_excluded", "{ <address>[/<prefix>] ... }", address::excluded),
         Row::words("no_virtual_ipaddress", "", |d, l| {
-            d.no_virtual_ipaddress = Some(l.place());
+            d.no_virtual_ipaddress = Some(l.position());
             Ok(())
         })
         .bare_is_fine(),
         Row::words("promote_secondaries", "", |d, l| {
-            d.promote_secondaries = Some(l.place());
+            d.promote_secondaries = Some(l.position());
             Ok(())
         })
         .bare_is_fine(),
@@ -156,7 +156,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("use_vmac", "[[name] <interface>] [<mac>] ...", vmac::use_vmac).bare_is_fine(),
         Row::flag("use_vmac_addr", |d| d.use_vmac_addr = true),
         Row::words("vmac_xmit_base", "", |d, l| {
-            d.vmac_xmit_base = Some(l.place());
+            d.vmac_xmit_base = Some(l.position());
             Ok(())
         })
         .bare_is_fine(),
@@ -184,26 +184,26 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("linkbeat_use_polling", "", |d, l| {
             d.linkbeat_polling = true;
             let what = "use `linkbeat_interfaces`";
-            l.report(l.place(), Fault::Deprecated { keyword: "linkbeat_use_polling", what });
+            l.report(l.position(), ProblemKind::Deprecated { keyword: "linkbeat_use_polling", what });
             Ok(())
         })
         .bare_is_fine(),
         // Notification.
-        Row::script("notify", |d, script| d.hooks.every = script),
-        Row::script("notify_master", |d, script| d.hooks.master = script),
-        Row::script("notify_backup", |d, script| d.hooks.backup = script),
-        Row::script("notify_fault", |d, script| d.hooks.fault = script),
-        Row::script("notify_stop", |d, script| d.hooks.stop = script),
+        Row::script("notify", |d, script| d.notify.every = script),
+        Row::script("notify_master", |d, script| d.notify.master = script),
+        Row::script("notify_backup", |d, script| d.notify.backup = script),
+        Row::script("notify_fault", |d, script| d.notify.fault = script),
+        Row::script("notify_stop", |d, script| d.notify.stop = script),
         Row::script("notify_deleted", |d, script| {
-            d.hooks.reports_deleted = true;
-            d.hooks.deleted = script;
+            d.notify.reports_deleted = true;
+            d.notify.deleted = script;
         })
         .bare_is_fine(),
-        Row::script("notify_master_rx_lower_pri", |d, script| d.hooks.master_rx_lower_pri = script),
+        Row::script("notify_master_rx_lower_pri", |d, script| d.notify.master_rx_lower_pri = script),
         // A vrrpd extension, as in `global_defs`.
-        Row::script("notify_alert", |d, script| d.hooks.alert = script),
-        Row::boolean("smtp_alert", |d, yes| d.hooks.smtp_alert = Some(yes)),
-        Row::boolean("notify_priority_changes", |d, yes| d.hooks.priority_changes = Some(yes)),
+        Row::script("notify_alert", |d, script| d.notify.alert = script),
+        Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
+        Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         // Announcements.
         Row::words("garp_master_delay", "<seconds>", |d, l| {
             d.garp.delay = Some(l.number(0, LONG)?);
@@ -233,7 +233,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vmac_garp_intvl", "[all] <seconds>", |d, l| {
             let what = "write `garp_extra_if`";
-            l.report(l.place(), Fault::Deprecated { keyword: "vmac_garp_intvl", what });
+            l.report(l.position(), ProblemKind::Deprecated { keyword: "vmac_garp_intvl", what });
             extra_interval(d, l)
         })
         .bare_is_error(),
@@ -241,9 +241,9 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("debug", "<0-4>", |_, l| l.number::<u8>(0, 4).map(drop)),
         Row::words("lvs_sync_daemon_interface", "<interface>", |d, l| {
             let what = "write `lvs_sync_daemon` in `global_defs`";
-            l.report(l.place(), Fault::Deprecated { keyword: "lvs_sync_daemon_interface", what });
+            l.report(l.position(), ProblemKind::Deprecated { keyword: "lvs_sync_daemon_interface", what });
             let name = IfName::new(l.first()?);
-            d.sync_interface = name.map(|name| Box::new(Located::new(name, l.place())));
+            d.sync_interface = name.map(|name| Box::new(Located::new(name, l.position())));
             Ok(())
         })
         .first(),
@@ -257,18 +257,18 @@ pub(super) static AUTHENTICATION: Table<InstanceDraft> = Table::new(
 );
 
 fn accept(draft: &mut InstanceDraft, line: &mut Line<'_, '_>, accepts: bool) -> Set {
-    draft.accept = Some(Located::new(accepts, line.place()));
+    draft.accept = Some(Located::new(accepts, line.position()));
     Ok(())
 }
 
 fn interface(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     let name = IfName::new(word).ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-    line.context.check_interface(&name, word.place);
+    line.context.check_interface(&name, word.position);
     if line.context.host.link(&name).is_some_and(|link| link.loopback) {
         return Err(expected(word, "an interface that is not the loopback"));
     }
-    draft.interface = Some(Located::new(name, word.place));
+    draft.interface = Some(Located::new(name, word.position));
     Ok(())
 }
 
@@ -276,13 +276,13 @@ fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     let master = draft.state.as_ref().is_some_and(|state| state.value == InitialState::Master);
     match &**word {
-        "MASTER" => draft.state = Some(Located::new(InitialState::Master, word.place)),
-        "BACKUP" if master => line.adjusted(word.place, "is MASTER already; BACKUP is left out"),
-        "BACKUP" => draft.state = Some(Located::new(InitialState::Backup, word.place)),
+        "MASTER" => draft.state = Some(Located::new(InitialState::Master, word.position)),
+        "BACKUP" if master => line.adjusted(word.position, "is MASTER already; BACKUP is left out"),
+        "BACKUP" => draft.state = Some(Located::new(InitialState::Backup, word.position)),
         other => {
-            draft.state = Some(Located::new(InitialState::Backup, word.place));
+            draft.state = Some(Located::new(InitialState::Backup, word.position));
             let (want, found) = ("MASTER or BACKUP".to_owned(), other.to_owned());
-            line.report(word.place, Fault::Expected { want, found, instead: "BACKUP is used" });
+            line.report(word.position, ProblemKind::Expected { want, found, instead: "BACKUP is used" });
         }
     }
     Ok(())
@@ -296,18 +296,18 @@ fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     match known {
         Some(known) if known != version => {
             line.adjusted(
-                word.place,
+                word.position,
                 format!("is {} already; {} is left out", known.number(), version.number()),
             );
         }
-        _ => draft.version = Some(Located::new(version, word.place)),
+        _ => draft.version = Some(Located::new(version, word.position)),
     }
     Ok(())
 }
 
 fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     if !draft.accepts(Family::V6) {
-        line.adjusted(line.place(), "comes after IPv4 addresses and is left out");
+        line.adjusted(line.position(), "comes after IPv4 addresses and is left out");
     }
     Ok(())
 }
@@ -315,12 +315,12 @@ fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
 fn timer_expired(draft: &mut InstanceDraft, line: &Line<'_, '_>) -> Set {
     //=> MAX_BACKUP_PRIORITY
     const BEST_BUT_THE_OWNER: u8 = 254;
-    let place = line.place();
+    let position = line.position();
     let best = match line.arguments().first() {
         Some(word) => number(word, 1, i64::from(BEST_BUT_THE_OWNER))?,
         None => BEST_BUT_THE_OWNER,
     };
-    draft.timer_expired_backup = Priority::new(best).map(|best| Located::new(best, place));
+    draft.timer_expired_backup = Priority::new(best).map(|best| Located::new(best, position));
     Ok(())
 }
 
@@ -330,7 +330,7 @@ fn source(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     if !draft.accepts(Family::of(source)) {
         return Err(expected(word, "an address of the instance's family"));
     }
-    draft.source = Some(Located::new(source, word.place));
+    draft.source = Some(Located::new(source, word.position));
     Ok(())
 }
 
@@ -348,12 +348,12 @@ fn mcast_dst_ip(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     if !draft.accepts(Family::of(group)) {
         return Err(expected(word, "a group of the instance's family"));
     }
-    draft.mcast_dst_ip = Some(Located::new(group, word.place));
+    draft.mcast_dst_ip = Some(Located::new(group, word.position));
     Ok(())
 }
 
 fn old_unicast_checksum(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
-    draft.unicast.get_or_insert(line.place());
+    draft.unicast.get_or_insert(line.position());
     match line.arguments().first() {
         Some(word) if &**word == "never" => draft.old_unicast_checksum = Some(false),
         Some(word) => return Err(line.unknown_option(word)),
@@ -370,10 +370,10 @@ fn vrf(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     }
     if draft.interface.is_some() {
         line.idle = true;
-        line.adjusted(word.place, "cannot stand beside `interface` and is left out");
+        line.adjusted(word.position, "cannot stand beside `interface` and is left out");
         return Ok(());
     }
-    draft.vrf = Some(Located::new(name, word.place));
+    draft.vrf = Some(Located::new(name, word.position));
     Ok(())
 }
 
@@ -389,7 +389,7 @@ fn auth_type(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
         "AH" => AuthType::Ah,
         _ => return Err(expected(word, "PASS or AH")),
     };
-    draft.auth_type = Some(Located::new(kind, word.place));
+    draft.auth_type = Some(Located::new(kind, word.position));
     Ok(())
 }
 
@@ -399,8 +399,8 @@ fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Set {
     let secret = bytes_of(word);
     // The password must never appear in a problem.
     if secret.len() > MAX_LEN {
-        line.redundant(word.place, format!("takes at most {MAX_LEN} characters; the others are left out"));
+        line.redundant(word.position, format!("takes at most {MAX_LEN} characters; the others are left out"));
     }
-    draft.auth_pass = Password::new(&secret).map(|password| Located::new(password, word.place));
+    draft.auth_pass = Password::new(&secret).map(|password| Located::new(password, word.position));
     Ok(())
 }

@@ -10,7 +10,7 @@ use super::line::{Line, Rejected, Set, expected};
 use super::number::whole;
 use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::source::KEEPALIVED_MAX_LINE;
 use crate::text::{Position, Word};
 
@@ -128,13 +128,13 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
     };
     let Some(made) = made else {
         let what = "needs a command; the line is left out".to_owned();
-        line.report(line.place(), Fault::Remark { keyword: "script", what });
+        line.report(line.position(), ProblemKind::Remark { keyword: "script", what });
         return Ok(());
     };
     let dropped = line.arguments().get(1).filter(|_| made.account.is_some());
     if let Some(word) = dropped {
         let what = "is one word; quote it when it has arguments: what follows is left out".to_owned();
-        line.report(word.place, Fault::Remark { keyword: "script", what });
+        line.report(word.position, ProblemKind::Remark { keyword: "script", what });
     }
     let file = line.first()?.strip_prefix('<').map(str::trim);
     let needs_shell = file.is_none() && line.warn_of_shell_syntax("script");
@@ -151,7 +151,7 @@ fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     const LEAST: Duration = Duration::from_secs(1);
     let period = line.seconds(3, 0, LONGEST)?;
     if period.is_zero() {
-        line.adjusted(line.first()?.place, "is more than 0; 1 second is used");
+        line.adjusted(line.first()?.position, "is more than 0; 1 second is used");
         return Ok(LEAST);
     }
     Ok(period)
@@ -177,13 +177,13 @@ fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Reject
     let limited = value.clamp(-MOST_WEIGHT, MOST_WEIGHT);
     if limited != value {
         let what = format!("goes from -253 to 253; {limited} is used instead of {value}");
-        line.report(word.place, Fault::Adjusted { keyword: "weight", what });
+        line.report(word.position, ProblemKind::Adjusted { keyword: "weight", what });
     }
     Ok(i16::try_from(limited).ok().and_then(Weight::new).unwrap_or_default())
 }
 
 fn user(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> Set {
-    let user = line.first()?.place;
+    let user = line.first()?.position;
     match line.account("the script is") {
         Ok(account) => draft.account = Some(account),
         Err(unknown) => {

@@ -9,7 +9,7 @@ use super::line::{Line, Rejected, Set, expected};
 use super::table::{Keyword, Table};
 use crate::context::Context;
 use crate::draft::{Draft, Located, Seen, ServiceDraft};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<ServiceDraft>;
@@ -90,7 +90,7 @@ pub(super) fn read<D>(
     let before = context.problems.count();
     let Some(name) = only_name(kind, statement, context) else { return refuse(kind, statement, context) };
     if drafts.iter().any(|known| name_of(known).value == name.value) {
-        context.problems.add(name.place, Fault::Redefined { kind, name: name.value });
+        context.problems.add(name.position, ProblemKind::Redefined { kind, name: name.value });
         return refuse(kind, statement, context);
     }
     let mut block = new(name);
@@ -105,7 +105,7 @@ pub(super) fn read<D>(
 fn refuse(kind: &'static str, statement: &Statement, context: &mut Context<'_>) {
     let name = statement.words.get(1).map(|word| word.to_string()).unwrap_or_default();
     let what = "is not right".to_owned();
-    context.problems.add(statement.place(), Fault::Takeover { kind, name, what, suggestion: None });
+    context.problems.add(statement.position(), ProblemKind::Takeover { kind, name, what, suggestion: None });
 }
 
 //=> timeout
@@ -138,7 +138,7 @@ fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> Set {
         _ => None,
     };
     let agent = agent.ok_or_else(|| expected(word, "ocf:PROVIDER:TYPE, systemd:UNIT or a path from /"))?;
-    draft.agent = Some(Located::new(agent, word.place));
+    draft.agent = Some(Located::new(agent, word.position));
     Ok(())
 }
 
@@ -157,9 +157,9 @@ pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line
         return Err(expected(name, "the name of a parameter"));
     }
     if params.iter().any(|known| known.value.0 == **name) {
-        let fault = Fault::ListedTwice { kind: "parameter", name: name.to_string() };
-        return Err(Rejected { place: name.place, fault });
+        let problem = ProblemKind::ListedTwice { kind: "parameter", name: name.to_string() };
+        return Err(Rejected { position: name.position, problem });
     }
-    params.push(Located::new((name.to_string(), value.to_string()), name.place));
+    params.push(Located::new((name.to_string(), value.to_string()), name.position));
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! A cursor over the options of a line, as used for routes, rules, `use_vmac` and `use_ipvlan`.
 
 use super::line::{Line, Rejected};
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// The words of a line that have not been read yet.
@@ -26,7 +26,10 @@ impl<'l> Words<'l> {
     pub(super) fn value(&mut self, option: &Word) -> Result<&'l Word, Rejected> {
         self.rest.next().ok_or_else(|| {
             let (keyword, what) = (option.to_string(), "a value");
-            Rejected { place: option.place, fault: Fault::MissingWord { keyword, what, early: false } }
+            Rejected {
+                position: option.position,
+                problem: ProblemKind::MissingWord { keyword, what, early: false },
+            }
         })
     }
 

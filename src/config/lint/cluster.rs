@@ -8,8 +8,8 @@ use vrrpd_model::config::{Model, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::master_down;
 use vrrpd_model::units::{Family, Vrid};
 
-use super::checks::seconds;
 use super::instances::{Reach, reach};
+use super::scripts::seconds;
 use super::{Finding, Member};
 
 /// The result of comparing the configurations of a cluster.

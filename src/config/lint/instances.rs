@@ -8,7 +8,7 @@ use vrrpd_model::config::{Model, Preemption, VrrpInstance};
 use vrrpd_model::units::Priority;
 
 use super::Finding;
-use super::checks::seconds;
+use super::scripts::seconds;
 
 /// Advert intervals below this need real-time scheduling.
 //=> MIN_SAFE_INTERVAL

@@ -1,15 +1,15 @@
 //! Lints for configurations that are valid but will not fail over correctly. They run on the [`Model`] of one
 //! node or of all nodes of a cluster, and never affect whether the daemon starts.
 
+mod bfd;
 mod catalog;
-mod checks;
 mod cluster;
 mod finding;
 mod instances;
 mod member;
-mod reading;
+mod problem_codes;
+mod scripts;
 mod servers;
-mod sessions;
 mod subnets;
 mod takeovers;
 #[cfg(test)]
@@ -19,7 +19,7 @@ pub use catalog::{ALL, Lint};
 pub use cluster::judge;
 pub use finding::Finding;
 pub use member::Member;
-pub use reading::READING;
+pub use problem_codes::READING;
 pub use servers::name as name_of_service;
 use vrrpd_model::config::Model;
 
@@ -31,10 +31,10 @@ pub fn find(code: &str) -> Option<&'static Lint> {
 /// Runs all single-node lints on a configuration.
 pub fn lint(model: &Model) -> Vec<Finding> {
     let mut found = Vec::new();
-    checks::lint(model, &mut found);
+    scripts::lint(model, &mut found);
     instances::lint(model, &mut found);
     servers::lint(model, &mut found);
-    sessions::lint(model, &mut found);
+    bfd::lint(model, &mut found);
     subnets::lint(model, &mut found);
     takeovers::lint(model, &mut found);
     found

@@ -8,7 +8,7 @@ use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::{Checker, RealServer, Service, VirtualServer};
 
 use super::Finding;
-use super::checks::seconds;
+use super::scripts::seconds;
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     if model.virtual_servers.is_empty() {

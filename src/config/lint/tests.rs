@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::*;
-use crate::{Fault, Request, read};
+use crate::{ProblemKind, Request, read};
 
 /// Returns the codes of the lints that a configuration triggers.
 fn codes(text: &str) -> Vec<&'static str> {
@@ -342,7 +342,7 @@ fn the_codes_of_the_reader_are_explained_by_what_it_finds() {
         "too-much-text",
         "unknown-user",
     ];
-    assert!(READING.iter().map(|one| one.code).eq(Fault::CODES.iter().copied()));
+    assert!(READING.iter().map(|one| one.code).eq(ProblemKind::CODES.iter().copied()));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keepalived.conf");
     for one in READING.iter().filter(|one| !described.contains(&one.code)) {

@@ -213,9 +213,9 @@ impl Definitions {
             done.text.replace_range(start..end, first);
             at = start;
         }
-        let place = done.segments.first().map_or(0, |segment| segment.at);
+        let start = done.segments.first().map_or(0, |segment| segment.at);
         let why = if self.is_endless(&last) { Trouble::Endless(last.into()) } else { Trouble::TooLong };
-        done.trouble.push((place, why));
+        done.trouble.push((start, why));
         done
     }
 
@@ -300,11 +300,11 @@ fn replace(segments: &mut Vec<Segment>, start: usize, end: usize, length: usize)
         let segment = segments[after.saturating_sub(1)];
         (if segment.copied { segment.from + (byte - segment.at) } else { segment.from }, segment.copied)
     };
-    let (place, _) = physical(start);
+    let (origin, _) = physical(start);
     let (resume, copied) = physical(end);
     let tail: Vec<Segment> = segments.iter().copied().filter(|segment| segment.at > end).collect();
     segments.retain(|segment| segment.at < start);
-    segments.push(Segment { at: start, from: place, copied: false });
+    segments.push(Segment { at: start, from: origin, copied: false });
     if length > 0 || start > 0 {
         segments.push(Segment { at: start + length, from: resume, copied });
     } else {

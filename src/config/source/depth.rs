@@ -83,7 +83,7 @@ pub(super) fn places(text: &str, bytes: &[u8]) -> Result<Vec<Place>, Unbalanced>
                     missing.for_each(|(known, new)| *known = new);
                 }
             },
-            Err(fault) => first_error = first_error.or(Some(fault)),
+            Err(unbalanced) => first_error = first_error.or(Some(unbalanced)),
         }
     }
     places.ok_or(first_error.unwrap_or(Unbalanced::Endless))
@@ -114,9 +114,9 @@ fn seen_by(id: &str, bytes: &[u8], height: usize) -> Result<Vec<Place>, Unbalanc
         let here = Place { depth: open.len(), escapes: nesting.in_global_defs(), is_live: false };
         let is_first = places.len() < number as usize;
         places.resize(places.len().max(number as usize), here);
-        if let Some(place) = places.last_mut().filter(|_| is_first) {
+        if let Some(context) = places.last_mut().filter(|_| is_first) {
             let closing = tokens(&line).take_while(|(_, token)| *token == Token::Close).count();
-            *place = Place { depth: open.len().saturating_sub(closing), is_live: true, ..here };
+            *context = Place { depth: open.len().saturating_sub(closing), is_live: true, ..here };
         }
         for (_, token) in tokens(&line) {
             match token {

@@ -3,14 +3,11 @@
 //!
 //! The values of definitions are not changed, because the context in which they will be used is unknown.
 
-use std::path::Path;
-
 use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::depth::{Place, Unbalanced, places};
-use super::{
-    Disk, Files, KEEPALIVED_MAX_LINE, MAX_BYTES, comment, condition, definition, encoding, lookalike,
-};
+use super::limits::KEEPALIVED_MAX_LINE;
+use super::{comment, condition, definition, encoding, lookalike};
 use crate::text::is_blank;
 
 /// Spaces of indentation per block level.
@@ -55,13 +52,13 @@ pub fn format(bytes: Vec<u8>) -> Result<Vec<u8>, Unbalanced> {
     let places = places(&text, &bytes_of(&text))?;
     let mut rows: Vec<Row<'_>> = Vec::with_capacity(places.len());
     let mut continues = false;
-    for (line, place) in text.split('\n').zip(places) {
+    for (line, context) in text.split('\n').zip(places) {
         let line = line.trim_end_matches(is_blank);
-        let code = comment::split(line, place.escapes).0.trim_end_matches(is_blank);
+        let code = comment::split(line, context.escapes).0.trim_end_matches(is_blank);
         if continues {
             rows.push(Row { code: line.to_owned(), before: line, ..Row::default() });
         } else if !line.is_empty() {
-            let row = row(line, code, place, rows.last());
+            let row = row(line, code, context, rows.last());
             rows.push(row);
         } else if rows.last().is_some_and(|last| !last.before.is_empty()) {
             rows.push(Row::default());
@@ -82,8 +79,8 @@ fn defines(code: &str) -> bool {
     definition::definition(condition::behind(code)).is_some()
 }
 
-fn row<'t>(line: &'t str, code: &str, place: Place, above: Option<&Row<'_>>) -> Row<'t> {
-    let (indent, rest) = (place.depth * INDENT, &line[code.len()..]);
+fn row<'t>(line: &'t str, code: &str, context: Place, above: Option<&Row<'_>>) -> Row<'t> {
+    let (indent, rest) = (context.depth * INDENT, &line[code.len()..]);
     let text = rest.trim_start_matches(is_blank);
     let old_indent = width(0, &line[..line.len() - line.trim_start_matches(is_blank).len()]);
     let before = width(0, &line[..line.len() - text.len()]);

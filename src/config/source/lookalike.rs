@@ -102,10 +102,10 @@ impl Look {
     /// Overwrites a character with spaces. A Unicode line separator becomes a newline, as editors display it.
     fn blank(&mut self, text: &str, at: usize, character: char) {
         let bytes = self.bytes.get_or_insert_with(|| text.as_bytes().to_vec());
-        if let Some(place) = bytes.get_mut(at..at + character.len_utf8()) {
-            place.fill(b' ');
+        if let Some(slot) = bytes.get_mut(at..at + character.len_utf8()) {
+            slot.fill(b' ');
             if matches!(character, '\u{85}' | '\u{2028}' | '\u{2029}') {
-                place[0] = b'\n';
+                slot[0] = b'\n';
             }
         }
     }

@@ -3,6 +3,7 @@
 //!
 //! It interprets no keywords except `include_check` and `random_seed`, which affect how later lines are read.
 
+mod body_cache;
 mod comment;
 mod condition;
 mod definition;
@@ -20,7 +21,6 @@ mod nesting;
 mod pattern;
 mod plain;
 mod reader;
-mod repeated;
 mod sequence;
 mod virtual_server;
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use vrrpd_model::units::any_bytes::{self, bytes_of};
 
+use super::body_cache::BodyCache;
 use super::condition::Judged;
 use super::definition::{Definitions, Surroundings};
 use super::file::{Files, Unreadable};
@@ -18,13 +19,12 @@ use super::limits::{
     MAX_REFERENCES,
 };
 use super::nesting::{Nesting, Ruling};
-use super::repeated::BodyCache;
 use super::sequence::Loop;
 use super::virtual_server::{BlockStart, ServerBlocks};
 use super::{comment, condition, definition, encoding, include, lookalike, pattern, sequence};
-use crate::fault::Fault;
 use crate::incremental::KnownBlocks;
 use crate::problem::Problems;
+use crate::problem_kind::ProblemKind;
 use crate::request::Request;
 use crate::text::{Lines, Origin, Position, Segment, Text, is_blank, offset};
 
@@ -111,16 +111,16 @@ impl Reader<'_> {
             let paths: Result<Vec<Vec<PathBuf>>, _> = found.into_iter().map(|found| found.paths).collect();
             match paths {
                 Ok(paths) => paths.concat(),
-                Err(why) => return self.report_file(file, Fault::NoMainFile { why: why.to_string() }),
+                Err(why) => return self.report_file(file, ProblemKind::NoMainFile { why: why.to_string() }),
             }
         } else {
             vec![file.to_owned()]
         };
         if paths.is_empty() {
-            self.report_file(file, Fault::NoMainFile { why: "no file matches".into() });
+            self.report_file(file, ProblemKind::NoMainFile { why: "no file matches".into() });
         }
         if paths.len() > 1 {
-            self.report_file(file, Fault::SeveralMainFiles { count: paths.len() });
+            self.report_file(file, ProblemKind::SeveralMainFiles { count: paths.len() });
         }
         for path in paths {
             let opened = match self.open(&path) {
@@ -130,7 +130,7 @@ impl Reader<'_> {
             };
             match opened {
                 Ok(()) => self.run(),
-                Err(why) => self.report_file(&path, Fault::NoMainFile { why: why.to_string() }),
+                Err(why) => self.report_file(&path, ProblemKind::NoMainFile { why: why.to_string() }),
             }
             if self.given_up {
                 return;
@@ -159,7 +159,7 @@ impl Reader<'_> {
             let Some(input) = self.next_input() else { return };
             self.inputs += 1;
             if self.inputs > MAX_LINES {
-                return self.give_up(&input, Fault::TooManyLines { most: MAX_LINES });
+                return self.give_up(&input, ProblemKind::TooManyLines { most: MAX_LINES });
             }
             self.preprocess(input);
             if let (Some(start), Some(Frame::File(file))) = (server_start, self.frames.last_mut())
@@ -204,12 +204,12 @@ impl Reader<'_> {
         let most = KEEPALIVED_MAX_LINE;
         if input.copied && input.from == 0 && input.text.len() > most && bytes_of(&input.text).len() > most {
             if self.without_comment(&input.text).len() > MAX_LINE_BYTES {
-                return self.give_up(&input, Fault::LineTooLong { most: MAX_LINE_BYTES });
+                return self.give_up(&input, ProblemKind::LineTooLong { most: MAX_LINE_BYTES });
             }
-            self.report(&input, Fault::LongEnd { most });
+            self.report(&input, ProblemKind::LongEnd { most });
         }
         if input.text.contains('\0') {
-            return self.report(&input, Fault::NulByte);
+            return self.report(&input, ProblemKind::NulByte);
         }
         let escaped_start = input.text.trim_start_matches(is_blank).starts_with(['\\']);
         let mut input = input;
@@ -229,9 +229,9 @@ impl Reader<'_> {
         match sequence::parse(&input.text, &self.definitions) {
             None => self.substitute(input),
             Some(Err(bad @ sequence::Bad::TooManyRounds)) => {
-                self.give_up(&input, Fault::Endless { why: bad.to_string() });
+                self.give_up(&input, ProblemKind::Endless { why: bad.to_string() });
             }
-            Some(Err(bad)) => self.report(&input, Fault::BadLoop { why: bad.to_string() }),
+            Some(Err(bad)) => self.report(&input, ProblemKind::BadLoop { why: bad.to_string() }),
             Some(Ok((rounds, start))) => {
                 let input = input.skip(start);
                 self.push(Frame::Loop { rounds, input: input.clone() }, &input);
@@ -275,7 +275,7 @@ impl Reader<'_> {
     fn check_quotes(&mut self, input: &Input) {
         let physical = input.copied && input.from == 0;
         if let Some(at) = comment::open_quote(&input.text).filter(|_| physical) {
-            self.problems.add(self.lines.next(), Fault::UnclosedQuote);
+            self.problems.add(self.lines.next(), ProblemKind::UnclosedQuote);
             self.lines.push_nothing(input.origin, offset(at));
         }
     }
@@ -329,20 +329,20 @@ impl Reader<'_> {
         let done = self.definitions.substitute(&input.text, input.from, &builtins);
         self.references = self.references.saturating_add(done.steps);
         if self.references > MAX_REFERENCES {
-            return self.give_up(&input, Fault::TooManyReferences { most: MAX_REFERENCES });
+            return self.give_up(&input, ProblemKind::TooManyReferences { most: MAX_REFERENCES });
         }
         self.bytes += done.text.len() as u64 + LINE_OVERHEAD;
         if self.bytes > MAX_BYTES {
-            return self.give_up(&input, Fault::TooMuchText { most: MAX_BYTES });
+            return self.give_up(&input, ProblemKind::TooMuchText { most: MAX_BYTES });
         }
         for (_, trouble) in &done.trouble {
             let why = trouble.to_string();
             match trouble {
-                definition::Trouble::TooLong => return self.give_up(&input, Fault::Endless { why }),
+                definition::Trouble::TooLong => return self.give_up(&input, ProblemKind::Endless { why }),
                 definition::Trouble::Endless(_) => {
-                    return self.report(&input, Fault::EndlessDefinition { why });
+                    return self.report(&input, ProblemKind::EndlessDefinition { why });
                 }
-                definition::Trouble::Parameters(..) => self.report(&input, Fault::Substitution { why }),
+                definition::Trouble::Parameters(..) => self.report(&input, ProblemKind::Substitution { why }),
             }
         }
         let segments = if input.copied { done.segments } else { vec![input.segment()] };
@@ -363,10 +363,10 @@ impl Reader<'_> {
         if let Some((strictness, pattern)) =
             include::parse(input.text.trim_start_matches(is_blank), self.strictness)
         {
-            let (place, pattern) = (self.lines.next(), pattern.to_owned());
+            let (position, pattern) = (self.lines.next(), pattern.to_owned());
             self.lines.push_nothing(input.origin, input.from);
             self.server_blocks.abandon();
-            return self.include(place, strictness, &pattern);
+            return self.include(position, strictness, &pattern);
         }
         match self.nesting.read(&input.text, self.strictness) {
             Some(Ruling::Includes(strictness)) => self.strictness = strictness,
@@ -401,14 +401,14 @@ impl Reader<'_> {
 
     fn push(&mut self, frame: Frame, input: &Input) {
         if self.frames.len() >= MAX_FRAMES {
-            return self.give_up(input, Fault::NestedTooDeep { most: MAX_FRAMES });
+            return self.give_up(input, ProblemKind::NestedTooDeep { most: MAX_FRAMES });
         }
         self.frames.push(frame);
     }
 
     /// Reports a problem that makes the configuration incomplete, and stops reading.
-    fn give_up(&mut self, input: &Input, fault: Fault) {
-        self.report(input, fault);
+    fn give_up(&mut self, input: &Input, problem: ProblemKind) {
+        self.report(input, problem);
         self.stop();
     }
 
@@ -418,25 +418,25 @@ impl Reader<'_> {
     }
 
     /// Reports a problem with a line that is not passed to the parser.
-    fn report(&mut self, input: &Input, fault: Fault) {
-        self.problems.add(self.lines.next(), fault);
+    fn report(&mut self, input: &Input, problem: ProblemKind) {
+        self.problems.add(self.lines.next(), problem);
         self.lines.push_nothing(input.origin, input.from);
     }
 
-    fn report_file(&mut self, path: &Path, fault: Fault) {
-        let place = self.lines.whole_file(path);
-        self.problems.add(place, fault);
+    fn report_file(&mut self, path: &Path, problem: ProblemKind) {
+        let position = self.lines.whole_file(path);
+        self.problems.add(position, problem);
     }
 
     /// Queues the files that an include names, so that they are read before the next line.
-    fn include(&mut self, place: Position, strictness: Strictness, pattern: &str) {
+    fn include(&mut self, position: Position, strictness: Strictness, pattern: &str) {
         let depth = self.frames.iter().filter(|frame| matches!(frame, Frame::File(_))).count();
         if depth >= MAX_INCLUDE_DEPTH {
-            return self.abort_include(place, Fault::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
+            return self.abort_include(position, ProblemKind::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
         }
         let directory = self.directory().to_owned();
         let Some(alternatives) = pattern::find(pattern, &directory, self.files) else {
-            return self.abort_include(place, Fault::TooManyAlternatives { most: pattern::MOST });
+            return self.abort_include(position, ProblemKind::TooManyAlternatives { most: pattern::MOST });
         };
         let several = alternatives.len() > 1;
         let mut opened = Vec::new();
@@ -445,20 +445,20 @@ impl Reader<'_> {
                 Ok(paths) => paths,
                 Err(why) => {
                     let (path, why) = (found.pattern.clone(), why.to_string());
-                    return self.abort_include(place, Fault::IncludeLost { path, why });
+                    return self.abort_include(position, ProblemKind::IncludeLost { path, why });
                 }
             };
             if paths.is_empty() {
                 let strict = if several { strictness.brace } else { strictness.wildcard };
                 if strict || (several && !found.wildcard) {
                     let pattern = found.pattern.clone();
-                    self.problems.add(place, Fault::IncludeWithoutMatch { pattern, strict });
+                    self.problems.add(position, ProblemKind::IncludeWithoutMatch { pattern, strict });
                 }
             }
             for path in paths {
                 if self.is_open(path) {
                     let path = path.display().to_string();
-                    self.problems.add(place, Fault::IncludeLoop { path });
+                    self.problems.add(position, ProblemKind::IncludeLoop { path });
                 } else if let Err(why) = self.open(path) {
                     let strict = match why {
                         Unreadable::Missing if several => strictness.brace,
@@ -467,9 +467,9 @@ impl Reader<'_> {
                     };
                     let (path, lost, why) = (path.display().to_string(), why.loses_text(), why.to_string());
                     if lost && !strict {
-                        return self.abort_include(place, Fault::IncludeLost { path, why });
+                        return self.abort_include(position, ProblemKind::IncludeLost { path, why });
                     }
-                    self.problems.add(place, Fault::IncludeUnread { path, why, strict });
+                    self.problems.add(position, ProblemKind::IncludeUnread { path, why, strict });
                 } else {
                     opened.extend(self.frames.pop());
                 }
@@ -480,8 +480,8 @@ impl Reader<'_> {
     }
 
     /// Reports an include whose content is unavailable, and stops reading.
-    fn abort_include(&mut self, place: Position, fault: Fault) {
-        self.problems.add(place, fault);
+    fn abort_include(&mut self, position: Position, problem: ProblemKind) {
+        self.problems.add(position, problem);
         self.stop();
     }
 
@@ -494,7 +494,7 @@ impl Reader<'_> {
     /// Like [`Self::open`], for a main file that has an execute bit, such as the temporary copy that Ansible validates.
     fn open_executable(&mut self, path: &Path) -> Result<(), Unreadable> {
         let bytes = self.files.read_executable(path, MAX_BYTES.saturating_sub(self.bytes))?;
-        self.report_file(path, Fault::ExecutableMainFile);
+        self.report_file(path, ProblemKind::ExecutableMainFile);
         self.push_file(path, bytes)
     }
 
@@ -506,13 +506,13 @@ impl Reader<'_> {
         let path: Arc<Path> = path.into();
         let index = self.lines.file(Arc::clone(&path), text.clone());
         let index = index.ok_or(Unreadable::TooMany(usize::from(u16::MAX)))?;
-        let lone = decoded.lone_return.map(|at| (at, '\r', Fault::LoneReturn));
+        let lone = decoded.lone_return.map(|at| (at, '\r', ProblemKind::LoneReturn));
         let odd = lookalikes
             .into_iter()
-            .map(|found| (found.at, found.character, Fault::Lookalike { what: found.what }));
-        for (at, character, fault) in lone.into_iter().chain(odd) {
+            .map(|found| (found.at, found.character, ProblemKind::Lookalike { what: found.what }));
+        for (at, character, problem) in lone.into_iter().chain(odd) {
             if self.reported_characters.insert(character) {
-                self.report_byte(index, &text, at, fault);
+                self.report_byte(index, &text, at, problem);
             }
         }
         let directory = path.parent().map(Path::to_owned).unwrap_or_default();
@@ -530,11 +530,11 @@ impl Reader<'_> {
     }
 
     /// Reports a problem at a byte offset of a file whose lines have not been read yet.
-    fn report_byte(&mut self, file: u16, text: &str, at: usize, fault: Fault) {
+    fn report_byte(&mut self, file: u16, text: &str, at: usize, problem: ProblemKind) {
         let before = text.get(..at).unwrap_or_default();
         let start = before.rfind('\n').map_or(0, |newline| newline + 1);
         let number = offset(before.bytes().filter(|byte| *byte == b'\n').count()) + 1;
-        self.problems.add(self.lines.next(), fault);
+        self.problems.add(self.lines.next(), problem);
         self.lines.push_nothing(Origin { file, number, start: offset(start) }, offset(at - start));
     }
 

@@ -4,8 +4,8 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::piece::{Text, is_blank, offset};
 use super::position::Position;
+use super::slice::{Text, is_blank, offset};
 
 /// Maps a run of bytes in a logical line to the physical line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,11 +156,11 @@ impl Lines {
 
     /// Creates a position that refers to a file as a whole.
     pub(crate) fn whole_file(&mut self, path: &Path) -> Position {
-        let place = self.next();
+        let position = self.next();
         // If there are too many files, attribute the position to the first one.
         let file = self.file(path.into(), String::new().into()).unwrap_or_default();
         self.push_nothing(Origin { file, number: 0, start: 0 }, 0);
-        place
+        position
     }
 
     /// Returns the position that the next line will have.
@@ -223,8 +223,8 @@ impl Lines {
     /// Records that the block opened by the last line is skipped, because it equals the block at this index
     /// of the previous configuration.
     //=> skip_unchanged
-    pub(crate) fn leave_out(&mut self, place: u32) {
-        self.unchanged.push((self.next().line - 1, place));
+    pub(crate) fn leave_out(&mut self, index: u32) {
+        self.unchanged.push((self.next().line - 1, index));
     }
 
     /// Returns the first line and the previous index of each skipped block.
@@ -309,15 +309,15 @@ impl Lines {
     }
 
     /// Maps a position to its file, physical line and byte offset.
-    pub(crate) fn physical(&self, place: Position) -> Option<Physical<'_>> {
-        let line = self.lines.get(place.line as usize)?;
+    pub(crate) fn physical(&self, position: Position) -> Option<Physical<'_>> {
+        let line = self.lines.get(position.line as usize)?;
         let file = self.files.get(usize::from(line.file))?;
         let (before, behind) = file.text.split_at_checked(line.start as usize)?;
         let begin = before.rfind('\n').map_or(0, |newline| newline + 1);
         let end = behind.find('\n').map_or(file.text.len(), |newline| before.len() + newline);
-        let byte = match self.special(place.line) {
-            Some(Special::Made { segments, .. }) => physical(segments, place.offset) as usize,
-            Some(Special::Nothing) | None => before.len() - begin + place.offset as usize,
+        let byte = match self.special(position.line) {
+            Some(Special::Made { segments, .. }) => physical(segments, position.offset) as usize,
+            Some(Special::Nothing) | None => before.len() - begin + position.offset as usize,
         };
         let text = file.text.get(begin..end).unwrap_or_default();
         let byte = if text.is_char_boundary(byte) { byte } else { text.len() };
@@ -326,22 +326,22 @@ impl Lines {
 
     /// Returns the indentation in bytes before a position, or `None` if it is not the first word of its
     /// physical line.
-    pub(crate) fn indent(&self, place: Position) -> Option<usize> {
-        if self.special(place.line).is_some() {
-            let physical = self.physical(place)?;
+    pub(crate) fn indent(&self, position: Position) -> Option<usize> {
+        if self.special(position.line).is_some() {
+            let physical = self.physical(position)?;
             return physical.before().chars().all(is_blank).then_some(physical.byte);
         }
-        let line = self.lines.get(place.line as usize)?;
+        let line = self.lines.get(position.line as usize)?;
         let text = self.files.get(usize::from(line.file))?.text.as_bytes();
-        let before = text.get(..(line.start + place.offset) as usize)?.iter().rev();
+        let before = text.get(..(line.start + position.offset) as usize)?.iter().rev();
         let indent = before.take_while(|byte| **byte != b'\n');
         indent.clone().all(|byte| is_blank(char::from(*byte))).then(|| indent.count())
     }
 
     /// Maps a position to its file, line and column.
     //=> location
-    pub(crate) fn spot(&self, place: Position) -> Option<Spot> {
-        let physical = self.physical(place)?;
+    pub(crate) fn spot(&self, position: Position) -> Option<Spot> {
+        let physical = self.physical(position)?;
         let column = offset(physical.before().chars().count()) + 1;
         Some(Spot { file: Arc::clone(physical.file), line: physical.number, column })
     }

@@ -1,6 +1,6 @@
 //! Positions in the preprocessed configuration.
 
-use super::piece::offset;
+use super::slice::offset;
 
 /// A byte in a logical line. Lines are numbered in reading order, so positions compare in input order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

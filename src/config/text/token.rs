@@ -1,6 +1,6 @@
 //! Splits a line into words and braces.
 
-use super::piece::is_blank;
+use super::slice::is_blank;
 
 /// A word or brace in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,14 +2,14 @@
 
 use std::ops::Deref;
 
-use super::piece::Text;
 use super::position::Position;
+use super::slice::Text;
 
 /// A word of the configuration and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Word {
     pub(crate) text: Text,
-    pub(crate) place: Position,
+    pub(crate) position: Position,
 }
 
 impl Deref for Word {

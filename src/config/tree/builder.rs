@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashMap;
 
 use super::statement::{Alike, Block, Shape, Shapes, Statement};
-use crate::fault::Fault;
 use crate::problem::Problems;
+use crate::problem_kind::ProblemKind;
 use crate::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
 
 /// Maximum nesting depth of blocks. No keyword needs more than four levels.
@@ -50,10 +50,10 @@ impl Iterator for Tree<'_> {
 
     fn next(&mut self) -> Option<Statement> {
         while self.done.is_empty() {
-            let place = Position { line: self.next, offset: 0 };
+            let position = Position { line: self.next, offset: 0 };
             match self.lines.live(self.next).filter(|_| self.next < self.end) {
                 Some(Some(text)) => {
-                    self.line(place, &text);
+                    self.line(position, &text);
                     self.skip_block();
                     self.skip_unchanged();
                 }
@@ -97,7 +97,7 @@ enum Inside {
 #[derive(Clone)]
 struct Opened {
     keyword: String,
-    place: Position,
+    position: Position,
     depth: usize,
 }
 
@@ -141,7 +141,7 @@ impl<'l> Tree<'l> {
             && block.first <= here
         {
             self.blocks = rest;
-            let opened = self.open.last_mut().filter(|frame| frame.statement.place().line == here);
+            let opened = self.open.last_mut().filter(|frame| frame.statement.position().line == here);
             let Some(frame) = opened.filter(|_| block.first == here) else { continue };
             let (Inside::Keywords(shapes), Some(indent)) = (frame.inside, frame.indent) else { return };
             if shapes.are_alike().is_none() {
@@ -161,13 +161,13 @@ impl<'l> Tree<'l> {
 
     /// Closes the block that the current line opened if the preprocessor skipped it as unchanged.
     fn skip_unchanged(&mut self) {
-        let Some(((line, place), rest)) = self.unchanged.split_first() else { return };
+        let Some(((line, index), rest)) = self.unchanged.split_first() else { return };
         if *line != self.next {
             return;
         }
         self.unchanged = rest;
         match &mut self.open[..] {
-            [frame] if frame.statement.place().line == *line => frame.unchanged = Some(*place),
+            [frame] if frame.statement.position().line == *line => frame.unchanged = Some(*index),
             _ => self.is_lost = true,
         }
         self.leave();
@@ -201,10 +201,10 @@ impl<'l> Tree<'l> {
         self.problems
     }
 
-    fn line(&mut self, place: Position, line: &Text) {
+    fn line(&mut self, position: Position, line: &Text) {
         let mut words: Vec<Word> = Vec::new();
         for (at, token) in tokens(line) {
-            let here = place.plus(at);
+            let here = position.plus(at);
             match token {
                 Token::Word(word) => {
                     if words.is_empty() {
@@ -212,10 +212,10 @@ impl<'l> Tree<'l> {
                         words = Vec::with_capacity(3);
                     }
                     let start = word.as_ptr() as usize - line.as_ptr() as usize;
-                    words.push(Word { text: line.slice(start..start + word.len()), place: here });
+                    words.push(Word { text: line.slice(start..start + word.len()), position: here });
                 }
                 Token::Unclosed(_) if self.is_script(&words) => {}
-                Token::Unclosed(_) => self.problems.add(here, Fault::UnclosedQuote),
+                Token::Unclosed(_) => self.problems.add(here, ProblemKind::UnclosedQuote),
                 Token::Open => {
                     self.statement(std::mem::take(&mut words), line, at);
                     self.open_brace(here, line);
@@ -240,14 +240,16 @@ impl<'l> Tree<'l> {
         let Some(first) = words.first() else { return };
         self.settle();
         let after = match words.get(1) {
-            Some(word) => word.place.offset as usize,
+            Some(word) => word.position.offset as usize,
             // An unclosed quote yields no word, but its text still belongs to the command line.
-            None if self.is_script(&words) => after_word(line, first.place.offset as usize),
+            None if self.is_script(&words) => after_word(line, first.position.offset as usize),
             None => end,
         };
         let after = after.min(end);
-        let rest =
-            Word { text: line.slice(after..end), place: Position { offset: after as u32, ..first.place } };
+        let rest = Word {
+            text: line.slice(after..end),
+            position: Position { offset: after as u32, ..first.position },
+        };
         self.last = Some(Statement { words, rest, block: None });
     }
 
@@ -258,7 +260,7 @@ impl<'l> Tree<'l> {
         match self.shape(last.keyword()) {
             Some(shape @ (Shape::Entries | Shape::Block(_))) => {
                 let keyword = last.keyword().to_owned();
-                self.problems.add(last.place(), Fault::MissingOpen { keyword });
+                self.problems.add(last.position(), ProblemKind::MissingOpen { keyword });
                 self.enter(last, inside(shape), true, None);
             }
             Some(Shape::Line | Shape::Script) | None => self.push(last),
@@ -267,19 +269,20 @@ impl<'l> Tree<'l> {
 
     fn open_brace(&mut self, here: Position, line: &Text) {
         let Some(last) = self.last.take() else {
-            self.problems.add(here, Fault::UnexpectedOpen { keyword: None });
-            let word = Word { text: line.slice(0..0), place: here };
+            self.problems.add(here, ProblemKind::UnexpectedOpen { keyword: None });
+            let word = Word { text: line.slice(0..0), position: here };
             let statement = Statement { words: vec![word.clone()], rest: word, block: None };
             return self.enter(statement, Inside::Skipped, false, None);
         };
         let shape = self.shape(last.keyword());
         // After recovery, the same word may be a different keyword in the outer block.
         let shape = if self.recover(&last, shape) { self.shape(last.keyword()) } else { shape };
-        let indent = (here.line == last.place().line).then(|| self.lines.indent(last.place())).flatten();
+        let indent =
+            (here.line == last.position().line).then(|| self.lines.indent(last.position())).flatten();
         match shape {
             Some(Shape::Line | Shape::Script) => {
                 let keyword = last.keyword().to_owned();
-                self.problems.add(here, Fault::UnexpectedOpen { keyword: Some(keyword) });
+                self.problems.add(here, ProblemKind::UnexpectedOpen { keyword: Some(keyword) });
                 let unfilled = self.unfilled(here, line);
                 if let Some(statement) = unfilled {
                     self.push(statement);
@@ -289,7 +292,7 @@ impl<'l> Tree<'l> {
             // The entry itself is validated later, but an entry can never have a block.
             None if matches!(self.inside(), Inside::Entries) => {
                 let keyword = last.keyword().to_owned();
-                self.problems.add(here, Fault::UnexpectedOpen { keyword: Some(keyword) });
+                self.problems.add(here, ProblemKind::UnexpectedOpen { keyword: Some(keyword) });
                 self.enter(last, Inside::Skipped, false, indent);
             }
             Some(shape) => self.enter(last, inside(shape), true, indent),
@@ -308,9 +311,10 @@ impl<'l> Tree<'l> {
         };
         matches!(self.shape(word), Some(Shape::Line)).then(|| {
             let (start, end) = (inner + at, inner + at + word.len());
-            let place = Position { offset: start as u32, ..brace };
-            let rest = Word { text: line.slice(end..end), place: Position { offset: end as u32, ..brace } };
-            Statement { words: vec![Word { text: line.slice(start..end), place }], rest, block: None }
+            let position = Position { offset: start as u32, ..brace };
+            let rest =
+                Word { text: line.slice(end..end), position: Position { offset: end as u32, ..brace } };
+            Statement { words: vec![Word { text: line.slice(start..end), position }], rest, block: None }
         })
     }
 
@@ -334,7 +338,7 @@ impl<'l> Tree<'l> {
         // skipped block.
         let ambiguous = matches!(self.inside(), Inside::Skipped) && keyword.starts_with("track_");
         let Some(level) = level.filter(|_| !ambiguous) else { return false };
-        self.unclosed(level, Some(statement.place()));
+        self.unclosed(level, Some(statement.position()));
         while self.open.len() > level {
             self.leave();
         }
@@ -344,7 +348,7 @@ impl<'l> Tree<'l> {
     fn enter(&mut self, statement: Statement, inside: Inside, expected: bool, indent: Option<usize>) {
         let depth = self.open.len();
         if depth == DEEPEST {
-            self.problems.add(statement.place(), Fault::NestedTooDeep { most: DEEPEST });
+            self.problems.add(statement.position(), ProblemKind::NestedTooDeep { most: DEEPEST });
         }
         // Eight statements are enough for most blocks, and a large file has many blocks.
         let (statements, alike, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
@@ -363,7 +367,7 @@ impl<'l> Tree<'l> {
 
     fn close_brace(&mut self, here: Position) {
         let Some(frame) = self.open.last() else {
-            return self.problems.add(here, Fault::UnexpectedClose);
+            return self.problems.add(here, ProblemKind::UnexpectedClose);
         };
         let matches = match (frame.indent, self.lines.indent(here)) {
             (Some(opened), Some(closed)) => opened == closed,
@@ -371,8 +375,8 @@ impl<'l> Tree<'l> {
         };
         let deeper = self.misplaced.as_ref().is_none_or(|known| known.depth < frame.depth);
         if !matches && deeper {
-            let (keyword, place) = (frame.statement.keyword().to_owned(), frame.statement.place());
-            self.misplaced = Some(Opened { keyword, place, depth: frame.depth });
+            let (keyword, position) = (frame.statement.keyword().to_owned(), frame.statement.position());
+            self.misplaced = Some(Opened { keyword, position, depth: frame.depth });
         }
         self.note_alike(here);
         self.leave();
@@ -403,12 +407,12 @@ impl<'l> Tree<'l> {
         let suspect = self.misplaced.take().filter(|opened| opened.depth >= level);
         let innermost = self.open.last().map(|frame| Opened {
             keyword: frame.statement.keyword().to_owned(),
-            place: frame.statement.place(),
+            position: frame.statement.position(),
             depth: frame.depth,
         });
-        if let Some(Opened { keyword, place, .. }) = suspect.or(innermost) {
-            let noticed = noticed.map(|place| (place, "this cannot stand inside of it"));
-            self.problems.add_related(place, Fault::Unclosed { keyword }, noticed);
+        if let Some(Opened { keyword, position, .. }) = suspect.or(innermost) {
+            let noticed = noticed.map(|position| (position, "this cannot stand inside of it"));
+            self.problems.add_related(position, ProblemKind::Unclosed { keyword }, noticed);
         }
     }
 

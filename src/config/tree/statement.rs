@@ -25,8 +25,8 @@ impl Statement {
     }
 
     /// Returns the position of the statement's first word.
-    pub(crate) fn place(&self) -> Position {
-        self.words.first().map_or(self.rest.place, |word| word.place)
+    pub(crate) fn position(&self) -> Position {
+        self.words.first().map_or(self.rest.position, |word| word.position)
     }
 }
 

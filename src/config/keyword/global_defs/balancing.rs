@@ -7,8 +7,8 @@ use vrrpd_model::units::IfName;
 
 use super::value::names;
 use crate::draft::GlobalDraft;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, address, expected, number};
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 /// Maximum IPVS connection timeout in seconds (31 days).
@@ -54,7 +54,7 @@ pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) 
     if let Some(instance) = options.first().filter(|word| !is_option(word)) {
         daemon.instance = Some(instance.to_string());
         if let Some(id) = options.get(1) {
-            line.adjusted(id.place, "takes its id after the word `id`");
+            line.adjusted(id.position, "takes its id after the word `id`");
             daemon.id = number(id, 0, 255).ok();
         }
     } else {
@@ -63,7 +63,7 @@ pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) 
         }
     }
     draft.model.balancing.sync_daemon = Some(daemon);
-    draft.sync_daemon = Some(line.place());
+    draft.sync_daemon = Some(line.position());
     Ok(())
 }
 
@@ -71,11 +71,11 @@ fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> Se
     let [name, value] = pair else {
         let Some(name) = pair.first() else { return Ok(()) };
         let (keyword, what) = (format!("lvs_sync_daemon {}", &**name), "a value");
-        let fault = match &**name {
-            "inst" => Fault::MissingWord { keyword, what, early: true },
-            _ => Fault::Incomplete { keyword, what },
+        let problem = match &**name {
+            "inst" => ProblemKind::MissingWord { keyword, what, early: true },
+            _ => ProblemKind::Incomplete { keyword, what },
         };
-        line.report(name.place, fault);
+        line.report(name.position, problem);
         return Ok(());
     };
     match &**name {
@@ -84,8 +84,8 @@ fn option(daemon: &mut SyncDaemon, pair: &[Word], line: &mut Line<'_, '_>) -> Se
         "port" => daemon.port = Some(number(value, 1, 65_535)?),
         "ttl" => daemon.ttl = Some(number(value, 1, 255)?),
         "inst" if daemon.instance.is_some() => {
-            let fault = Fault::Repeated { keyword: "inst".to_owned() };
-            return Err(Rejected { place: name.place, fault });
+            let problem = ProblemKind::Repeated { keyword: "inst".to_owned() };
+            return Err(Rejected { position: name.position, problem });
         }
         "inst" => daemon.instance = Some(value.to_string()),
         "group" => match address(value)? {

@@ -6,7 +6,7 @@ use vrrpd_model::config::FirewallTable;
 use super::super::line::{Line, Set};
 use super::value::names;
 use crate::draft::GlobalDraft;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 
 /// Parses `nftables [<table>]`.
 pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
@@ -32,6 +32,6 @@ pub(super) fn ipsets(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
 
 fn served_by_nftables(line: &mut Line<'_, '_>, keyword: &'static str) {
     let what = "is served by nftables, in a table of its own (`nftables`)".to_owned();
-    let place = line.place();
-    line.context.problems.once(place, "global_defs", keyword, Fault::Remark { keyword, what });
+    let position = line.position();
+    line.context.problems.once(position, "global_defs", keyword, ProblemKind::Remark { keyword, what });
 }

@@ -1,8 +1,8 @@
 //! The `global_defs` block: daemon-wide settings and the defaults for instances.
 
-mod answers;
 mod balancing;
 mod firewall;
+mod metrics;
 mod scheduling;
 mod scripts;
 mod value;
@@ -12,8 +12,8 @@ use std::time::Duration;
 use vrrpd_model::config::{ControlGroup, JsonVersion};
 use vrrpd_model::units::Version;
 
-use self::answers::{metrics, metrics_names};
 use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_table};
+use self::metrics::{metrics, metrics_names};
 use self::scheduling::{Bfd, Checkers};
 use self::scripts::remember;
 use self::value::{
@@ -24,7 +24,7 @@ use self::value::{
 };
 use super::table::{Keyword, Table};
 use crate::draft::GlobalDraft;
-use crate::fault::Fault;
+use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<GlobalDraft>;
 
@@ -234,7 +234,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         .when_opened(|_, statement, context| {
             if statement.block.as_ref().is_some_and(|block| block.statements.is_empty()) {
                 let (keyword, what) = ("notification_email", "is empty".to_owned());
-                context.problems.add(statement.place(), Fault::Doubtful { keyword, what });
+                context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
             }
         }),
         Row::boolean("smtp_alert", |g, yes| {

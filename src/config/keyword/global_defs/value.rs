@@ -6,9 +6,9 @@ use vrrpd_model::config::{Account, DynamicInterfaces, MailServer};
 use vrrpd_model::units::IfName;
 
 use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, Located, ReceivePolicy};
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
 use crate::keyword::vmac;
+use crate::problem_kind::ProblemKind;
 use crate::source::Strictness;
 
 /// `u32::MAX` as an `i64`, for range checks.
@@ -66,7 +66,7 @@ pub(super) fn process_name(line: &mut Line<'_, '_>) -> Result<String, Rejected> 
     let word = line.first()?;
     let mut name = word.to_string();
     if name.len() > PROCESS_NAME {
-        line.adjusted(word.place, "takes at most 15 characters; the name is cut");
+        line.adjusted(word.position, "takes at most 15 characters; the name is cut");
         let end = (0..=PROCESS_NAME).rev().find(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
     }
@@ -111,7 +111,7 @@ pub(super) fn mcast_group6(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
     }
     if group.segments()[0] & 0xf != 2 {
         let what = "is no group of link-local scope".to_owned();
-        line.report(word.place, Fault::Doubtful { keyword: "vrrp_mcast_group6", what });
+        line.report(word.position, ProblemKind::Doubtful { keyword: "vrrp_mcast_group6", what });
     }
     draft.group6 = group;
     Ok(())
@@ -131,7 +131,7 @@ pub(super) fn rt_priority(line: &mut Line<'_, '_>) -> Result<u8, Rejected> {
     let value = number::<i64>(word, i64::from(i32::MIN), i64::from(i32::MAX))?;
     let limited = value.clamp(1, 99);
     if limited != value {
-        line.adjusted(word.place, format!("goes from 1 to 99; {limited} is used instead of {value}"));
+        line.adjusted(word.position, format!("goes from 1 to 99; {limited} is used instead of {value}"));
     }
     Ok(u8::try_from(limited).unwrap_or(99))
 }
@@ -159,19 +159,19 @@ pub(super) fn max_auto_priority(draft: &mut GlobalDraft, line: &mut Line<'_, '_>
 }
 
 pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
-    let place = line.first()?.place;
+    let position = line.first()?.position;
     let overruled = match line.account("scripts without a user of their own are") {
         Ok(account) => {
             draft.model.script_user = Some(account);
-            draft.script_user = Some(place);
+            draft.script_user = Some(position);
             draft.unknown_script_user.take()
         }
         // Report this later, because another `script_user` may override it.
-        Err(unknown) => draft.unknown_script_user.replace(Located::new(unknown.fault, place)),
+        Err(unknown) => draft.unknown_script_user.replace(Located::new(unknown.problem, position)),
     };
     if let Some(unknown) = overruled {
         line.adjusted(
-            unknown.place,
+            unknown.position,
             "names an account that does not exist; a later `script_user` overrides it",
         );
     }
@@ -185,7 +185,7 @@ pub(super) fn extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -
 
 pub(super) fn old_extra_interval(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Set {
     let what = "write `vrrp_garp_extra_if`";
-    line.report(line.place(), Fault::Deprecated { keyword: "vrrp_vmac_garp_intvl", what });
+    line.report(line.position(), ProblemKind::Deprecated { keyword: "vrrp_vmac_garp_intvl", what });
     extra_interval(draft, line)
 }
 
@@ -201,7 +201,7 @@ pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> S
     }
     if !line.context.host.resolves(host) {
         // The resolver may be temporarily unavailable, and the name is resolved again for each mail.
-        line.adjusted(host.place, format!("names `{}`, which cannot be resolved now", &**host));
+        line.adjusted(host.position, format!("names `{}`, which cannot be resolved now", &**host));
     }
     draft.model.mail.server = Some(MailServer { host: host.to_string(), port });
     Ok(())
@@ -238,10 +238,10 @@ pub(super) fn fifo(line: &mut Line<'_, '_>) -> Result<Option<Located<FifoPath>>,
         } else {
             "names no user or group of this host and is left out"
         };
-        line.report(path.place, Fault::Remark { keyword: line.keyword, what: what.to_owned() });
+        line.report(path.position, ProblemKind::Remark { keyword: line.keyword, what: what.to_owned() });
         return Ok(None);
     }
-    Ok(Some(Located::new((path.to_string(), account), path.place)))
+    Ok(Some(Located::new((path.to_string(), account), path.position)))
 }
 
 pub(super) fn names(line: &Line<'_, '_>, longest: usize) -> Set {

@@ -5,9 +5,9 @@ use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<BfdDraft>;
@@ -39,7 +39,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
         None if given => {}
         None => {
             let what = "has no `name` and is left out".to_owned();
-            context.problems.add(statement.place(), Fault::Adjusted { keyword: "BFD_CHECK", what });
+            context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "BFD_CHECK", what });
         }
     }
 }
@@ -53,8 +53,8 @@ fn name(draft: &mut BfdDraft, line: &mut Line<'_, '_>) -> Set {
     if !known.get(&**word).is_some_and(|known| known.for_checkers) {
         let names = known.iter().filter(|(_, known)| known.for_checkers).map(|(name, _)| name.as_str());
         let suggestion = nearest(word, names).map(str::to_owned);
-        let fault = Fault::Undefined { kind: "bfd_instance", name: word.to_string(), suggestion };
-        return Err(Rejected { place: word.place, fault });
+        let problem = ProblemKind::Undefined { kind: "bfd_instance", name: word.to_string(), suggestion };
+        return Err(Rejected { position: word.position, problem });
     }
     draft.name = Some(word.to_string());
     Ok(())

@@ -7,9 +7,9 @@ use vrrpd_model::units::{Family, IfName};
 
 use super::shared::{Rows, U32, delay, period, timeout};
 use crate::context::Context;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, expected, plain_address};
 use crate::keyword::table::Keyword;
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 /// A health check block that is being parsed.
@@ -150,7 +150,7 @@ pub(super) fn reachable(
     let is_link_local = matches!(target, IpAddr::V6(target) if target.is_unicast_link_local());
     if is_link_local && connection.interface.is_none() {
         let what = format!("needs `bind_if` to reach {target} and is left out");
-        context.problems.add(statement.place(), Fault::Adjusted { keyword, what });
+        context.problems.add(statement.position(), ProblemKind::Adjusted { keyword, what });
         return false;
     }
     true

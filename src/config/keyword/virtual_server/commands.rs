@@ -20,7 +20,7 @@ fn collect(statements: &[Statement], found: &mut Vec<Located<Vec<String>>>) {
         if KEYWORDS.contains(&statement.keyword())
             && let Lexed::Words(Some(made)) = command(&statement.rest)
         {
-            found.push(Located::new(made.argv, statement.rest.place));
+            found.push(Located::new(made.argv, statement.rest.position));
         }
         if let Some(block) = &statement.block {
             collect(&block.statements, found);

@@ -5,9 +5,9 @@ use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, number};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<FileDraft>;
@@ -40,7 +40,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
         None if given => {}
         None => {
             let what = "has no `track_file` and is left out".to_owned();
-            context.problems.add(statement.place(), Fault::Adjusted { keyword: "FILE_CHECK", what });
+            context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "FILE_CHECK", what });
         }
     }
 }
@@ -52,8 +52,8 @@ fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> Set {
     if !line.context.defined.files.contains_key(&**word) {
         let names = line.context.defined.files.keys().map(String::as_str);
         let suggestion = nearest(word, names).map(str::to_owned);
-        let fault = Fault::Undefined { kind: "track_file", name: word.to_string(), suggestion };
-        return Err(Rejected { place: word.place, fault });
+        let problem = ProblemKind::Undefined { kind: "track_file", name: word.to_string(), suggestion };
+        return Err(Rejected { position: word.position, problem });
     }
     draft.track_file = Some(word.to_string());
     Ok(())

@@ -9,8 +9,8 @@ use vrrpd_model::units::Family;
 use super::shared::{U32, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located};
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, address, expected, number, plain_address};
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
@@ -19,27 +19,27 @@ pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, contex
     let keyword = "virtual_server_group";
     let (Some(name), None) = (statement.words.get(1), statement.words.get(2)) else {
         let what = "one name and nothing else";
-        let fault = Fault::MissingWord { keyword: keyword.to_owned(), what, early: false };
-        return context.problems.add(statement.place(), fault);
+        let problem = ProblemKind::MissingWord { keyword: keyword.to_owned(), what, early: false };
+        return context.problems.add(statement.position(), problem);
     };
     let lines = statement.children();
     let mut entries = Vec::new();
     for line in lines.iter().filter(|line| !line.keyword().is_empty()) {
         if line.block.is_some() {
-            let fault = Fault::UnexpectedOpen { keyword: Some(line.keyword().to_owned()) };
-            context.problems.add(line.place(), fault);
+            let problem = ProblemKind::UnexpectedOpen { keyword: Some(line.keyword().to_owned()) };
+            context.problems.add(line.position(), problem);
         }
         match entry(&Line::new(line, keyword, context)) {
             Ok(entry) => entries.push(entry),
-            Err(rejected) => context.problems.add(rejected.place, rejected.fault),
+            Err(rejected) => context.problems.add(rejected.position, rejected.problem),
         }
     }
     if let Some(what) = unusable(&entries) {
         let what = format!("`{}` {what} and is left out", &**name);
-        return context.problems.add(name.place, Fault::Adjusted { keyword, what });
+        return context.problems.add(name.position, ProblemKind::Adjusted { keyword, what });
     }
     let made = VirtualServerGroup { name: name.to_string(), entries };
-    draft.virtual_server_groups.push(Located::new(made, name.place));
+    draft.virtual_server_groups.push(Located::new(made, name.position));
 }
 
 fn unusable(entries: &[GroupEntry]) -> Option<&'static str> {
@@ -71,8 +71,8 @@ fn fwmark(line: &Line<'_, '_>, first: &Word) -> Result<GroupEntry, Rejected> {
     let Some(mark) = line.all().get(1) else {
         let (keyword, what) = ("fwmark".to_owned(), "a number");
         return Err(Rejected {
-            place: first.place,
-            fault: Fault::MissingWord { keyword, what, early: false },
+            position: first.position,
+            problem: ProblemKind::MissingWord { keyword, what, early: false },
         });
     };
     let mark = number(mark, 0, U32)?;

@@ -7,9 +7,9 @@ use super::shared::{Rows, U32, last};
 use super::url::{HTTP_URL, SSL_URL, UrlDraft};
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Set, expected};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type HttpDraft = Draft<HttpGet>;
@@ -22,7 +22,7 @@ const COMMON: [Row; 5] = [
     Row::boolean("fast_recovery", |d, yes| d.check.fast_recovery = yes),
     Row::words("nb_get_retry", "<0-4294967295>", |d, l| {
         let what = "write `retry`";
-        l.report(l.place(), Fault::Deprecated { keyword: "nb_get_retry", what });
+        l.report(l.position(), ProblemKind::Deprecated { keyword: "nb_get_retry", what });
         d.check.schedule.retry = Some(l.number(0, U32)?);
         Ok(())
     }),
@@ -72,7 +72,7 @@ fn open(
     table.apply(statement.children(), &mut draft, &mut Seen::new(), context);
     if draft.check.urls.is_empty() {
         let what = "has no url that can be asked for and is left out".to_owned();
-        return context.problems.add(statement.place(), Fault::Adjusted { keyword, what });
+        return context.problems.add(statement.position(), ProblemKind::Adjusted { keyword, what });
     }
     if reachable(&draft.check.connection, server.address, keyword, statement, context) {
         server.checkers.push(Checker::Http(draft.check));
@@ -91,7 +91,7 @@ fn url(
         Some(url) => draft.check.urls.push(url),
         None => {
             let what = "has no `path` and is left out".to_owned();
-            context.problems.add(statement.place(), Fault::Adjusted { keyword: "url", what });
+            context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "url", what });
         }
     }
 }

@@ -9,10 +9,10 @@ use super::checker::Scheduled;
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Set, expected};
 use crate::keyword::script::{Lexed, command};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::source::KEEPALIVED_MAX_LINE;
 use crate::tree::Statement;
 
@@ -59,7 +59,9 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     let MiscDraft { schedule, command, account, unknown_user, timeout, dynamic, is_too_long } = draft;
     let Some(command) = command else {
         let what = "has no `misc_path` and is left out".to_owned();
-        return context.problems.add(statement.place(), Fault::Adjusted { keyword: "MISC_CHECK", what });
+        return context
+            .problems
+            .add(statement.position(), ProblemKind::Adjusted { keyword: "MISC_CHECK", what });
     };
     if !unknown_user {
         let command = Command { account, ..command };

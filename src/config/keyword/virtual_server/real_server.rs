@@ -19,9 +19,9 @@ use super::udp_check::{self, UDP_CHECK};
 use super::{dns_check, tcp_check};
 use crate::context::Context;
 use crate::draft::{Located, Seen, ServerDraft};
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, plain_address};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::{Statement, Tree};
 
 type Row = Keyword<RealServer>;
@@ -74,18 +74,20 @@ impl HasDefaults for RealServer {
 
 /// Parses a `real_server` block. An invalid real server is reported and dropped.
 pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut Context<'_>) {
-    let (address, port) = match place(&Line::new(statement, "real_server", context)) {
-        Ok(place) => place,
-        Err(rejected) => return context.problems.add(rejected.place, rejected.fault),
+    let (address, port) = match endpoint(&Line::new(statement, "real_server", context)) {
+        Ok(endpoint) => endpoint,
+        Err(rejected) => return context.problems.add(rejected.position, rejected.problem),
     };
     let mut server = read(address, statement, context);
     server.port = port;
     server.forwarding = server.forwarding.or(draft.server.forwarding);
     if !draft.accepts(server.forwarding, Family::of(address)) {
         let what = format!("{address} is not of the virtual server's family and is left out");
-        return context.problems.add(statement.place(), Fault::Adjusted { keyword: "real_server", what });
+        return context
+            .problems
+            .add(statement.position(), ProblemKind::Adjusted { keyword: "real_server", what });
     }
-    draft.real_servers.push(Located::new(server, statement.place()));
+    draft.real_servers.push(Located::new(server, statement.position()));
 }
 
 /// Parses the body of a real server, or reuses the cached result for an identical body.
@@ -121,7 +123,6 @@ fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> Re
     server
 }
 
-//=> endpoint
-fn place(line: &Line<'_, '_>) -> Result<(IpAddr, u16), Rejected> {
+fn endpoint(line: &Line<'_, '_>) -> Result<(IpAddr, u16), Rejected> {
     Ok((plain_address(line.first()?)?, port(line.arguments().get(1))?))
 }

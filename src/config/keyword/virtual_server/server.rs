@@ -11,9 +11,9 @@ use super::real_server::{self, REAL_SERVER};
 use super::shared::{HasDefaults, Rows, U32, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located, Seen, ServerDraft};
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, expected, number, plain_address};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 use crate::tree::Statement;
 
@@ -39,7 +39,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::words("hashed", "", |d, l| hash_option(d, l, "sh", usize::MAX)).bare_is_fine(),
         Row::words("ops", "", |d, l| {
             d.server.one_packet = true;
-            d.remember(l.keyword, l.place());
+            d.remember(l.keyword, l.position());
             Ok(())
         })
         .bare_is_fine(),
@@ -67,7 +67,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::flag("inhibit_on_failure", |d| d.server.defaults.inhibit = Some(true)),
         Row::words("ha_suspend", "", |d, l| {
             d.server.ha_suspend = true;
-            d.remember(l.keyword, l.place());
+            d.remember(l.keyword, l.position());
             Ok(())
         })
         .bare_is_fine(),
@@ -77,12 +77,12 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         }),
         Row::words("quorum", "<1-4294967295>", |d, l| {
             d.server.quorum = 1;
-            d.remember(l.keyword, l.place());
+            d.remember(l.keyword, l.position());
             d.server.quorum = l.number(1, U32)?;
             Ok(())
         }),
         Row::words("hysteresis", "<0-4294967295>", |d, l| {
-            d.remember(l.keyword, l.place());
+            d.remember(l.keyword, l.position());
             d.server.hysteresis = l.number(0, U32)?;
             Ok(())
         }),
@@ -101,8 +101,8 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             sorry(d, l)?;
             if l.arguments().is_empty() {
                 let (keyword, what) = (l.keyword.to_owned(), "a method");
-                let fault = Fault::MissingWord { keyword, what, early: false };
-                return Err(Rejected { place: l.place(), fault });
+                let problem = ProblemKind::MissingWord { keyword, what, early: false };
+                return Err(Rejected { position: l.position(), problem });
             }
             let method = forwarding(l)?;
             sorry(d, l)?.forwarding = Some(method);
@@ -125,9 +125,9 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     draft.global.model.process.runs_checker = true;
     let service = match service(&Line::new(statement, "virtual_server", context)) {
         Ok(service) => service,
-        Err(rejected) => return context.problems.add(rejected.place, rejected.fault),
+        Err(rejected) => return context.problems.add(rejected.position, rejected.problem),
     };
-    let mut block = ServerDraft::new(service, statement.place());
+    let mut block = ServerDraft::new(service, statement.position());
     block.unchanged = statement.block.as_ref().and_then(|block| block.unchanged);
     if block.unchanged.is_some() {
         return draft.virtual_servers.push(block);
@@ -139,7 +139,9 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     VIRTUAL_SERVER.apply(statements, &mut block, &mut Seen::new(), context);
     if block.real_servers.is_empty() {
         let what = "has no real server and is left out".to_owned();
-        return context.problems.add(statement.place(), Fault::Adjusted { keyword: "virtual_server", what });
+        return context
+            .problems
+            .add(statement.position(), ProblemKind::Adjusted { keyword: "virtual_server", what });
     }
     let wrong_family = block.sorry.as_ref().is_some_and(|sorry| {
         let tunnel = matches!(sorry.value.forwarding, Some(Forwarding::Tunnel(_)));
@@ -148,7 +150,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     });
     if let Some(sorry) = block.sorry.take_if(|_| wrong_family) {
         let what = "is not of the virtual server's family and is left out".to_owned();
-        context.problems.add(sorry.place, Fault::Adjusted { keyword: "sorry_server", what });
+        context.problems.add(sorry.position, ProblemKind::Adjusted { keyword: "sorry_server", what });
     }
     draft.virtual_servers.push(block);
 }
@@ -158,9 +160,9 @@ fn service(line: &Line<'_, '_>) -> Result<Service, Rejected> {
     let second = line.arguments().get(1);
     // keepalived crashes without the second word.
     let needed = |what| {
-        let fault =
-            Fault::MissingWord { keyword: format!("virtual_server {}", &**first), what, early: false };
-        second.ok_or(Rejected { place: first.place, fault })
+        let problem =
+            ProblemKind::MissingWord { keyword: format!("virtual_server {}", &**first), what, early: false };
+        second.ok_or(Rejected { position: first.position, problem })
     };
     match &**first {
         "fwmark" => Ok(Service::Fwmark(number(needed("a number")?, 0, U32)?)),
@@ -177,7 +179,7 @@ fn ip_family(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
         _ => return Err(expected(word, "inet or inet6")),
     };
     if *draft.server.family.get_or_insert(family) != family {
-        line.adjusted(word.place, "is not the family of the virtual server and is left out");
+        line.adjusted(word.position, "is not the family of the virtual server and is left out");
     }
     Ok(())
 }
@@ -188,7 +190,7 @@ fn protocol(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     let found = known.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name));
     let (_, protocol) = found.ok_or_else(|| expected(word, "TCP, UDP or SCTP"))?;
     draft.server.protocol = Some(protocol);
-    draft.remember(line.keyword, line.place());
+    draft.remember(line.keyword, line.position());
     Ok(())
 }
 
@@ -211,7 +213,7 @@ fn method(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
 fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag: usize) -> Set {
     let named = draft.server.scheduler.as_deref();
     if !matches!(named, Some("sh" | "mh")) {
-        line.adjusted(line.place(), format!("needs `lb_algo {own}` before it and is left out"));
+        line.adjusted(line.position(), format!("needs `lb_algo {own}` before it and is left out"));
     } else if let Some(flag) = draft.server.scheduler_flags.get_mut(flag).filter(|_| named == Some(own)) {
         *flag = true;
     }
@@ -222,7 +224,7 @@ fn engine(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     if word.len() > MAX_ENGINE_LEN {
         let what = format!("takes at most {MAX_ENGINE_LEN} characters; the name is cut");
-        line.adjusted(word.place, what);
+        line.adjusted(word.position, what);
     }
     let fits = |(at, c): &(usize, char)| at + c.len_utf8() <= MAX_ENGINE_LEN;
     draft.server.engine = Some(word.char_indices().take_while(fits).map(|(_, c)| c).collect());
@@ -268,12 +270,16 @@ fn sorry_server(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     let (address, port) = (plain_address(word)?, port(line.arguments().get(1))?);
     let forwarding = draft.server.forwarding;
-    draft.sorry = Some(Located::new(SorryServer { address, port, forwarding, inhibit: false }, line.place()));
+    draft.sorry =
+        Some(Located::new(SorryServer { address, port, forwarding, inhibit: false }, line.position()));
     Ok(())
 }
 
 fn sorry<'d>(draft: &'d mut ServerDraft, line: &Line<'_, '_>) -> Result<&'d mut SorryServer, Rejected> {
     let what = "needs `sorry_server` before it and is left out".to_owned();
-    let rejected = Rejected { place: line.place(), fault: Fault::Adjusted { keyword: line.keyword, what } };
+    let rejected = Rejected {
+        position: line.position(),
+        problem: ProblemKind::Adjusted { keyword: line.keyword, what },
+    };
     draft.sorry.as_mut().map(|sorry| &mut sorry.value).ok_or(rejected)
 }

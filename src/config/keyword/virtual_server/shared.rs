@@ -86,7 +86,7 @@ pub(super) fn port(word: Option<&Word>) -> Result<u16, Rejected> {
 pub(super) fn last(name: &mut Option<String>, line: &mut Line<'_, '_>) -> Set {
     let word = line.first()?;
     if name.replace(word.to_string()).is_some() {
-        line.adjusted(line.place(), "is given again; the last one counts");
+        line.adjusted(line.position(), "is given again; the last one counts");
     }
     Ok(())
 }

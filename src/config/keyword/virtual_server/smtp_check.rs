@@ -6,8 +6,8 @@ use super::checker::{Draft, Parts, reachable};
 use super::shared::{Rows, last};
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::fault::Fault;
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<Draft<SmtpCheck>>;
@@ -47,7 +47,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 /// Parses a `host` block, which inherits the settings that precede it.
 fn host(draft: &mut Draft<SmtpCheck>, statement: &Statement, context: &mut Context<'_>) {
     let what = "is deprecated: write one `SMTP_CHECK` for each host".to_owned();
-    context.problems.add(statement.place(), Fault::Remark { keyword: "host", what });
+    context.problems.add(statement.position(), ProblemKind::Remark { keyword: "host", what });
     let mut host = Draft { server: None, check: draft.check.clone(), hosts: Vec::new() };
     HOST.apply(statement.children(), &mut host, &mut Seen::new(), context);
     draft.hosts.push(host.check);

@@ -5,8 +5,8 @@ use vrrpd_model::config::TlsClient;
 use super::shared::last;
 use crate::context::Context;
 use crate::draft::{Draft, Seen};
-use crate::fault::Fault;
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<SslDraft>;
@@ -28,9 +28,9 @@ pub(in crate::keyword) struct SslDraft(TlsClient);
 
 /// Parses an `SSL` block. If there are several, the last one applies.
 pub(in crate::keyword) fn ssl(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
-    if draft.ssl.replace(statement.place()).is_some() {
+    if draft.ssl.replace(statement.position()).is_some() {
         let what = "is given again; the last one counts".to_owned();
-        context.problems.add(statement.place(), Fault::Adjusted { keyword: "SSL", what });
+        context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "SSL", what });
     }
     let mut block = SslDraft::default();
     SSL.apply(statement.children(), &mut block, &mut Seen::new(), context);

@@ -6,9 +6,9 @@ use super::checker::{Draft, Parts, reachable};
 use super::shared::Rows;
 use crate::context::Context;
 use crate::draft::Seen;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Set, expected};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::tree::Statement;
 
 type Row = Keyword<Draft<UdpCheck>>;
@@ -44,7 +44,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     if check.min_reply > check.max_reply {
         let (least, most) = (check.min_reply, check.max_reply);
         let what = format!("always fails: a reply has at least {least} and at most {most} bytes");
-        context.problems.add(statement.place(), Fault::Adjusted { keyword: "UDP_CHECK", what });
+        context.problems.add(statement.position(), ProblemKind::Adjusted { keyword: "UDP_CHECK", what });
     }
     if reachable(&check.connection, server.address, "UDP_CHECK", statement, context) {
         server.checkers.push(Checker::Udp(check));

@@ -3,10 +3,10 @@
 use vrrpd_model::config::virtual_server::Url;
 
 use super::shared::last;
-use crate::fault::Fault;
 use crate::keyword::line::{Line, Rejected, Set, expected, number};
 use crate::keyword::script::{Lexed, words};
 use crate::keyword::table::{Keyword, Table};
+use crate::problem_kind::ProblemKind;
 use crate::text::Word;
 
 type Row = Keyword<UrlDraft>;
@@ -107,7 +107,7 @@ fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> Set {
         return Err(expected(rest, "one pattern, quoted when it has blanks, with something after each \\"));
     };
     if draft.url.regex.replace(pattern.clone()).is_some() {
-        line.adjusted(line.place(), "is given again; the last one counts");
+        line.adjusted(line.position(), "is given again; the last one counts");
     }
     Ok(())
 }
@@ -119,7 +119,7 @@ fn numbers<const COUNT: usize>(line: &mut Line<'_, '_>) -> Option<[u32; COUNT]> 
     let found = found.try_into().ok();
     if found.is_none() {
         let what = "needs numbers; the line is left out".to_owned();
-        line.report(line.place(), Fault::Remark { keyword: line.keyword, what });
+        line.report(line.position(), ProblemKind::Remark { keyword: line.keyword, what });
     }
     found
 }

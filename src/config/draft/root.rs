@@ -1,0 +1,50 @@
+//! The parsed configuration as a whole.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::{
+    BfdInstance, GarpGroup, Linkbeat, TrackFile, TrackProcess, UpDownDelay, VirtualServerGroup, VrrpScript,
+};
+use vrrpd_model::units::IfName;
+
+use super::duplicates::Seen;
+use super::global_defs::GlobalDraft;
+use super::located::Located;
+use super::statics::StaticsDraft;
+use super::sync_group::SyncGroupDraft;
+use super::takeover::{ServiceDraft, TakeoverDraft};
+use super::track_group::TrackGroupDraft;
+use super::virtual_server::ServerDraft;
+use super::vrrp_instance::InstanceDraft;
+use crate::text::Position;
+
+/// All blocks of a configuration before validation.
+#[derive(Debug, Default)]
+pub(crate) struct Draft {
+    pub(crate) global: GlobalDraft,
+    pub(crate) scripts: Vec<Located<VrrpScript>>,
+    pub(crate) link_delays: Vec<Located<UpDownDelay>>,
+    pub(crate) linkbeats: Vec<(IfName, Linkbeat)>,
+    /// `linkbeat_use_polling` for all instances.
+    pub(crate) linkbeat_polling: bool,
+    pub(crate) track_files: Vec<TrackFile>,
+    pub(crate) track_processes: Vec<TrackProcess>,
+    pub(crate) instances: Vec<InstanceDraft>,
+    pub(crate) sync_groups: Vec<SyncGroupDraft>,
+    /// `track_group` blocks. Their members may be defined after them.
+    pub(crate) track_groups: Vec<TrackGroupDraft>,
+    pub(crate) services: Vec<ServiceDraft>,
+    pub(crate) takeovers: Vec<TakeoverDraft>,
+    pub(crate) statics: StaticsDraft,
+    pub(crate) garp_groups: Vec<GarpGroup>,
+    pub(crate) bfd_instances: Vec<BfdInstance>,
+    pub(crate) bfd_interfaces: BTreeMap<String, IfName>,
+    pub(crate) virtual_server_groups: Vec<Located<VirtualServerGroup>>,
+    pub(crate) virtual_servers: Vec<ServerDraft>,
+    /// Position of the last `SSL` block.
+    pub(crate) ssl: Option<Position>,
+    /// The position of each instance, by name.
+    pub(crate) instance_names: FxHashMap<String, Position>,
+    pub(crate) seen_in_global: Seen,
+}

@@ -1,0 +1,128 @@
+//! The stable, machine-readable codes of configuration problems.
+
+use super::problem_kind::ProblemKind;
+
+impl ProblemKind {
+    /// All values of [`Self::code`], sorted.
+    pub const CODES: &[&str] = &[
+        "adjusted",
+        "bad-loop",
+        "bad-value",
+        "cut-value",
+        "deprecated",
+        "doubtful",
+        "endless",
+        "exposed-secret",
+        "include-loop",
+        "include-too-deep",
+        "include-unread",
+        "include-without-match",
+        "line-too-long",
+        "listed-twice",
+        "misplaced-keyword",
+        "missing-brace",
+        "missing-word",
+        "nested-too-deep",
+        "no-effect-yet",
+        "no-interface",
+        "no-main-file",
+        "no-namespace",
+        "no-script-security",
+        "not-supported-yet",
+        "nul-byte",
+        "odd-character",
+        "redefined",
+        "remark",
+        "repeated",
+        "script",
+        "several-main-files",
+        "substitution",
+        "surplus-brace",
+        "surplus-word",
+        "sync-group",
+        "takeover",
+        "tls-file",
+        "too-many-alternatives",
+        "too-many-lines",
+        "too-many-references",
+        "too-much-text",
+        "unclosed-block",
+        "unclosed-quote",
+        "undefined",
+        "unexpected-brace",
+        "unknown-keyword",
+        "unknown-option",
+        "unknown-user",
+        "unusable-instance",
+    ];
+
+    /// Returns the machine-readable code of this kind of problem.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::NoMainFile { .. } => "no-main-file",
+            Self::SeveralMainFiles { .. } => "several-main-files",
+            Self::LineTooLong { .. } | Self::LongEnd { .. } => "line-too-long",
+            Self::LoneReturn | Self::Lookalike { .. } => "odd-character",
+            Self::NulByte => "nul-byte",
+            Self::TooManyLines { .. } => "too-many-lines",
+            Self::TooManyReferences { .. } => "too-many-references",
+            Self::TooMuchText { .. } => "too-much-text",
+            Self::Endless { .. } | Self::EndlessDefinition { .. } => "endless",
+            Self::IncludeLoop { .. } => "include-loop",
+            Self::IncludeTooDeep { .. } => "include-too-deep",
+            Self::NestedTooDeep { .. } => "nested-too-deep",
+            Self::IncludeWithoutMatch { .. } => "include-without-match",
+            Self::TooManyAlternatives { .. } => "too-many-alternatives",
+            Self::IncludeUnread { .. } | Self::IncludeLost { .. } => "include-unread",
+            Self::BadLoop { .. } => "bad-loop",
+            Self::Substitution { .. } => "substitution",
+            Self::UnclosedQuote => "unclosed-quote",
+            Self::Unclosed { .. } => "unclosed-block",
+            Self::MissingOpen { .. } => "missing-brace",
+            Self::UnexpectedOpen { .. } => "unexpected-brace",
+            Self::UnexpectedClose => "surplus-brace",
+            Self::UnknownKeyword { .. } => "unknown-keyword",
+            Self::Misplaced { .. } => "misplaced-keyword",
+            Self::MissingWord { .. } | Self::Incomplete { .. } => "missing-word",
+            Self::Expected { .. } => "bad-value",
+            Self::UnknownOption { .. } => "unknown-option",
+            Self::SurplusWord { .. } => "surplus-word",
+            Self::Repeated { .. } => "repeated",
+            Self::Redefined { .. } => "redefined",
+            Self::ListedTwice { .. } => "listed-twice",
+            Self::Undefined { .. } => "undefined",
+            Self::Adjusted { .. } | Self::Redundant { .. } => "adjusted",
+            Self::Remark { .. } | Self::ExecutableMainFile => "remark",
+            Self::UnknownUser { .. } => "unknown-user",
+            Self::Doubtful { .. } => "doubtful",
+            Self::Deprecated { .. } => "deprecated",
+            Self::Unusable { .. } => "unusable-instance",
+            Self::NoNamespace { .. } => "no-namespace",
+            Self::NoInterface { .. } => "no-interface",
+            Self::Script { .. } => "script",
+            Self::NoScriptSecurity => "no-script-security",
+            Self::CutValue { .. } => "cut-value",
+            Self::ExposedSecret { .. } => "exposed-secret",
+            Self::TlsFile { .. } => "tls-file",
+            Self::SyncGroup { .. } => "sync-group",
+            Self::Takeover { .. } => "takeover",
+            Self::NoEffectYet { .. } => "no-effect-yet",
+            Self::Refused { .. } => "not-supported-yet",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ProblemKind;
+
+    #[test]
+    //=> every_code_is_listed
+    fn every_code_stands_in_the_list() {
+        let (_, code) = include_str!("problem_code.rs").split_once("pub const fn code").unwrap();
+        let (code, _) = code.split_once("#[cfg(test)]").unwrap();
+        let words: Vec<&str> = code.split('"').skip(1).step_by(2).collect();
+        assert!(words.len() > 40 && words.iter().all(|word| ProblemKind::CODES.contains(word)), "{words:?}");
+        assert!(ProblemKind::CODES.is_sorted());
+    }
+}

@@ -1,0 +1,497 @@
+//! The kinds of problem that a configuration can have.
+
+use super::consequence::{Class, Consequence};
+
+/// A kind of configuration problem, with the data for its message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProblemKind {
+    /// The main file cannot be read.
+    #[error("the configuration cannot be read: {why}")]
+    NoMainFile {
+        /// Why the file cannot be read.
+        why: String,
+    },
+    /// The main file has an execute bit.
+    #[error(
+        "the configuration file is executable; vrrpd reads it, but keepalived would not: run `chmod a-x` on it"
+    )]
+    ExecutableMainFile,
+    /// The name of the main file is a pattern that matches several files.
+    #[error("{count} files match; all of them are read, in this order")]
+    SeveralMainFiles {
+        /// Number of matching files.
+        count: usize,
+    },
+    /// A line exceeds the length limit.
+    #[error("the line is longer than {most} bytes, so the file cannot be used")]
+    LineTooLong {
+        /// Maximum line length in bytes.
+        most: usize,
+    },
+    /// A line is longer than keepalived's line buffer. vrrpd reads it whole, but keepalived splits it.
+    #[error("keepalived takes what stands behind {most} bytes of a line for another line")]
+    LongEnd {
+        /// keepalived's line length limit in bytes.
+        most: usize,
+    },
+    /// A carriage return without a line feed.
+    #[error("this carriage return ends no line: what follows it belongs to the same one, or to its comment")]
+    LoneReturn,
+    /// A character is invisible or looks like an ASCII character.
+    #[error("{what}")]
+    Lookalike {
+        /// The character's name and how it is interpreted.
+        what: String,
+    },
+    /// A line contains a NUL byte.
+    #[error("the line holds a NUL byte and is left out")]
+    NulByte,
+    /// Includes and loops produce too many lines.
+    #[error("there are more than {most} lines, so the file cannot be used")]
+    TooManyLines {
+        /// Maximum number of lines.
+        most: u32,
+    },
+    /// `$` definitions are expanded too often.
+    #[error("definitions are used more than {most} times, so the file cannot be used")]
+    TooManyReferences {
+        /// Maximum number of expansions.
+        most: u32,
+    },
+    /// The files and their expanded definitions contain too much text.
+    #[error("there are more than {most} bytes of text, so the file cannot be used")]
+    TooMuchText {
+        /// Maximum size in bytes.
+        most: u64,
+    },
+    /// A `$` definition refers to itself.
+    #[error("{why}, so it is left out")]
+    EndlessDefinition {
+        /// The definition and the limit that it exceeds.
+        why: String,
+    },
+    /// A loop or an expanded line exceeds its limit.
+    #[error("{why}, so the file cannot be used")]
+    Endless {
+        /// The construct and the limit that it exceeds.
+        why: String,
+    },
+    /// A file that includes itself.
+    #[error("`{path}` is being read already and cannot include itself")]
+    IncludeLoop {
+        /// Path of the file.
+        path: String,
+    },
+    /// Includes are nested too deeply.
+    #[error("includes nest deeper than {most}, so the file cannot be used")]
+    IncludeTooDeep {
+        /// Maximum include depth.
+        most: usize,
+    },
+    /// Blocks, loops or definitions are nested too deeply.
+    #[error("nested deeper than {most}, so the file cannot be used")]
+    NestedTooDeep {
+        /// Maximum nesting depth.
+        most: usize,
+    },
+    /// The `{a,b}` alternatives in an include pattern expand to too many names.
+    #[error("this names more than {most} files, so the file cannot be used")]
+    TooManyAlternatives {
+        /// Maximum number of names.
+        most: usize,
+    },
+    /// An included file exists but cannot be read.
+    #[error("cannot include `{path}`: {why}; without it the file cannot be used")]
+    IncludeLost {
+        /// The included path or pattern.
+        path: String,
+        /// Why the file cannot be read.
+        why: String,
+    },
+    /// An include pattern matches no file.
+    #[error("no file matches `{pattern}`")]
+    IncludeWithoutMatch {
+        /// The pattern, after brace expansion.
+        pattern: String,
+        /// Whether the include is mandatory, which makes this an error.
+        strict: bool,
+    },
+    /// An include names something that is not a readable file.
+    #[error("cannot include `{path}`: {why}")]
+    IncludeUnread {
+        /// The included path.
+        path: String,
+        /// Why the path cannot be read.
+        why: String,
+        /// Whether the include is mandatory, which makes this an error.
+        strict: bool,
+    },
+    /// A `~SEQ` or `~LST` loop is malformed.
+    #[error("this loop cannot be: {why}; the line is left out")]
+    BadLoop {
+        /// What is wrong with the loop.
+        why: String,
+    },
+    /// A `$NAME` reference cannot be expanded.
+    #[error("substitution stopped: {why}")]
+    Substitution {
+        /// Why the expansion stopped.
+        why: String,
+    },
+    /// A quoted string lacks its closing `"`.
+    #[error("this `\"` is never closed; the word is left out")]
+    UnclosedQuote,
+    /// A block lacks its closing `}`.
+    #[error("the block `{keyword}` opened here is never closed")]
+    Unclosed {
+        /// Keyword of the block.
+        keyword: String,
+    },
+    /// A block keyword is not followed by `{`.
+    #[error("`{keyword}` needs a block, but no `{{` follows")]
+    MissingOpen {
+        /// Keyword of the block.
+        keyword: String,
+    },
+    /// A `{` appears where no block is expected.
+    #[error("{}", match keyword {
+        Some(keyword) => format!("`{keyword}` takes no block; what stands in it is left out"),
+        None => "no keyword stands before this `{`; what stands in it is left out".to_owned(),
+    })]
+    UnexpectedOpen {
+        /// The keyword before the brace, if any.
+        keyword: Option<String>,
+    },
+    /// A `}` has no matching `{`.
+    #[error("this `}}` closes nothing")]
+    UnexpectedClose,
+    /// A statement starts with an unknown keyword.
+    #[error("unknown keyword `{word}` in {block}")]
+    UnknownKeyword {
+        /// The unknown keyword.
+        word: String,
+        /// Display name of the enclosing block.
+        block: &'static str,
+        /// The most similar valid keyword.
+        suggestion: Option<&'static str>,
+    },
+    /// A keyword appears in the wrong block.
+    #[error("`{word}` belongs in {right}, not in {block}")]
+    Misplaced {
+        /// The misplaced keyword.
+        word: String,
+        /// The block that contains the keyword.
+        block: &'static str,
+        /// The block in which the keyword is valid.
+        right: &'static str,
+    },
+    /// A keyword lacks an argument, which is fatal in keepalived.
+    #[error("`{keyword}` needs {what}")]
+    MissingWord {
+        /// The keyword that lacks an argument.
+        keyword: String,
+        /// Description of the missing argument.
+        what: &'static str,
+        /// The keyword is in `global_defs` or at the top level.
+        early: bool,
+    },
+    /// A keyword lacks an argument, and the line is ignored.
+    #[error("`{keyword}` needs {what}; the line is left out")]
+    Incomplete {
+        /// The keyword that lacks an argument.
+        keyword: String,
+        /// Description of the missing argument.
+        what: &'static str,
+    },
+    /// An argument has an invalid value.
+    #[error("expected {want}, found `{found}`{}", then(.instead))]
+    Expected {
+        /// Description of the valid values.
+        want: String,
+        /// The invalid argument.
+        found: String,
+        /// Description of the fallback value. Empty if the line is ignored.
+        instead: &'static str,
+    },
+    /// A keyword has an unknown option.
+    #[error("`{keyword}` has no option `{word}`")]
+    UnknownOption {
+        /// The keyword that the option follows.
+        keyword: String,
+        /// The unknown option.
+        word: String,
+    },
+    /// A keyword has too many arguments.
+    #[error("`{keyword}` takes no `{word}`")]
+    SurplusWord {
+        /// The keyword that the argument follows.
+        keyword: String,
+        /// The first surplus argument.
+        word: String,
+    },
+    /// A non-repeatable keyword is repeated.
+    #[error("`{keyword}` is given again; the first one counts")]
+    Repeated {
+        /// The repeated keyword.
+        keyword: String,
+    },
+    /// Two blocks have the same name.
+    #[error("{kind} `{name}` is defined again; the first one counts")]
+    Redefined {
+        /// The kind of block.
+        kind: &'static str,
+        /// The duplicate name.
+        name: String,
+    },
+    /// A list contains the same entry twice.
+    #[error("{kind} `{name}` is listed twice; the first one counts")]
+    ListedTwice {
+        /// The kind of entry.
+        kind: &'static str,
+        /// The duplicate entry.
+        name: String,
+    },
+    /// A name is used before it is defined.
+    #[error("no {kind} `{name}` is defined before this line")]
+    Undefined {
+        /// The kind of block.
+        kind: &'static str,
+        /// The undefined name.
+        name: String,
+        /// The most similar defined name.
+        suggestion: Option<String>,
+    },
+    /// A keyword's value is changed or ignored.
+    #[error("`{keyword}` {what}")]
+    Adjusted {
+        /// The affected keyword.
+        keyword: &'static str,
+        /// How the value is treated, and why.
+        what: String,
+    },
+    /// A keyword is ignored, which makes no difference. `-t` still fails, as keepalived's does.
+    #[error("`{keyword}` {what}")]
+    Redundant {
+        /// The ignored keyword.
+        keyword: &'static str,
+        /// What is ignored and why.
+        what: String,
+    },
+    /// A warning that does not make `-t` fail, because keepalived at most logs it.
+    #[error("`{keyword}` {what}")]
+    Remark {
+        /// The affected keyword.
+        keyword: &'static str,
+        /// The rest of the warning, after the keyword.
+        what: String,
+    },
+    /// A comment starts inside a value. The value may be a secret, so it is never shown.
+    #[error(
+        "the value of `{name}` is cut short by `!` or `#`, which starts a comment; put the value in double quotes, or a \
+         space before the comment"
+    )]
+    CutValue {
+        /// The keyword or parameter.
+        name: String,
+    },
+    /// The user or group for scripts does not exist.
+    #[error("`{keyword}` names {who} that does not exist; {what} left out")]
+    UnknownUser {
+        /// The keyword that names the account.
+        keyword: &'static str,
+        /// Description of the missing user or group.
+        who: String,
+        /// Description of the scripts that are disabled as a result.
+        what: &'static str,
+    },
+    /// A setting works, but is probably unintended.
+    #[error("`{keyword}` {what}")]
+    Doubtful {
+        /// The affected keyword.
+        keyword: &'static str,
+        /// The effect of the setting.
+        what: String,
+    },
+    /// A keyword or syntax is deprecated.
+    #[error("`{keyword}` is deprecated: {what}")]
+    Deprecated {
+        /// The deprecated keyword.
+        keyword: &'static str,
+        /// The recommended replacement.
+        what: &'static str,
+    },
+    /// An instance that cannot run.
+    #[error("vrrp_instance `{name}` {what}")]
+    Unusable {
+        /// Name of the instance.
+        name: String,
+        /// Why the instance cannot run.
+        what: String,
+    },
+    /// The configured network namespace cannot be entered.
+    #[error("network namespace `{name}` cannot be entered; interfaces are not looked up")]
+    NoNamespace {
+        /// Name of the namespace.
+        name: String,
+    },
+    /// An interface that is not on this host.
+    #[error("interface `{name}` does not exist")]
+    NoInterface {
+        /// Name of the interface.
+        name: String,
+        /// Whether the missing interface prevents the daemon from starting.
+        ends: bool,
+    },
+    /// A script that cannot or may not run.
+    #[error("script `{path}` {why}; it is left out")]
+    Script {
+        /// The script's program, as configured.
+        path: String,
+        /// Why the script cannot run.
+        why: String,
+        /// keepalived only logs this problem, so `-t` passes.
+        noted: bool,
+    },
+    /// Scripts run without `enable_script_security`.
+    #[error("scripts are run, but `enable_script_security` is not set")]
+    NoScriptSecurity,
+    /// A file that contains a secret is readable by users other than its owner.
+    #[error("the secret in `{path}` can be read by others than its owner")]
+    ExposedSecret {
+        /// Path of the file.
+        path: String,
+    },
+    /// A file that `SSL_GET` needs is unusable. The text names the file and the problem.
+    #[error("{0}; no SSL_GET can begin without it, so no daemon starts")]
+    TlsFile(String),
+    /// A sync group is invalid.
+    #[error("vrrp_sync_group `{name}` {what}")]
+    SyncGroup {
+        /// Name of the sync group.
+        name: String,
+        /// The problem and how it is handled.
+        what: String,
+    },
+    /// A service, takeover or fence block is invalid.
+    #[error("{kind} `{name}` {what}, so no daemon starts")]
+    Takeover {
+        /// The kind of block.
+        kind: &'static str,
+        /// Name of the block.
+        name: String,
+        /// Description of the problem.
+        what: String,
+        /// A similar valid name, if there is one.
+        suggestion: Option<String>,
+    },
+    /// A keyword is recognized but has no effect yet.
+    #[error("`{keyword}` is understood, no effect yet")]
+    NoEffectYet {
+        /// The ignored keyword.
+        keyword: &'static str,
+    },
+    /// A keyword is recognized but not implemented, and is unsafe to ignore.
+    #[error("`{keyword}` is not supported yet")]
+    Refused {
+        /// The unsupported keyword.
+        keyword: &'static str,
+    },
+}
+
+//=> fallback_suffix
+fn then(instead: &str) -> String {
+    if instead.is_empty() { String::new() } else { format!("; {instead}") }
+}
+
+impl ProblemKind {
+    /// Returns the effect of this problem, following keepalived where it has an equivalent.
+    pub fn consequence(&self) -> Consequence {
+        match self {
+            Self::NoMainFile { .. } => Consequence::NoMainFile,
+            Self::SeveralMainFiles { .. } => Consequence::Reported(Class::MultipleFiles),
+            Self::IncludeWithoutMatch { strict: true, .. } | Self::IncludeUnread { strict: true, .. } => {
+                Consequence::IncludeFailed
+            }
+            Self::IncludeWithoutMatch { .. }
+            | Self::IncludeUnread { .. }
+            | Self::ExecutableMainFile
+            | Self::LoneReturn
+            | Self::Lookalike { .. }
+            | Self::NoNamespace { .. }
+            | Self::CutValue { .. }
+            | Self::Remark { .. } => Consequence::Noted,
+            Self::LineTooLong { .. }
+            | Self::TooManyLines { .. }
+            | Self::TooManyReferences { .. }
+            | Self::TooMuchText { .. }
+            | Self::Endless { .. }
+            | Self::IncludeTooDeep { .. }
+            | Self::NestedTooDeep { .. }
+            | Self::TooManyAlternatives { .. }
+            | Self::IncludeLost { .. } => Consequence::ReadInPart,
+            // The intent is unknown, so a reload keeps the working configuration.
+            Self::NulByte | Self::BadLoop { .. } | Self::EndlessDefinition { .. } => {
+                Consequence::EndsReload(Class::General)
+            }
+            Self::UnclosedQuote => Consequence::EndsReload(Class::UnmatchedQuote),
+            Self::Unclosed { .. } => Consequence::EndsReload(Class::MissingClose),
+            Self::MissingOpen { .. } => Consequence::EndsReload(Class::MissingOpen),
+            Self::UnexpectedOpen { .. } => Consequence::EndsReload(Class::UnexpectedOpen),
+            Self::UnexpectedClose => Consequence::EndsReload(Class::UnexpectedClose),
+            // The user database may be temporarily unavailable, and a disabled script would no longer report
+            // failures.
+            Self::UnknownUser { .. } => Consequence::EndsReload(Class::General),
+            // Never run with less split-brain protection than the configuration asks for.
+            Self::UnknownKeyword { word, suggestion: meant, .. }
+                if [word, meant.unwrap_or_default()].iter().any(|word| protects(word)) =>
+            {
+                Consequence::EndsDaemon(Class::UnknownKeyword)
+            }
+            Self::Misplaced { word, .. } if protects(word) => Consequence::EndsDaemon(Class::UnknownKeyword),
+            Self::UnknownKeyword { .. } | Self::Misplaced { .. } => {
+                Consequence::Reported(Class::UnknownKeyword)
+            }
+            Self::MissingWord { early, .. } => Consequence::MissingWord { early: *early },
+            Self::Expected { .. } => Consequence::Reported(Class::InvalidNumber),
+            Self::Doubtful { .. } | Self::Redundant { .. } => Consequence::Reported(Class::Warning),
+            Self::Deprecated { .. } => Consequence::Reported(Class::Deprecated),
+            Self::Unusable { .. } => Consequence::EndsDaemon(Class::General),
+            Self::NoInterface { ends: true, .. } => Consequence::EndsDaemon(Class::General),
+            Self::NoInterface { ends: false, .. } => Consequence::Reported(Class::Fatal),
+            Self::Script { noted: true, .. } => Consequence::Noted,
+            Self::NoScriptSecurity | Self::ExposedSecret { .. } => Consequence::Reported(Class::Security),
+            Self::NoEffectYet { .. } => Consequence::NoEffectYet,
+            // `keepalived -t` accepts these, and keepalived then exits at startup. Never start with less
+            // protection than the configuration asks for.
+            Self::Refused { .. } | Self::TlsFile { .. } | Self::Takeover { .. } => Consequence::Refused,
+            Self::LongEnd { .. }
+            | Self::IncludeLoop { .. }
+            | Self::Substitution { .. }
+            | Self::Incomplete { .. }
+            | Self::UnknownOption { .. }
+            | Self::SurplusWord { .. }
+            | Self::Repeated { .. }
+            | Self::Redefined { .. }
+            | Self::ListedTwice { .. }
+            | Self::Undefined { .. }
+            | Self::Adjusted { .. }
+            | Self::SyncGroup { .. }
+            | Self::Script { .. } => Consequence::Reported(Class::General),
+        }
+    }
+
+    /// Returns the "did you mean" suggestion, if any.
+    pub(super) fn suggestion(&self) -> Option<String> {
+        match self {
+            Self::UnknownKeyword { suggestion, .. } => suggestion.map(str::to_owned),
+            Self::Undefined { suggestion, .. } | Self::Takeover { suggestion, .. } => suggestion.clone(),
+            _ => None,
+        }
+    }
+}
+
+/// Whether `word` is the keyword of a block that protects against split brain.
+//=> is_protective_keyword
+fn protects(word: &str) -> bool {
+    matches!(word, "vrrp_takeover" | "vrrp_service" | "lease" | "fence")
+}

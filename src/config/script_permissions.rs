@@ -1,0 +1,73 @@
+//! Checks that each script's user may run it, by the same rules that the daemon applies at startup.
+//!
+//! Scripts that no user could run, and scripts without a user, are reported later during validation.
+
+use vrrpd_host::{BadProgram, Identity};
+use vrrpd_model::config::{Command, Test};
+
+use super::context::Context;
+use super::draft::{Draft, GlobalDraft, Located, NotifyDraft};
+use super::problem_kind::ProblemKind;
+use super::text::Position;
+
+/// Reports and removes the scripts that their user may not run.
+//=> check
+pub(super) fn judge(draft: &mut Draft, context: &mut Context<'_>) {
+    let Draft { global, scripts, instances, sync_groups, .. } = draft;
+    scripts.retain(|script| match &script.value.test {
+        Test::Run(command) => stays(command, script.position, false, global, context),
+        Test::Readable(_) => true,
+    });
+    let of_groups = sync_groups.iter_mut().map(|group| &mut group.notify);
+    let notify = instances.iter_mut().map(|instance| &mut instance.notify).chain(of_groups);
+    for slot in notify.flat_map(NotifyDraft::all) {
+        slot.take_if(|slot| !stays(&slot.value, slot.position, true, global, context));
+    }
+    let (mut global_scripts, mut removed) = (std::mem::take(&mut global.scripts), Vec::new());
+    global_scripts.retain(|script| {
+        let Located { value: command, position } = &script.command;
+        let lacks_user = script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None);
+        let stays = lacks_user || stays(command, *position, true, global, context);
+        removed.extend((!stays).then_some(script.keyword));
+        stays
+    });
+    global.scripts = global_scripts;
+    global.notify.fifo.reader.take_if(|_| removed.contains(&"notify_fifo_script"));
+    global.notify.vrrp_fifo.reader.take_if(|_| removed.contains(&"vrrp_notify_fifo_script"));
+    global.notify.lvs_fifo.reader.take_if(|_| removed.contains(&"lvs_notify_fifo_script"));
+}
+
+/// Whether the command is kept for validation. `noted` is whether keepalived only logs a problem with it.
+//=> is_kept
+fn stays(
+    command: &Command,
+    position: Position,
+    noted: bool,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> bool {
+    let Some(why) = refusal(command, global, context) else { return true };
+    // keepalived keeps such a script and only fails at run time.
+    let is_kept_anyway = why == BadProgram::NotExecutable;
+    let path = command.argv.first().cloned().unwrap_or_default();
+    context
+        .problems
+        .add(position, ProblemKind::Script { path, why: why.to_string(), noted: noted || is_kept_anyway });
+    is_kept_anyway
+}
+
+/// Returns why the command's user may not run a program that is otherwise usable.
+//=> permission_error
+fn refusal(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> Option<BadProgram> {
+    let secure = global.model.script_security;
+    let account = command.account.as_ref().or(global.model.script_user.as_ref());
+    let no_default_user =
+        || secure && account.is_none() && !context.host.account(Identity::DEFAULT_USER, None);
+    let unknown = command.account.is_none() && global.unknown_script_user.is_some();
+    let program = command.argv.first()?;
+    if unknown || no_default_user() || context.host.program(program, secure).is_err() {
+        return None;
+    }
+    let account = account.map(|account| (account.user.as_str(), account.group.as_deref()));
+    context.host.may_run(account, program, secure).err()
+}

@@ -1,0 +1,117 @@
+//! Validates `fence` blocks: the local node must be listed, and each agent must support its parameters. An
+//! agent that ignores a parameter could report a running node as fenced.
+
+use std::sync::Arc;
+
+use vrrpd_model::config::{FenceAction, FenceNode, Fences};
+use vrrpd_model::text::nearest;
+
+use super::agent::check_program;
+use super::takeover_problem::{report, report_block};
+use crate::context::Context;
+use crate::draft::{FenceDraft, Located};
+
+/// Validates the `fence` blocks of one takeover. Returns `None` if there are none.
+pub(super) fn complete(
+    takeover: &Located<String>,
+    drafts: Vec<FenceDraft>,
+    [has_lease, has_services]: [bool; 2],
+    context: &mut Context<'_>,
+) -> Option<Arc<Fences>> {
+    let here = Located::new(takeover.value.clone(), drafts.first()?.name.position);
+    if !has_lease {
+        report(&here, "has a `fence` without a `lease`, which lets only one node fence", None, context);
+    }
+    if !has_services {
+        report(&here, "has a `fence` without `services`: an address alone needs none", None, context);
+    }
+    if drafts.len() == 1 {
+        report(&here, "has a `fence` for one node alone, and needs one for each", None, context);
+    }
+    let own = context.config_id.to_owned();
+    // Offline validation does not know which node the file is for.
+    if context.host.is_real() && !drafts.iter().any(|draft| draft.name.value == own) {
+        let near = nearest(&own, drafts.iter().map(|draft| draft.name.value.as_str())).map(str::to_owned);
+        let what = format!(
+            "has no `fence {own}`, by which others could switch this node off (its name is that of `-i`)"
+        );
+        report(&here, &what, near, context);
+    }
+    let mut nodes: Vec<Arc<FenceNode>> = Vec::with_capacity(drafts.len());
+    for draft in drafts {
+        let position = draft.name.position;
+        let Some(node) = node(draft, context) else { continue };
+        // Probably an unedited copy of another block. Fencing this node would power off the other one.
+        if let Some(other) = nodes.iter().find(|other| other.is_same_machine(&node)) {
+            let what = format!(
+                "switches off the machine of `{}`, whose agent and `params` are the same",
+                other.name
+            );
+            report_block("fence", &node.name, position, &what, None, context);
+        }
+        nodes.push(Arc::new(node));
+    }
+    Some(Arc::new(Fences { own, nodes }))
+}
+
+fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
+    let FenceDraft { name, agent, action, params, timeout } = draft;
+    let mut wrong =
+        |position, what: &str, near| report_block("fence", &name.value, position, what, near, context);
+    if name.value.contains('/') {
+        wrong(name.position, "has a name with a `/`, which no node has", None);
+    }
+    let Some(Located { value: agent, position }) = agent else {
+        wrong(name.position, "has no `agent`", None);
+        return None;
+    };
+    let node = FenceNode {
+        name: name.value.clone(),
+        agent,
+        action,
+        params: params.iter().map(|param| param.value.clone()).collect(),
+        timeout,
+    };
+    let program = node.program();
+    let named = |near: &str| {
+        let is_path = node.agent.starts_with('/');
+        if is_path { program.with_file_name(near).display().to_string() } else { near.to_owned() }
+    };
+    if let Err((what, near)) = check_program(&program, context, named) {
+        report_block("fence", &node.name, position, &what, near, context);
+        return None;
+    }
+    let advice = match context.host.fence_advice(&program) {
+        Ok(Some(advice)) => advice,
+        // Offline validation cannot run the agent.
+        Ok(None) => return Some(node),
+        Err(why) => {
+            report_block("fence", &node.name, position, &format!("has an agent that {why}"), None, context);
+            return None;
+        }
+    };
+    let mut wrong =
+        |position, what: &str, near| report_block("fence", &node.name, position, what, near, context);
+    for Located { value: (param, _), position } in &params {
+        if param == "action" {
+            wrong(*position, "has `action` among its parameters; it stands beside them", None);
+        } else if !advice.params.contains(param) {
+            let near = nearest(param, advice.params.iter().map(String::as_str)).map(str::to_owned);
+            wrong(*position, &format!("has the parameter `{param}`, which its agent does not know"), near);
+        }
+    }
+    let lacks = |names: &&Vec<String>| !params.iter().any(|param| names.contains(&param.value.0));
+    if let Some(missing) = advice.required.iter().find(lacks).and_then(|names| names.first()) {
+        wrong(name.position, &format!("lacks the parameter `{missing}`, which its agent needs"), None);
+    }
+    let (wanted, other) = match action {
+        FenceAction::Reboot => ("reboot", "off"),
+        FenceAction::Off => ("off", "reboot"),
+    };
+    for (task, near) in [(wanted, Some(format!("action {other}"))), ("status", None)] {
+        if !advice.actions.iter().any(|known| known == task) {
+            wrong(position, &format!("has an agent that does not know `{task}`"), near);
+        }
+    }
+    Some(node)
+}

@@ -1,0 +1,87 @@
+//! Resolves the `authentication` and `auth_hmac` blocks of an instance.
+
+use std::time::Duration;
+
+use vrrpd_model::config::{Authentication, Hmac, HmacMode, InitialState};
+use vrrpd_model::units::{AdvertInterval, Family, Version};
+
+use super::basics::Basics;
+use crate::context::Context;
+use crate::draft::{AuthType, HmacDraft, InstanceDraft};
+use crate::problem_kind::ProblemKind;
+
+/// Returns the instance's authentication, or `None` if its `auth_hmac` is unusable. `auth_hmac` replaces
+/// `authentication`.
+pub(super) fn resolve(
+    draft: &mut InstanceDraft,
+    basics: Basics,
+    interval: AdvertInterval,
+    context: &mut Context<'_>,
+) -> Option<Authentication> {
+    let legacy = resolve_legacy(draft, basics, context);
+    match draft.hmac.take() {
+        Some(hmac) => resolve_hmac(hmac, &legacy, basics, interval, context),
+        None => Some(legacy),
+    }
+}
+
+/// Evaluates the `authentication` block.
+///
+/// An incomplete or unsupported block is reported and ignored. keepalived does the same, so such a pair works today,
+/// and FAULT on both nodes would be an outage.
+fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'_>) -> Authentication {
+    let Some((kind, position)) = draft.auth_type.as_ref().map(|kind| (kind.value, kind.position)) else {
+        if let Some(password) = &draft.auth_pass {
+            let what = "has no effect without a valid `auth_type`: adverts are not authenticated".to_owned();
+            context.problems.add(password.position, ProblemKind::Remark { keyword: "auth_pass", what });
+        }
+        return Authentication::None;
+    };
+    let password = draft.auth_pass.as_ref().map(|password| password.value);
+    let why = match (password, kind) {
+        _ if basics.strict => "is not used in strict mode",
+        _ if basics.version == Version::V3 => "is not used with VRRPv3",
+        (None, _) => "is not used without `auth_pass`",
+        (Some(_), AuthType::Ah) if basics.family == Family::V6 => "AH is not used with IPv6",
+        (Some(password), AuthType::Pass) => return Authentication::Pass(password),
+        (Some(password), AuthType::Ah) => {
+            if basics.state == InitialState::Master && !basics.priority.is_owner() {
+                context.adjusted(position, "state", "MASTER does not go with `auth_type AH`; BACKUP is used");
+            }
+            return Authentication::Ah(password);
+        }
+    };
+    context.adjusted(position, "authentication", why);
+    Authentication::None
+}
+
+fn resolve_hmac(
+    hmac: HmacDraft,
+    legacy: &Authentication,
+    basics: Basics,
+    interval: AdvertInterval,
+    context: &mut Context<'_>,
+) -> Option<Authentication> {
+    let position = hmac.position;
+    if *legacy != Authentication::None {
+        context.adjusted(position, "auth_hmac", "takes the place of `authentication`, which is left out");
+    }
+    let Some(active) = hmac.signing_key() else {
+        let what = "has no key with the number of `active_key`; the instance stays in FAULT instead of running \
+                    without authentication";
+        context.adjusted(position, "auth_hmac", what);
+        return None;
+    };
+    let mut mode = hmac.mode;
+    if basics.strict && mode != HmacMode::Enforce {
+        context.adjusted(position, "auth_hmac", "has `mode enforce` in strict mode");
+        mode = HmacMode::Enforce;
+    }
+    let window = (!hmac.monotonic).then(|| hmac.window.unwrap_or_else(|| time_window(interval)));
+    Some(Authentication::Hmac(Hmac { keys: hmac.keys, active, mode, window }))
+}
+
+/// Default of `time_window`: three advert intervals in whole seconds, clamped to 5 to 300 s.
+fn time_window(interval: AdvertInterval) -> Duration {
+    Duration::from_secs((interval.duration().as_secs() * 3).clamp(5, 300))
+}

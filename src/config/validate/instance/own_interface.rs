@@ -1,0 +1,189 @@
+//! Validates `use_vmac` and `use_ipvlan`, and determines the interfaces to create.
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use vrrpd_model::config::{NameWish, OwnInterface, OwnKind, VirtualAddress, VrrpInstance};
+use vrrpd_model::units::{Family, IfName, MacAddr, Vrid};
+
+use super::basics::Basics;
+use crate::context::Context;
+use crate::draft::{GlobalDraft, InstanceDraft, OwnWords};
+
+/// The VMAC and ipvlan interfaces of one instance, and the settings that follow from them.
+#[derive(Default)]
+pub(super) struct InstanceInterfaces {
+    pub(super) of_instance: Option<OwnInterface>,
+    pub(super) of_addresses: Vec<OwnInterface>,
+    /// `vmac_xmit_base`, given or implied.
+    pub(super) xmit_base: bool,
+    /// The ipvlan's address, which is the default source address of adverts.
+    pub(super) source: Option<IpAddr>,
+}
+
+/// Determines the instance's VMAC or ipvlan interfaces, and reports options that conflict with them.
+pub(super) fn resolve(
+    draft: &mut InstanceDraft,
+    basics: Basics,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> InstanceInterfaces {
+    let family = basics.family;
+    if let Some(position) = draft.vmac_mac.filter(|_| basics.strict) {
+        context.adjusted(position, "use_vmac", "takes no Ethernet address in strict mode");
+        draft.own_words().mac = None;
+    }
+    if let Some(position) = draft.vmac.filter(|_| draft.unicast.is_some()) {
+        if draft.interface.is_none() {
+            context.adjusted(position, "use_vmac", "needs `interface` and is left out");
+            draft.vmac = None;
+        } else if draft.vmac_xmit_base.is_none() && draft.ipvlan.is_none() {
+            context.adjusted(position, "use_vmac", "implies `vmac_xmit_base` beside unicast peers");
+            draft.vmac_xmit_base = Some(position);
+        }
+    }
+    // Strict mode requires the virtual MAC address as the source of multicast adverts.
+    if let Some(position) = draft.vmac_xmit_base.filter(|_| basics.strict && draft.unicast.is_none()) {
+        context.adjusted(position, "vmac_xmit_base", "is left out in strict mode");
+        draft.vmac_xmit_base = None;
+    }
+    let addressless = draft.ipvlan.as_ref().filter(|ipvlan| !ipvlan.value && family == Family::V4);
+    if let Some(position) = addressless.map(|ipvlan| ipvlan.position) {
+        context.adjusted(position, "use_ipvlan", "needs an address for IPv4; the instance stays in FAULT");
+    }
+    check_address_vmacs(draft, context);
+    build(draft, family, global).unwrap_or_default()
+}
+
+/// Reports `use_vmac` on VIPs that the instance's VMAC already covers.
+fn check_address_vmacs(draft: &mut InstanceDraft, context: &mut Context<'_>) {
+    let own = draft.interface.as_ref().map(|interface| interface.value.clone());
+    let vmacs = std::mem::take(&mut draft.address_vmacs);
+    let redundant = |dev: &Option<_>| dev.is_none() || *dev == own;
+    for vmac in vmacs.into_iter().filter(|vmac| redundant(&vmac.value)) {
+        if draft.vmac.is_some() && draft.ipvlan.is_none() {
+            context.adjusted(vmac.position, "use_vmac", "is set for the whole instance already");
+        }
+    }
+}
+
+/// Builds the interfaces. Returns `None` without a VRID, which is reported separately.
+fn build(draft: &InstanceDraft, family: Family, global: &GlobalDraft) -> Option<InstanceInterfaces> {
+    let vrid = draft.vrid.as_ref()?.value;
+    let prefix = global.vmac_prefix.clone().unwrap_or_else(|| OwnInterface::PREFIX.to_owned());
+    let of_instance = instance_interface(draft, family, vrid, &prefix);
+    let prefix = global.vmac_addr_prefix.clone().unwrap_or(prefix);
+    let of_addresses = address_interfaces(draft, of_instance.as_ref(), vrid, &prefix);
+    let is_vmac = of_instance.as_ref().is_some_and(|own| matches!(own.kind, OwnKind::Vmac(_)));
+    let address = options(draft).address.filter(|_| of_instance.is_some() && !is_vmac);
+    Some(InstanceInterfaces {
+        of_instance,
+        of_addresses,
+        xmit_base: is_vmac && draft.vmac_xmit_base.is_some(),
+        source: address.map(|address| address.address()),
+    })
+}
+
+fn instance_interface(
+    draft: &InstanceDraft,
+    family: Family,
+    vrid: Vrid,
+    prefix: &str,
+) -> Option<OwnInterface> {
+    draft.vmac?;
+    let parent = draft.interface.as_ref()?.value.clone();
+    let OwnWords { name, mac, group, mode, address } = options(draft);
+    let keeps_ipv6 =
+        has_ipv6_vip(draft, |address| address.dev.is_none() || address.dev.as_ref() == Some(&parent));
+    let is_vmac = draft.ipvlan.is_none();
+    let kind = match is_vmac {
+        true => OwnKind::Vmac(mac_address(mac, family, vrid)),
+        false => OwnKind::Ipvlan { mode, address },
+    };
+    let wish = NameWish { given: name, prefix: prefix.to_owned(), vrid };
+    let copies_link_local = is_vmac && family == Family::V6 && draft.vmac_xmit_base.is_none();
+    Some(OwnInterface {
+        name: parent.clone(),
+        parent,
+        kind,
+        family,
+        keeps_ipv6,
+        copies_link_local,
+        group,
+        wish,
+    })
+}
+
+/// Returns the options of `use_vmac` or `use_ipvlan`.
+fn options(draft: &InstanceDraft) -> OwnWords {
+    draft.own.as_deref().cloned().unwrap_or_default()
+}
+
+fn has_ipv6_vip(draft: &InstanceDraft, here: impl Fn(&VirtualAddress) -> bool) -> bool {
+    let all = draft.addresses.iter().chain(&draft.excluded);
+    all.map(|placed| &placed.value).any(|address| address.prefix.family() == Family::V6 && here(address))
+}
+
+/// Returns one VMAC for each parent interface and family where a VIP requests one and the instance has
+/// none.
+fn address_interfaces(
+    draft: &InstanceDraft,
+    own: Option<&OwnInterface>,
+    vrid: Vrid,
+    prefix: &str,
+) -> Vec<OwnInterface> {
+    let base = draft.interface.as_ref().map(|interface| interface.value.clone());
+    let all = draft.addresses.iter().chain(&draft.excluded);
+    let requesting = all.map(|placed| &placed.value).filter(|a| a.on_vmac || draft.use_vmac_addr);
+    let parents =
+        requesting.filter_map(|a| Some((a.dev.clone().or_else(|| base.clone())?, a.prefix.family())));
+    let mut seen: HashSet<(IfName, Family)> = own
+        .filter(|own| matches!(own.kind, OwnKind::Vmac(_)))
+        .map(|own| (own.parent.clone(), own.family))
+        .into_iter()
+        .collect();
+    let wanted: Vec<_> = parents.filter(|parent| seen.insert(parent.clone())).collect();
+    let make = |(parent, family): (IfName, Family)| OwnInterface {
+        name: parent.clone(),
+        parent,
+        kind: OwnKind::Vmac(OwnInterface::virtual_mac(family, vrid)),
+        family,
+        keeps_ipv6: false,
+        copies_link_local: family == Family::V6,
+        group: None,
+        wish: NameWish { given: None, prefix: prefix.to_owned(), vrid },
+    };
+    wanted.into_iter().map(make).collect()
+}
+
+/// Gives each VMAC and ipvlan the first name that is unused in the configuration. Names are checked against
+/// the host later.
+pub(in crate::validate) fn name_all(instances: &mut [Arc<VrrpInstance>], context: &Context<'_>) {
+    let mut taken = context.defined.own_interfaces.clone();
+    let mut named: Vec<OwnInterface> = Vec::new();
+    for own in instances.iter_mut().flat_map(|instance| Arc::make_mut(instance).own_interfaces_mut()) {
+        let shared = named.iter().find(|other| other.is_same_as(own)).map(|other| other.name.clone());
+        let free = |name: &IfName| own.wish.given.as_ref() == Some(name) || !taken.contains(name);
+        if let Some(name) = shared.or_else(|| own.candidates().find(free)) {
+            own.name = name;
+        }
+        taken.insert(own.name.clone());
+        named.push(own.clone());
+    }
+}
+
+/// Returns the configured MAC address, with the VRID as a missing sixth byte, or else the virtual MAC address
+/// (RFC 9568 §7.3).
+fn mac_address(given: Option<Vec<u8>>, family: Family, vrid: Vrid) -> MacAddr {
+    let given = given.map(|mut bytes| {
+        bytes.resize(6, vrid.get());
+        bytes
+    });
+    let given = given.and_then(|bytes| <[u8; 6]>::try_from(bytes).ok());
+    given.map_or_else(|| OwnInterface::virtual_mac(family, vrid), MacAddr)
+}
+
+#[cfg(test)]
+#[path = "own_interface_tests.rs"]
+mod tests;

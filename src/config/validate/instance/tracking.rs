@@ -1,0 +1,68 @@
+//! Validates tracking weights, which an address owner or a sync group member may not use.
+
+use vrrpd_model::units::{Priority, Weight};
+
+use crate::context::Context;
+use crate::draft::InstanceDraft;
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
+
+/// The reasons why a weight is not allowed.
+const OWNER: &str = "has no weight at priority 255";
+const MEMBER: &str = "has no weight in a sync group without `sync_group_tracking_weight`";
+
+/// Reports and removes tracking entries whose weights are not allowed.
+pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, context: &mut Context<'_>) {
+    let why = match (priority.is_owner(), draft.grouped) {
+        (true, _) => Some(OWNER),
+        (false, Some(false)) => Some(MEMBER),
+        (false, _) => None,
+    };
+    check_interfaces(draft, why, context);
+    let Some(why) = why else { return };
+    let weighs = |weight: Weight| !weight.is_fault();
+    let mut found: Vec<(Position, &'static str)> = Vec::new();
+    let tracks = &mut draft.tracks;
+    let scripts = tracks.scripts.extract_if(.., |tracked| weighs(tracked.value.weight));
+    found.extend(scripts.map(|tracked| (tracked.position, "track_script")));
+    let files = tracks.files.extract_if(.., |tracked| weighs(tracked.value.weight));
+    found.extend(files.map(|tracked| (tracked.position, "track_file")));
+    let bfds = tracks.bfds.extract_if(.., |tracked| weighs(tracked.value.weight));
+    found.extend(bfds.map(|tracked| (tracked.position, "track_bfd")));
+    for (position, keyword) in found {
+        context.adjusted(position, keyword, format!("{why}; the line is left out"));
+    }
+}
+
+/// Validates `track_interface`. As in keepalived, a sync group member's weights are reported but stay in
+/// effect.
+fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, context: &mut Context<'_>) {
+    let own = draft.interface.as_ref().map(|interface| interface.value.clone());
+    for tracked in std::mem::take(&mut draft.tracks.interfaces) {
+        let weighs = !tracked.value.weight.is_fault();
+        match why.filter(|_| weighs) {
+            _ if Some(&tracked.value.name) == own.as_ref() => {
+                let what = "names the instance's own interface, which counts anyway; the line is left out";
+                if weighs {
+                    context.adjusted(tracked.position, "track_interface", what);
+                } else {
+                    let problem =
+                        ProblemKind::Redundant { keyword: "track_interface", what: what.to_owned() };
+                    context.problems.add(tracked.position, problem);
+                }
+                continue;
+            }
+            Some(OWNER) => {
+                context.adjusted(
+                    tracked.position,
+                    "track_interface",
+                    format!("{OWNER}; the line is left out"),
+                );
+                continue;
+            }
+            Some(why) => context.adjusted(tracked.position, "track_interface", why),
+            None => {}
+        }
+        draft.tracks.interfaces.push(tracked);
+    }
+}

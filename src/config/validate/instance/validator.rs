@@ -1,0 +1,369 @@
+//! Validates one `vrrp_instance` and applies its defaults, in the same order as keepalived.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::config::{
+    InitialState, OldChecksum, Preemption, Transport, UnicastPeers, VirtualAddress, VrrpInstance,
+};
+use vrrpd_model::units::{AdvertInterval, Family, Priority, Version};
+
+use super::basics::Basics;
+use super::interval::{centiseconds, whole_seconds};
+use super::{addresses, announce, authentication, own_interface, packets, tracking, unicast_source};
+use crate::context::Context;
+use crate::draft::{GlobalDraft, InstanceDraft};
+use crate::problem_kind::ProblemKind;
+use crate::validate::notification;
+
+/// Builds the instance. Returns `None` if it cannot run, which is a fatal error in keepalived.
+pub(in crate::validate) fn complete(
+    draft: InstanceDraft,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Option<VrrpInstance> {
+    let has_required = check_required(&draft, context);
+    let basics = Basics::resolve(&draft, global, context);
+    InstanceValidator { draft, global, context, basics }.run(has_required)
+}
+
+/// Checks that the instance has a VRID, and an interface unless it uses unicast.
+fn check_required(draft: &InstanceDraft, context: &mut Context<'_>) -> bool {
+    if draft.vrid.is_none() {
+        let what = if draft.vrid_given { "has no valid" } else { "has no" };
+        report_unusable(draft, &format!("{what} `virtual_router_id`"), context);
+    }
+    let lacks_interface = draft.interface.is_none() && draft.unicast.is_none();
+    if lacks_interface {
+        report_unusable(draft, "has no `interface`", context);
+    }
+    draft.vrid.is_some() && !lacks_interface
+}
+
+fn report_unusable(draft: &InstanceDraft, what: &str, context: &mut Context<'_>) {
+    let name = draft.name.value.clone();
+    context.problems.add(draft.name.position, ProblemKind::Unusable { name, what: what.to_owned() });
+}
+
+/// The state of validating one `vrrp_instance` block.
+struct InstanceValidator<'b, 'c> {
+    draft: InstanceDraft,
+    global: &'b GlobalDraft,
+    context: &'b mut Context<'c>,
+    basics: Basics,
+}
+
+impl InstanceValidator<'_, '_> {
+    fn run(mut self, usable: bool) -> Option<VrrpInstance> {
+        let basics = self.basics;
+        let advert_interval = self.advert_interval(basics.version);
+        let authentication = authentication::resolve(&mut self.draft, basics, advert_interval, self.context);
+        let authentication_unusable = authentication.is_none();
+        let authentication = authentication.unwrap_or_default();
+        let transport = self.transport(basics.family);
+        let usable = self.check_link(&transport) && usable;
+        unicast_source::check(&self.draft, basics.family, &transport, self.context);
+        addresses::fit_into_advert(&mut self.draft, basics, &transport, &authentication, self.context);
+        let preemption = self.preemption();
+        let down_timer_adverts = self.down_timer_adverts();
+        let owner_ignore_adverts = self.owner_ignore_adverts(basics.priority);
+        let own = own_interface::resolve(&mut self.draft, basics, self.global, self.context);
+        tracking::check_weights(&mut self.draft, basics.priority, self.context);
+        let timer_expired_backup = self.timer_expired_backup();
+        self.check_dependent_keywords();
+        let usable = self.check_addresses(basics.version) && usable;
+        let vrid = self.draft.vrid.as_ref().map(|vrid| vrid.value).filter(|_| usable)?;
+        let (lower_prio_no_advert, higher_prio_send_advert) = self.advert_responses();
+        let receive_buffer =
+            packets::receive_buffer(&self.draft, basics, &authentication, self.global, self.context);
+        let accept = self.accept();
+        let Self { mut draft, global, basics: Basics { strict, .. }, .. } = self;
+        let unvalidated = draft.as_said(vrid, advert_interval);
+        Some(VrrpInstance {
+            name: draft.name.value,
+            family: basics.family,
+            interface: draft.interface.map(|interface| interface.value),
+            xmit_base: own.xmit_base,
+            own_interface: own.of_instance.map(Box::new),
+            address_interfaces: own.of_addresses,
+            vrf: draft.vrf.map(|vrf| vrf.value),
+            initial_state: basics.state,
+            priority: basics.priority,
+            down_timer_adverts,
+            preemption,
+            transport,
+            track_source: draft.track_src_ip && draft.source.is_some(),
+            source: draft.source.map(|source| source.value).or(own.source),
+            authentication,
+            authentication_unusable,
+            v3_checksum_as_v2: draft.v3_checksum_as_v2.unwrap_or(global.v3_checksum_as_v2),
+            notify: Arc::new(notification::complete(draft.notify, global)),
+            announce: announce::schedule(draft.garp, &global.garp, strict),
+            skip_check_adv_addr: draft.skip_check_adv_addr || global.skip_check_adv_addr,
+            lower_prio_no_advert,
+            higher_prio_send_advert,
+            owner_ignore_adverts,
+            timer_expired_backup,
+            strict,
+            accept,
+            receive_buffer,
+            ..unvalidated
+        })
+    }
+
+    /// Reports why the instance cannot run. Always returns `false`.
+    fn unusable(&mut self, what: &str) -> bool {
+        report_unusable(&self.draft, what, self.context);
+        false
+    }
+
+    fn transport(&mut self, family: Family) -> Transport {
+        if let Some(ttl) = self.draft.unicast_ttl.as_ref().filter(|_| self.draft.peers.is_empty()) {
+            let position = ttl.position;
+            self.context.adjusted(position, "unicast_ttl", "is left out without `unicast_peer`");
+            self.draft.unicast_ttl = None;
+        }
+        let alone = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
+        if !self.draft.peers.is_empty() || alone {
+            if let Some(group) = self.draft.mcast_dst_ip.take() {
+                self.context.adjusted(group.position, "mcast_dst_ip", "is left out beside `unicast_peer`");
+            }
+            if alone {
+                let position = self.draft.unicast.unwrap_or(self.draft.name.position);
+                let what = "holds this instance in FAULT: it has no peers".to_owned();
+                self.context
+                    .problems
+                    .add(position, ProblemKind::Remark { keyword: "unicast_fault_no_peer", what });
+            }
+            return Transport::Unicast(UnicastPeers {
+                peers: std::mem::take(&mut self.draft.peers),
+                ttl: self.draft.unicast_ttl.as_ref().map(|ttl| ttl.value),
+                check_source: self.draft.check_unicast_src || self.global.check_unicast_src,
+                old_checksum: self.old_checksum(),
+            });
+        }
+        if let Some(position) = self.draft.unicast {
+            let what = "a unicast keyword without `unicast_peer`; multicast is used";
+            self.context.problems.add(position, ProblemKind::Deprecated { keyword: "unicast", what });
+        }
+        let default = match family {
+            Family::V4 => IpAddr::V4(self.global.group4),
+            Family::V6 => IpAddr::V6(self.global.group6),
+        };
+        Transport::Multicast { group: self.draft.mcast_dst_ip.as_ref().map_or(default, |group| group.value) }
+    }
+
+    /// Checks that the interface and source address suit the transport. Returns whether the instance can run.
+    fn check_link(&mut self, transport: &Transport) -> bool {
+        let unicast = matches!(transport, Transport::Unicast(_));
+        let Some(interface) = self.draft.interface.as_ref() else {
+            return match (unicast, self.draft.source.as_ref().map(|source| source.value)) {
+                // The missing interface has already been reported.
+                _ if self.draft.unicast.is_none() => false,
+                (false, _) => self.unusable("has no `interface`"),
+                (true, None) => self.unusable("has neither `interface` nor `unicast_src_ip`"),
+                (true, Some(IpAddr::V6(source))) if source.is_unicast_link_local() => {
+                    self.unusable("has no `interface` for its link-local source address")
+                }
+                (true, Some(_)) => true,
+            };
+        };
+        let (position, link) = (interface.position, self.context.host.link(&interface.value));
+        let multicast = link.map(|link| link.multicast);
+        if self.basics.strict && unicast && multicast == Some(true) {
+            return self.unusable("has unicast peers in strict mode");
+        }
+        if !unicast && multicast == Some(false) {
+            self.context.adjusted(position, "interface", "takes no multicast; the instance stays in FAULT");
+        }
+        true
+    }
+
+    fn preemption(&mut self) -> Preemption {
+        let basics = self.basics;
+        let mut never = self.draft.nopreempt;
+        if let Some(position) = never.filter(|_| basics.priority.is_owner()) {
+            self.context.adjusted(position, "nopreempt", "is left out: the instance has priority 255");
+            never = None;
+        } else if let Some(position) = never.filter(|_| basics.state == InitialState::Master) {
+            self.context.adjusted(position, "nopreempt", "is left out: the instance has `state MASTER`");
+            never = None;
+        }
+        let delay = self.draft.preempt_delay.as_ref().map(|delay| (delay.value, delay.position));
+        let Some((delay, position)) = delay.filter(|(delay, _)| !delay.is_zero()) else {
+            return if never.is_some() { Preemption::Never } else { Preemption::Immediate };
+        };
+        let why = match (basics.state, self.basics.strict, never) {
+            (InitialState::Master, _, _) => "`state MASTER`",
+            (_, true, _) => "strict mode",
+            (_, _, Some(_)) => "`nopreempt`",
+            (InitialState::Backup, false, None) => return Preemption::Delayed(delay),
+        };
+        self.context.adjusted(position, "preempt_delay", format!("is left out: the instance has {why}"));
+        if never.is_some() { Preemption::Never } else { Preemption::Immediate }
+    }
+
+    fn down_timer_adverts(&mut self) -> u8 {
+        const STANDARD: u8 = 3;
+        let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.down_timer_adverts);
+        if self.basics.strict && adverts != STANDARD {
+            self.context.adjusted(self.draft.name.position, "down_timer_adverts", "is 3 in strict mode");
+            return STANDARD;
+        }
+        adverts
+    }
+
+    /// Resolves `lower_prio_no_advert` and `higher_prio_send_advert`, in that order.
+    fn advert_responses(&mut self) -> (bool, bool) {
+        if !self.basics.strict {
+            return (
+                self.draft.lower_prio_no_advert.unwrap_or(self.global.lower_prio_no_advert),
+                self.draft.higher_prio_send_advert.unwrap_or(self.global.higher_prio_send_advert),
+            );
+        }
+        let position = self.draft.name.position;
+        if self.draft.lower_prio_no_advert == Some(false) {
+            self.context.adjusted(position, "lower_prio_no_advert", "is true in strict mode");
+        }
+        if self.draft.higher_prio_send_advert == Some(true) {
+            self.context.adjusted(position, "higher_prio_send_advert", "is false in strict mode");
+        }
+        if self.draft.garp.lower_prio_repeat.is_some_and(|repeat| repeat > 0) {
+            self.context.adjusted(position, "garp_lower_prio_repeat", "is 0 in strict mode");
+        }
+        if self.draft.garp.lower_prio_delay.is_some_and(|delay| delay > 0) {
+            self.context.adjusted(position, "garp_lower_prio_delay", "is 0 in strict mode");
+        }
+        (true, false)
+    }
+
+    /// Resolves accept mode. In strict mode only an address owner accepts packets to the VIPs by default (RFC
+    /// 9568 §6.4.3), and in strict VRRPv2 an explicit `accept` is ignored (RFC 3768 §6.4.3).
+    fn accept(&mut self) -> bool {
+        let basics = self.basics;
+        let owner = basics.priority.is_owner();
+        let asked = self.draft.accept.as_ref().map(|accept| (accept.position, accept.value));
+        if let Some((position, true)) =
+            asked.filter(|_| self.basics.strict && basics.version == Version::V2 && !owner)
+        {
+            self.context.adjusted(
+                position,
+                "accept",
+                "is taken back in strict mode, which keeps to RFC 3768",
+            );
+            return false;
+        }
+        asked.map_or(!self.basics.strict || owner, |(_, accepts)| accepts)
+    }
+
+    fn owner_ignore_adverts(&mut self, priority: Priority) -> bool {
+        let given = self.draft.owner_ignore_adverts.as_ref().map(|given| (given.value, given.position));
+        match (given, priority.is_owner()) {
+            (Some((true, position)), false) => {
+                self.context.adjusted(
+                    position,
+                    "owner_ignore_adverts",
+                    "is for priority 255 only and left out",
+                );
+                false
+            }
+            (Some((false, position)), true) => {
+                self.context.adjusted(position, "owner_ignore_adverts", "is true with priority 255");
+                true
+            }
+            (Some((value, _)), _) => value,
+            (None, true) => self.basics.strict || self.global.owner_ignore_adverts,
+            (None, false) => false,
+        }
+    }
+
+    fn advert_interval(&mut self, version: Version) -> AdvertInterval {
+        const DEFAULT: Duration = Duration::from_secs(1);
+        let given = self.draft.advert_int.as_ref().map(|interval| (interval.value, interval.position));
+        let (wanted, position) = given.unwrap_or((DEFAULT, self.draft.name.position));
+        let interval = match version {
+            Version::V2 => whole_seconds(wanted),
+            Version::V3 => centiseconds(wanted),
+        };
+        if interval.duration() != wanted {
+            let what = format!("of VRRPv{} is {interval} here", version.number());
+            self.context.adjusted(position, "advert_int", what);
+        }
+        interval
+    }
+
+    /// Reports and drops keywords that depend on or conflict with another keyword.
+    fn check_dependent_keywords(&mut self) {
+        if let Some(position) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
+            self.context.adjusted(position, "vmac_xmit_base", "needs `use_vmac` and is left out");
+        }
+        if let Some(position) = self.draft.promote_secondaries.filter(|_| self.draft.vmac.is_some()) {
+            self.context.adjusted(position, "promote_secondaries", "is implied by `use_vmac`");
+            self.draft.promote_secondaries = None;
+        }
+        if let (Some(vrf), None) = (&self.draft.vrf, self.draft.unicast) {
+            self.context.adjusted(vrf.position, "vrf", "needs unicast peers and is left out");
+            self.draft.vrf = None;
+        }
+    }
+
+    /// Resolves `old_unicast_checksum`, which applies only to VRRPv3 over IPv4.
+    fn old_checksum(&self) -> OldChecksum {
+        match self.draft.old_unicast_checksum {
+            None => OldChecksum::Accepted(self.global.group4),
+            Some(true) => OldChecksum::Sent(self.global.group4),
+            Some(false) => OldChecksum::Never,
+        }
+    }
+
+    /// Resolves `timer_expired_backup`. It requires `nopreempt`, because a preempting instance would become
+    /// MASTER again immediately.
+    fn timer_expired_backup(&mut self) -> Option<Priority> {
+        let best = self.draft.timer_expired_backup.take()?;
+        if self.draft.nopreempt.is_none() {
+            self.context.adjusted(best.position, "timer_expired_backup", "needs `nopreempt` and is left out");
+            return None;
+        }
+        Some(best.value)
+    }
+
+    /// Drops VIPs that have no interface. Returns whether the instance can run with the remaining ones.
+    fn check_addresses(&mut self, version: Version) -> bool {
+        if self.draft.interface.is_none() && self.draft.unicast.is_some() {
+            let lacks_interface = |address: &VirtualAddress| address.dev.is_none();
+            let mut dropped = Vec::new();
+            for list in [&mut self.draft.addresses, &mut self.draft.excluded] {
+                dropped.extend(
+                    list.iter()
+                        .filter(|address| lacks_interface(&address.value))
+                        .map(|address| address.position),
+                );
+                list.retain(|address| !lacks_interface(&address.value));
+            }
+            for position in dropped {
+                self.context.adjusted(
+                    position,
+                    "virtual_ipaddress",
+                    "needs `dev` without `interface`; the line is left out",
+                );
+            }
+        }
+        let mut may_be_empty = self.draft.no_virtual_ipaddress;
+        if let Some(position) = may_be_empty.filter(|_| self.basics.strict) {
+            let (keyword, what) = ("no_virtual_ipaddress", "is left out in strict mode".to_owned());
+            self.context.problems.add(position, ProblemKind::Doubtful { keyword, what });
+            may_be_empty = None;
+        }
+        if !self.draft.addresses.is_empty() || may_be_empty.is_some() {
+            return true;
+        }
+        if version == Version::V3 || self.basics.strict {
+            return self.unusable("has no `virtual_ipaddress`");
+        }
+        let (keyword, what) =
+            ("vrrp_instance", format!("`{}` has no `virtual_ipaddress`", self.draft.name.value));
+        self.context.problems.add(self.draft.name.position, ProblemKind::Doubtful { keyword, what });
+        true
+    }
+}

@@ -1,0 +1,25 @@
+//! Turns drafts into a model: applies defaults and checks consistency within and between blocks.
+//! Individual values have already been validated.
+
+mod agent;
+mod conflict;
+mod etcd_access;
+mod fence;
+mod fifos;
+mod global_scripts;
+mod instance;
+mod links;
+mod marks;
+mod model;
+mod notification;
+mod scripts;
+mod shrinking_drain;
+mod statics;
+mod sync_daemon;
+mod sync_group;
+mod takeover;
+mod takeover_problem;
+mod tls_client;
+mod virtual_server;
+
+pub(crate) use self::model::complete;

@@ -1,0 +1,133 @@
+//! Runs the validation steps in order and assembles the model.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
+
+use super::global_scripts::Held;
+use super::shrinking_drain::FromTheEnd;
+use super::{
+    conflict, fifos, global_scripts, instance, links, marks, scripts, statics, sync_daemon, sync_group,
+    takeover, tls_client, virtual_server,
+};
+use crate::context::Context;
+use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
+use crate::incremental::{ModelUpdate, add_fingerprints};
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
+
+/// Validates the whole configuration. Anything that cannot run is reported and omitted.
+pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
+    let Draft { mut global, scripts, mut instances, sync_groups, track_groups, statics, .. } = draft;
+    let (bfd_instances, virtual_server_groups, virtual_servers) =
+        (draft.bfd_instances, draft.virtual_server_groups, draft.virtual_servers);
+    let held = Held { instances: !instances.is_empty(), virtual_servers: !virtual_servers.is_empty() };
+    global_scripts::judge(&mut global, held, context);
+    // Resolve groups first, so that the notify scripts of dropped groups are not checked.
+    let mut sync_groups = sync_group::resolve(sync_groups, &mut instances, context);
+    let notify = instances.iter_mut().map(|instance| &mut instance.notify);
+    let notify = notify.chain(sync_groups.iter_mut().map(|group| &mut group.notify));
+    let scripts = scripts::complete(scripts, notify.collect(), &global, context);
+    let mails = [global.notify.smtp_alert_given, global.notify.smtp_alert_vrrp, global.model.mail.checkers];
+    global.model.snmp.mail_alerts = mails;
+    global.model.mail.checkers = global.model.mail.checkers.or(global.notify.smtp_alert_given);
+    global.model.fifos = fifos::complete(&mut global, context);
+    static_groups(&track_groups, &instances, context);
+    let names: FxHashSet<&str> = scripts.iter().map(|script| script.name.as_str()).collect();
+    let mut done = Vec::with_capacity(instances.len());
+    let mut positions = Vec::with_capacity(instances.len());
+    let sync_interfaces = sync_daemon::of_instances(&mut instances);
+    let (all_polled, mut polled) = (draft.linkbeat_polling, Vec::new());
+    for mut draft in FromTheEnd(instances) {
+        draft.tracks.scripts.retain(|tracked| names.contains(tracked.value.name.as_str()));
+        let position = draft.name.position;
+        let interface = draft.interface.as_ref().map(|interface| interface.value.clone());
+        polled.extend(interface.filter(|_| all_polled || draft.linkbeat_polling));
+        if let Some(instance) = instance::complete(draft, &global, context) {
+            done.push(Arc::new(instance));
+            positions.push(position);
+        }
+    }
+    done.reverse();
+    positions.reverse();
+    instance::name_all(&mut done, context);
+    let mut done = conflicts(done, &positions, &global, context);
+    sync_daemon::complete(&mut global, sync_interfaces, done.iter().map(|instance| &**instance), context);
+    let statics = statics::complete(statics, &track_groups, &mut done);
+    let sync_groups = sync_group::complete(sync_groups, &mut done, &names, &global, context);
+    let takeovers = takeover::complete(draft.services, draft.takeovers, &done, &sync_groups, context);
+    let link_delays = links::delays(draft.link_delays, &done, context);
+    let linkbeats = links::linkbeats(draft.linkbeats, polled.into_iter());
+    let (track_files, track_processes) = (draft.track_files, draft.track_processes);
+    let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
+    let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
+    tls_client::judge(draft.ssl, &global.model.balancing.tls, &parsed, context);
+    let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
+    marks::give(&mut global, &parsed, &virtual_server_groups);
+    let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
+    let base = Model {
+        global: global.model,
+        scripts,
+        track_files,
+        track_processes,
+        link_delays,
+        linkbeats,
+        announce_limits,
+        instances: done,
+        sync_groups,
+        takeovers,
+        statics,
+        bfd_instances,
+        bfd_interfaces: draft.bfd_interfaces,
+        virtual_server_groups,
+        virtual_servers: Vec::new(),
+    };
+    ModelUpdate { base, virtual_servers: add_fingerprints(virtual_servers, context.lines, context.problems) }
+}
+
+/// Reports instances whose VRID conflicts with an earlier one. This is fatal, except with `allow_if_changes`,
+/// where keepalived holds them in FAULT and vrrpd omits them.
+//=> remove_conflicts
+fn conflicts(
+    instances: Vec<Arc<VrrpInstance>>,
+    positions: &[Position],
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Vec<Arc<VrrpInstance>> {
+    let waits = global.model.dynamic_interfaces == DynamicInterfaces::AllowChanges;
+    let mut left_out = FxHashSet::default();
+    for (later, earlier) in conflict::find(&instances, context) {
+        if let (Some(instance), Some(other), Some(position)) =
+            (instances.get(later), instances.get(earlier), positions.get(later))
+        {
+            let (name, vrid, other) = (&instance.name, instance.vrid, &other.name);
+            let what = format!("has the virtual_router_id {vrid} of `{other}` on the same link");
+            let problem = if waits {
+                left_out.insert(later);
+                let what = format!("`{name}` {what} and is left out");
+                ProblemKind::Remark { keyword: "vrrp_instance", what }
+            } else {
+                ProblemKind::Unusable { name: name.clone(), what }
+            };
+            let first = positions.get(earlier).map(|position| (*position, "the other one"));
+            context.problems.add_related(*position, problem, first);
+        }
+    }
+    let numbered = instances.into_iter().enumerate();
+    numbered.filter(|(index, _)| !left_out.contains(index)).map(|(_, instance)| instance).collect()
+}
+
+/// Warns about `track_group` members that are not instances. keepalived only logs them.
+//=> check_track_groups
+fn static_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], context: &mut Context<'_>) {
+    if groups.is_empty() {
+        return;
+    }
+    let names: FxHashSet<&str> = instances.iter().map(|instance| instance.name.value.as_str()).collect();
+    let members = groups.iter().flat_map(|group| &group.members.names);
+    for name in members.filter(|name| !names.contains(name.value.as_str())) {
+        let what = format!("names `{}`, which is no vrrp_instance", name.value);
+        context.problems.add(name.position, ProblemKind::Remark { keyword: "track_group", what });
+    }
+}

@@ -1,0 +1,160 @@
+//! Validates scripts against the host: they must exist, be executable and be safe to run as root.
+
+use vrrpd_host::BadProgram;
+use vrrpd_model::config::{Command, Test, VrrpScript};
+
+use crate::context::Context;
+use crate::draft::{GlobalDraft, Located, NotifyDraft, NotifySlot};
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
+
+/// keepalived's default account for scripts.
+pub(super) const DEFAULT_USER: &str = "keepalived_script";
+
+/// Returns the track scripts that can run, and removes the notify scripts that cannot from `notify`.
+pub(super) fn complete(
+    scripts: Vec<Located<VrrpScript>>,
+    notify: Vec<&mut NotifyDraft>,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Vec<VrrpScript> {
+    let secure = global.model.script_security;
+    let (mut used, has_instances) = (None, !notify.is_empty());
+    let mut kept = Vec::with_capacity(scripts.len());
+    for Located { value: mut script, position } in scripts {
+        let result = runs(&script, position, global, context);
+        if matches!(script.test, Test::Run(_)) && result.as_ref().map_or_else(is_tried, |()| true) {
+            used.get_or_insert(position);
+        }
+        if result.is_err() {
+            continue;
+        }
+        script.unproven |= left_out_by_keepalived(&script, position, global, context);
+        kept.push(script);
+    }
+    let mut reported_no_user = false;
+    for slot in notify.into_iter().flat_map(NotifyDraft::all) {
+        let kept = check_notify_script(slot, global, &mut reported_no_user, context);
+        used = used.or(kept);
+    }
+    let keepalived_checks = context.host.is_real() && !context.interface_missing && has_instances;
+    if let Some(position) = used.filter(|_| keepalived_checks && !secure) {
+        context.problems.add(position, ProblemKind::NoScriptSecurity);
+    }
+    kept
+}
+
+/// Whether keepalived still tries to run a script with this problem and only fails at run time.
+//=> keepalived_tries
+pub(super) fn is_tried(why: &Option<BadProgram>) -> bool {
+    matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
+}
+
+/// Checks that a track script can run and reports why not. The error holds the problem with its program, if
+/// that is the cause.
+//=> check_script
+fn runs(
+    script: &VrrpScript,
+    position: Position,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Result<(), Option<BadProgram>> {
+    let command = match &script.test {
+        Test::Readable(_) => return Ok(()),
+        Test::Run(command) => command,
+    };
+    let secure = global.model.script_security;
+    if nobody_runs(command, global, context) {
+        let what =
+            format!("`{}` has no user to run as and is left out: name one in `script_user`", script.name);
+        context.problems.add(position, ProblemKind::Adjusted { keyword: "vrrp_script", what });
+        return Err(None);
+    }
+    program(command, secure, context).map_err(|(path, why)| {
+        let noted = why == BadProgram::NotExecutable;
+        context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted });
+        Some(why)
+    })
+}
+
+/// Whether keepalived would disable this script; warns if so. Such a script runs for the first time after a
+/// migration, and if it always failed no node would become MASTER. Its failures are therefore ignored until
+/// its first success.
+//=> warn_if_disabled_by_keepalived
+fn left_out_by_keepalived(
+    script: &VrrpScript,
+    position: Position,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> bool {
+    let Test::Run(command) = &script.test else { return false };
+    let Some(why) = disabled_by_keepalived(command, global, context) else { return false };
+    let what = format!("`{}` counts from its first success on: keepalived {why}", script.name);
+    context.problems.add(position, ProblemKind::Remark { keyword: "vrrp_script", what });
+    true
+}
+
+/// Why keepalived would disable a check with this command although vrrpd can run it, and what to write instead.
+pub(super) fn disabled_by_keepalived(
+    command: &Command,
+    global: &GlobalDraft,
+    context: &Context<'_>,
+) -> Option<String> {
+    let default = context.host.account(DEFAULT_USER, None).then_some(DEFAULT_USER);
+    let named = command.account.as_ref().or(global.model.script_user.as_ref());
+    let user = named.map(|account| account.user.as_str()).or(default);
+    context.host.left_out(command.argv.first()?, user)
+}
+
+//=> check_program
+pub(super) fn program(
+    command: &Command,
+    secure: bool,
+    context: &Context<'_>,
+) -> Result<(), (String, BadProgram)> {
+    let Some(name) = command.argv.first() else { return Ok(()) };
+    context.host.program(name, secure).map_err(|why| (name.clone(), why))
+}
+
+/// Removes a notify script that cannot run. Returns the script's position if it can run or keepalived would
+/// still try it.
+fn check_notify_script(
+    slot: &mut NotifySlot,
+    global: &GlobalDraft,
+    reported_no_user: &mut bool,
+    context: &mut Context<'_>,
+) -> Option<Position> {
+    let Located { value: command, position } = slot.as_deref()?;
+    let (position, mut tried) = (*position, false);
+    let problem = match program(command, global.model.script_security, context) {
+        // A missing user takes precedence over a missing program.
+        _ if nobody_runs(command, global, context) => {
+            let what = "hooks have no user to run as and are left out: name one in `script_user`".to_owned();
+            // keepalived reports this only once.
+            (!std::mem::replace(reported_no_user, true))
+                .then_some(ProblemKind::Adjusted { keyword: "notify", what })
+        }
+        Ok(()) => return Some(position),
+        Err((path, why)) => {
+            let problem = ProblemKind::Script { path, why: why.to_string(), noted: true };
+            tried = is_tried(&Some(why));
+            Some(problem)
+        }
+    };
+    if let Some(problem) = problem {
+        context.problems.add(position, problem);
+    }
+    *slot = None;
+    tried.then_some(position)
+}
+
+/// Whether the command has no account to run as. Scripts never fall back to root under
+/// `enable_script_security`, or when `script_user` does not exist.
+//=> lacks_user
+pub(super) fn nobody_runs(command: &Command, global: &GlobalDraft, context: &Context<'_>) -> bool {
+    let no_default_user = || {
+        let unnamed = global.model.script_security && global.model.script_user.is_none();
+        unnamed && !context.host.account(DEFAULT_USER, None)
+    };
+    command.account.is_none() && (global.unknown_script_user.is_some() || no_default_user())
+}

@@ -1,0 +1,197 @@
+//! Validates sync groups: their members, and what groups and members track.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::config::{InitialState, SyncGroup, TrackScript, Tracked, VrrpInstance};
+use vrrpd_model::units::Weight;
+
+use super::notification;
+use crate::context::Context;
+use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft};
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
+
+/// Resolves each group's members and marks those instances as grouped. Groups without members are dropped.
+pub(super) fn resolve(
+    groups: Vec<SyncGroupDraft>,
+    instances: &mut [InstanceDraft],
+    context: &mut Context<'_>,
+) -> Vec<SyncGroupDraft> {
+    if groups.is_empty() {
+        return groups;
+    }
+    let index = |(at, instance): (usize, &InstanceDraft)| (instance.name.value.clone(), at);
+    let known: FxHashMap<String, usize> = instances.iter().enumerate().map(index).collect();
+    let mut kept = Vec::with_capacity(groups.len());
+    for mut group in groups {
+        let members = members(&mut group, instances, &known, context);
+        let [first, rest @ ..] = &members[..] else {
+            report(&group, group.name.position, "has no members left and is left out", context);
+            continue;
+        };
+        if rest.is_empty() {
+            report(&group, group.name.position, "has only one member", context);
+        }
+        if owners_mixed(*first, rest, instances) {
+            let what = "has an address owner and others among its members, which cannot be MASTER together";
+            report(&group, group.name.position, what, context);
+        }
+        kept.push(group);
+    }
+    kept
+}
+
+/// Removes members that do not exist or belong to an earlier group. Returns the indexes of the remaining
+/// instances.
+fn members(
+    group: &mut SyncGroupDraft,
+    instances: &mut [InstanceDraft],
+    known: &FxHashMap<String, usize>,
+    context: &mut Context<'_>,
+) -> Vec<usize> {
+    let mut members = Vec::new();
+    for name in take(&mut group.members.names) {
+        let at = known.get(&name.value).copied();
+        let Some((at, instance)) = at.and_then(|at| Some((at, instances.get_mut(at)?))) else {
+            let what = format!("names `{}`, which is no vrrp_instance", name.value);
+            report(group, name.position, &what, context);
+            continue;
+        };
+        if instance.grouped.is_some() {
+            let what = format!("names `{}`, which is in a group already", name.value);
+            report(group, name.position, &what, context);
+            continue;
+        }
+        instance.grouped = Some(group.tracking_weight);
+        instance.notify.priority_changes = instance.notify.priority_changes.or(group.notify.priority_changes);
+        members.push(at);
+        group.members.names.push(name);
+    }
+    members
+}
+
+/// Whether an address owner is followed by a BACKUP member. As in keepalived, only explicit `state` and
+/// `priority` values are considered, and only in this order.
+fn owners_mixed(first: usize, rest: &[usize], instances: &[InstanceDraft]) -> bool {
+    let owns = |at: usize| {
+        instances.get(at).is_some_and(|instance| {
+            let state = instance.state.as_ref().map(|state| state.value);
+            state == Some(InitialState::Master)
+                && instance.priority.as_ref().is_some_and(|priority| priority.value.is_owner())
+        })
+    };
+    let follows = |at: usize| {
+        let state = instances.get(at).and_then(|instance| instance.state.as_ref());
+        state.is_some_and(|state| state.value == InitialState::Backup)
+    };
+    let mut owner = owns(first);
+    rest.iter().any(|at| {
+        let mixed = owner && follows(*at);
+        owner |= owns(*at);
+        mixed
+    })
+}
+
+fn report(group: &SyncGroupDraft, position: Position, what: &str, context: &mut Context<'_>) {
+    let problem = ProblemKind::SyncGroup { name: group.name.value.clone(), what: what.to_owned() };
+    context.problems.add(position, problem);
+}
+
+/// Builds the sync groups and adds each group's tracking to its members. `scripts` names the track scripts
+/// that can run.
+pub(super) fn complete(
+    groups: Vec<SyncGroupDraft>,
+    instances: &mut [Arc<VrrpInstance>],
+    scripts: &FxHashSet<&str>,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Vec<SyncGroup> {
+    let index = |(at, instance): (usize, &Arc<VrrpInstance>)| (instance.name.clone(), at);
+    let by_name: FxHashMap<String, usize> = instances.iter().enumerate().map(index).collect();
+    let mut done = Vec::with_capacity(groups.len());
+    for mut group in groups {
+        let members = group.members.names.iter().filter_map(|name| by_name.get(&name.value).copied());
+        let members: Vec<usize> = members.collect();
+        if members.iter().any(|member| instances[*member].priority.is_owner()) {
+            weights(&mut group, context);
+        }
+        group.tracks.scripts.retain(|tracked| scripts.contains(tracked.value.name.as_str()));
+        for member in &members {
+            interfaces(&group, &instances[*member], context);
+        }
+        let notify = notification::complete(take(&mut group.notify), global);
+        let group = group.as_said(Arc::new(notify));
+        for member in members {
+            share(&group, Arc::make_mut(&mut instances[member]));
+        }
+        done.push(group);
+    }
+    done
+}
+
+/// Resets all tracking weights of a group to 0, as required when a member has priority 255.
+//=> clear_weights
+fn weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
+    let tracks = &mut group.tracks;
+    let interfaces = tracks.interfaces.iter_mut().map(|t| (t.position, &mut t.value.weight));
+    let scripts = tracks.scripts.iter_mut().map(|t| (t.position, &mut t.value.weight));
+    let others = tracks.files.iter_mut().chain(&mut tracks.processes).chain(&mut tracks.bfds);
+    let others = others.map(|t| (t.position, &mut t.value.weight));
+    let weighted = interfaces.chain(scripts).chain(others).filter(|(_, weight)| !weight.is_fault());
+    let mut lost: Vec<Position> = Vec::new();
+    for (position, weight) in weighted {
+        *weight = Weight::FAULT;
+        lost.push(position);
+    }
+    for position in lost {
+        report(group, position, "has a member with priority 255; this weight is 0", context);
+    }
+}
+
+/// Reports interfaces that both the group and the member track.
+//=> check_duplicate_interfaces
+fn interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Context<'_>) {
+    for tracked in &group.tracks.interfaces {
+        let name = &tracked.value.name;
+        let own = member.interface.as_ref() == Some(name) && !member.dont_track_primary;
+        if own || member.track_interfaces.iter().any(|known| known.name == *name) {
+            let what = format!("tracks `{name}`, which its member `{}` tracks already", member.name);
+            report(group, tracked.position, &what, context);
+        }
+    }
+}
+
+/// Adds the group's tracking to a member. If both track an object the group's weight applies, except that an
+/// interface whose failure puts the member in FAULT keeps that effect.
+//=> inherit_tracking
+fn share(group: &SyncGroup, member: &mut VrrpInstance) {
+    for tracked in &group.track_interfaces {
+        let own = member.interface.as_ref() == Some(&tracked.name) && !member.dont_track_primary;
+        let known = member.track_interfaces.iter().position(|known| known.name == tracked.name);
+        match known.map(|at| &mut member.track_interfaces[at]) {
+            Some(known) if known.weight.is_fault() => {}
+            Some(known) => *known = tracked.clone(),
+            None if own && tracked.weight.is_fault() => {}
+            None => member.track_interfaces.push(tracked.clone()),
+        }
+    }
+    let named = |one: &TrackScript, other: &TrackScript| one.name == other.name;
+    replace(&mut member.track_scripts, &group.track_scripts, named);
+    let named = |one: &Tracked, other: &Tracked| one.name == other.name;
+    replace(&mut member.track_files, &group.track_files, named);
+    replace(&mut member.track_processes, &group.track_processes, named);
+    replace(&mut member.track_bfds, &group.track_bfds, named);
+}
+
+/// Merges `ours` into `list`, replacing the entries that match.
+//=> merge
+fn replace<T: Clone>(list: &mut Vec<T>, ours: &[T], is_same: impl Fn(&T, &T) -> bool) {
+    for entry in ours {
+        match list.iter().position(|known| is_same(known, entry)) {
+            Some(at) => list[at] = entry.clone(),
+            None => list.push(entry.clone()),
+        }
+    }
+}

@@ -1,0 +1,255 @@
+//! Validates `vrrp_takeover` and `vrrp_service` blocks: references must resolve, and agents must support
+//! their parameters.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_host::Advice;
+use vrrpd_model::config::{Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover};
+use vrrpd_model::text::nearest;
+
+use super::agent::check_program;
+use super::takeover_problem::{report, report_block};
+use super::{etcd_access, fence};
+use crate::context::Context;
+use crate::draft::{LeaseDraft, Listed, Located, ServiceDraft, TakeoverDraft};
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
+
+/// Default timeout of an agent action and default monitor interval, if neither the configuration nor the
+/// agent sets one.
+//=> DEFAULT_DURATION
+const USUAL: Duration = Duration::from_secs(20);
+
+/// Parameters that every OCF agent accepts without listing them in its meta-data.
+const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
+
+/// Builds all takeovers. Any error prevents the daemon from starting, so invalid parts can simply be omitted.
+pub(super) fn complete(
+    services: Vec<ServiceDraft>,
+    takeovers: Vec<TakeoverDraft>,
+    instances: &[Arc<VrrpInstance>],
+    groups: &[SyncGroup],
+    context: &mut Context<'_>,
+) -> Vec<VrrpTakeover> {
+    if services.is_empty() && takeovers.is_empty() {
+        return Vec::new();
+    }
+    // A service belongs to at most one takeover: the first that lists it.
+    let mut free = HashMap::new();
+    for draft in services {
+        let name = draft.name.clone();
+        free.insert(name.value, (name.position, service(draft, context)));
+    }
+    let mut owners: HashMap<String, String> = HashMap::new();
+    let mut done = Vec::with_capacity(takeovers.len());
+    for TakeoverDraft { name, services, fail_limit: (fail_limit, fail_time), lease, fences } in takeovers {
+        let members = members(&name, instances, groups, context);
+        let lease = lease.map(|lease| self::lease(&name, lease, context));
+        let has = [lease.is_some(), services.iter().any(|listed| listed.value != Listed::Address)];
+        if !fences.is_empty() && lease.as_ref().is_some_and(|lease| lease.on_loss == StoreLoss::Vrrp) {
+            let what =
+                "has a `fence` with `on_store_loss vrrp`, which lets a node hold the VIPs without the lease";
+            report(&name, what, None, context);
+        }
+        let fence = fence::complete(&name, fences, has, context);
+        if services.is_empty() && lease.is_none() {
+            report(&name, "lists no `services`", None, context);
+        }
+        let address = services.iter().position(|listed| listed.value == Listed::Address);
+        let (mut above, mut below) = (Vec::new(), Vec::new());
+        for (at, Located { value, position }) in services.into_iter().enumerate() {
+            let Listed::Service(listed) = value else { continue };
+            if let Some((_, service)) = free.remove(&listed) {
+                let list = if address.is_some_and(|address| at < address) { &mut above } else { &mut below };
+                list.extend(service.map(Arc::new));
+            } else {
+                let here = Located::new(name.value.clone(), position);
+                match owners.get(&listed) {
+                    Some(other) => {
+                        let what = format!("lists `{listed}`, which `{other}` has already");
+                        report(&here, &what, None, context);
+                    }
+                    None => {
+                        let near = nearest(&listed, free.keys().map(String::as_str).chain(["address"]));
+                        let near = near.map(str::to_owned);
+                        report(&here, &format!("lists `{listed}`, which is no vrrp_service"), near, context);
+                    }
+                }
+            }
+            owners.insert(listed, name.value.clone());
+        }
+        done.push(VrrpTakeover {
+            name: name.value,
+            members,
+            above,
+            below,
+            fail_limit,
+            fail_time,
+            lease,
+            fence,
+        });
+    }
+    for (name, (position, _)) in free {
+        let what = "is never started: no vrrp_takeover lists it";
+        report_block("vrrp_service", &name, position, what, None, context);
+    }
+    done
+}
+
+/// Returns the names of the instances that a takeover applies to.
+fn members(
+    name: &Located<String>,
+    instances: &[Arc<VrrpInstance>],
+    groups: &[SyncGroup],
+    context: &mut Context<'_>,
+) -> Vec<String> {
+    let of_group = groups.iter().find(|group| group.name == name.value);
+    if let Some(group) = of_group {
+        return group.members.clone();
+    }
+    if let Some(group) = groups.iter().find(|group| group.members.contains(&name.value)) {
+        let what = format!("is for one member of `{}`", group.name);
+        report(name, &what, Some(group.name.clone()), context);
+    } else if !instances.iter().any(|instance| instance.name == name.value) {
+        let names = instances.iter().map(|instance| instance.name.as_str());
+        let near = nearest(&name.value, names.chain(groups.iter().map(|group| group.name.as_str())));
+        report(name, "is for no vrrp_instance or vrrp_sync_group", near.map(str::to_owned), context);
+    }
+    vec![name.value.clone()]
+}
+
+/// Validates a `lease` block, which prevents two nodes from holding the VIPs at once.
+fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Context<'_>) -> Arc<LeaseStore> {
+    //=> DEFAULT_TTL
+    const USUAL_TTL: u32 = 6;
+    let position = draft.position;
+    let here = Located::new(name.value.clone(), position);
+    let access = etcd_access::complete(&here, &draft.value, context);
+    let LeaseDraft { knows_store, servers, hosts, knows_loss, on_loss, ttl, .. } = draft.value;
+    if !knows_store {
+        report(&here, "has a `lease` without `etcd`, which says where", None, context);
+    }
+    if !knows_loss {
+        let what = "has a `lease` without `on_store_loss`, which selects the behaviour while etcd is down: `release`, \
+                    `keep` or `vrrp`";
+        report(&here, what, None, context);
+    }
+    if let Some(short) = ttl.as_ref().filter(|ttl| ttl.value < USUAL_TTL) {
+        let what = "is short: while etcd elects a leader the addresses are given up".to_owned();
+        context.problems.add(short.position, ProblemKind::Remark { keyword: "ttl", what });
+    }
+    let is_remote = servers.iter().any(|server| !server.ip().is_loopback())
+        || hosts.iter().any(|host| host.name.trim_end_matches('.') != "localhost");
+    if !access.is_encrypted && is_remote {
+        let what = if access.user.is_some() {
+            "is not encrypted: an eavesdropper can read the password and take the VIPs away"
+        } else {
+            "is not encrypted: any client that reaches etcd can take the VIPs away"
+        };
+        let what = what.to_owned();
+        context.problems.add(position, ProblemKind::Remark { keyword: "etcd", what });
+    }
+    let ttl = Duration::from_secs(ttl.map_or(USUAL_TTL, |ttl| ttl.value).into());
+    Arc::new(LeaseStore { servers, hosts, ttl, on_loss, access })
+}
+
+fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService> {
+    let name = &draft.name;
+    let mut wrong = |position: Position, what: &str, near: Option<String>| {
+        report_block("vrrp_service", &name.value, position, what, near, context);
+    };
+    let Some(Located { value: agent, position }) = draft.agent else {
+        wrong(name.position, "has no `agent`", None);
+        return None;
+    };
+    if let (Agent::Systemd(_), Some(param)) = (&agent, draft.params.first()) {
+        wrong(param.position, "has `params`, which no unit of systemd takes", None);
+    }
+    let advice = match advice(&agent, context) {
+        Ok(advice) => advice,
+        Err((why, near)) => {
+            report_block("vrrp_service", &name.value, position, &why, near, context);
+            return None;
+        }
+    };
+    if let Agent::Systemd(unit) = &agent {
+        let is_monitored = draft.interval != Some(Duration::ZERO);
+        for warning in context.host.unit_warnings(unit) {
+            if is_monitored || !warning.concerns_only_monitoring() {
+                let what = format!("names the unit `{unit}`, which {warning}");
+                context.problems.add(position, ProblemKind::Remark { keyword: "agent", what });
+            }
+        }
+    }
+    if let Some(tool) = advice.calls {
+        let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
+        context.problems.add(position, ProblemKind::Remark { keyword: "agent", what });
+    }
+    if advice.is_init_script {
+        let what = "names an LSB init script, which has no `monitor` action, so vrrpd calls `status` instead; check that \
+                    `status` exits with 3 while the service is stopped, or use `systemd:UNIT`";
+        context.problems.add(position, ProblemKind::Remark { keyword: "agent", what: what.to_owned() });
+    }
+    if advice.needs_promotion {
+        let what = "names a promotable agent, which vrrpd starts but never promotes: check that the service works in its \
+                    unpromoted role";
+        context.problems.add(position, ProblemKind::Remark { keyword: "agent", what: what.to_owned() });
+    }
+    for Located { value: (param, _), position } in &draft.params {
+        if let Some(known) = &advice.params
+            && !known.contains(param)
+            && !COMMON_PARAMS.contains(&param.as_str())
+        {
+            let near =
+                nearest(param, known.iter().map(String::as_str).chain(COMMON_PARAMS)).map(str::to_owned);
+            let what = format!("has the parameter `{param}`, which its agent does not know");
+            report_block("vrrp_service", &name.value, *position, &what, near, context);
+        }
+    }
+    let missing = advice.required.iter().find(|one| !draft.params.iter().any(|known| known.value.0 == **one));
+    if let Some(missing) = missing {
+        let what = format!("lacks the parameter `{missing}`, which its agent needs");
+        report_block("vrrp_service", &name.value, name.position, &what, None, context);
+    }
+    Some(VrrpService {
+        name: draft.name.value,
+        agent,
+        params: draft.params.into_iter().map(|param| param.value).collect(),
+        start_timeout: draft.start_timeout.or(advice.start).unwrap_or(USUAL),
+        stop_timeout: draft.stop_timeout.or(advice.stop).unwrap_or(USUAL),
+        timeout: draft.timeout.or(advice.monitor).unwrap_or(USUAL),
+        interval: draft.interval.or(advice.interval).unwrap_or(USUAL),
+        on_fail: draft.on_fail,
+    })
+}
+
+/// Queries the agent's meta-data. The error has a description and an optional suggestion.
+//=> query_agent
+fn advice(agent: &Agent, context: &Context<'_>) -> Result<Advice, (String, Option<String>)> {
+    let program = agent.program();
+    check_program(&program, context, |near| match agent {
+        Agent::Ocf { provider, .. } => format!("ocf:{provider}:{near}"),
+        Agent::Systemd(_) | Agent::Program(_) => program.with_file_name(near).display().to_string(),
+    })?;
+    match agent {
+        Agent::Systemd(unit) => {
+            let known = context.host.units();
+            let template = unit.split_once('@').zip(unit.rsplit_once('.'));
+            let template = template.map(|((name, _), (_, kind))| format!("{name}@.{kind}"));
+            let is_it = |one: &String| one == unit || Some(one) == template.as_ref();
+            match known.filter(|known| !known.iter().any(is_it)) {
+                None => Ok(Advice::default()),
+                Some(known) => {
+                    let near = nearest(unit, known.iter().map(String::as_str));
+                    let near = near.map(|near| format!("systemd:{near}"));
+                    Err((format!("is for the unit `{unit}`, which does not exist"), near))
+                }
+            }
+        }
+        Agent::Ocf { .. } | Agent::Program(_) => {
+            context.host.advice(&program).map_err(|why| (format!("has an agent that {why}"), None))
+        }
+    }
+}

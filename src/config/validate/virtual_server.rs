@@ -1,0 +1,379 @@
+//! Validates virtual servers after the whole configuration has been read, in the same order as keepalived.
+
+use std::time::Duration;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::config::virtual_server::{
+    Checker, Forwarding, GroupEntry, Protocol, RealServer, Service, SorryServer,
+};
+use vrrpd_model::config::{Command, VirtualServer, VirtualServerGroup};
+
+use super::scripts::{self, is_tried};
+use crate::context::Context;
+use crate::draft::{GlobalDraft, Located, ServerDraft};
+use crate::incremental::ServerUpdate;
+use crate::problem_kind::ProblemKind;
+use crate::text::Position;
+
+/// Builds the virtual servers. Those that name no usable group are omitted.
+pub(super) fn complete(
+    drafts: Vec<ServerDraft>,
+    groups: &[Located<VirtualServerGroup>],
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Vec<Located<ServerUpdate>> {
+    let mut done = Vec::with_capacity(drafts.len());
+    let mut used = None;
+    for mut draft in drafts {
+        let position = draft.position;
+        if let Some(index) = draft.unchanged {
+            done.push(Located::new(ServerUpdate::Unchanged(index), position));
+            continue;
+        }
+        let mut positions = std::mem::take(&mut draft.commands);
+        let Some(mut server) = (Block { draft, entries: &[], context }).run(groups) else { continue };
+        let mut missing = Vec::new();
+        let mut usable = FxHashMap::default();
+        for command in server.commands() {
+            let position = positions.next(&command.argv).unwrap_or(position);
+            let (is_tried, runs) = script(command, position, global, context);
+            used = used.or(is_tried.then_some(position));
+            if runs {
+                usable.entry(command.clone()).or_insert(position);
+            } else {
+                missing.push((command.clone(), position));
+            }
+        }
+        leave_out(&mut server, &missing, context);
+        mark_unproven(&mut server, usable, global, context);
+        done.push(Located::new(ServerUpdate::Parsed(Box::new(server), None), position));
+    }
+    if let Some(position) = used.filter(|_| context.host.is_real() && !global.model.script_security) {
+        context.problems.add(position, ProblemKind::NoScriptSecurity);
+    }
+    done
+}
+
+/// Removes the health checks that would run one of `commands`, so that only the other checks apply. Checks
+/// with `alpha` stay: in keepalived such a real server never gets traffic, because the check never passes.
+//=> remove_checks
+fn leave_out(server: &mut VirtualServer, commands: &[(Command, Position)], context: &mut Context<'_>) {
+    if commands.is_empty() {
+        return;
+    }
+    let above = server.defaults.alpha;
+    for real in &mut server.real_servers {
+        let usual = real.defaults.alpha.or(above).unwrap_or(false);
+        real.checkers.retain(|checker| match checker {
+            Checker::Misc(check) => {
+                let missing = commands.iter().find(|(command, _)| *command == check.command);
+                let Some((_, position)) = missing else { return true };
+                let waits = check.schedule.alpha.unwrap_or(usual);
+                if waits {
+                    let what = format!("cannot run, and {} gets no traffic before it passes", real.address);
+                    context.problems.add(*position, ProblemKind::Remark { keyword: "MISC_CHECK", what });
+                }
+                waits
+            }
+            _ => true,
+        });
+    }
+}
+
+/// Marks each `MISC_CHECK` that keepalived would disable. It has never run, may always fail, and would then empty the pool
+/// on the day of the migration. `usable` has the commands that can run, with the position for one warning each.
+fn mark_unproven(
+    server: &mut VirtualServer,
+    mut usable: FxHashMap<Command, Position>,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) {
+    // Mutable access copies a list of checks that real servers share, so lists without a program are skipped.
+    let has_program =
+        |real: &&mut RealServer| real.checkers.iter().any(|checker| matches!(checker, Checker::Misc(_)));
+    for checker in
+        server.real_servers.iter_mut().filter(has_program).flat_map(|real| real.checkers.iter_mut())
+    {
+        let Checker::Misc(check) = checker else { continue };
+        let Some(why) = scripts::disabled_by_keepalived(&check.command, global, context) else { continue };
+        check.unproven = true;
+        if let Some(position) = usable.remove(&check.command) {
+            let what = format!("takes effect only after its first success: keepalived {why}");
+            context.problems.add(position, ProblemKind::Remark { keyword: "MISC_CHECK", what });
+        }
+    }
+}
+
+/// Reports why a command cannot run. Returns whether keepalived would try to run it, and whether vrrpd runs
+/// it.
+//=> check_command
+fn script(
+    command: &Command,
+    position: Position,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> (bool, bool) {
+    if scripts::nobody_runs(command, global, context) {
+        let what = "has scripts without a user to run as: name one in `script_user`".to_owned();
+        context.problems.add(position, ProblemKind::Adjusted { keyword: "virtual_server", what });
+        return (false, false);
+    }
+    let secure = global.model.script_security;
+    let account = command.account.as_ref().or(global.model.script_user.as_ref());
+    let account = account.map(|account| (account.user.as_str(), account.group.as_deref()));
+    let name = command.argv.first().map_or("", String::as_str);
+    let runs = scripts::program(command, secure, context);
+    let allowed = || context.host.may_run(account, name, secure).map_err(|why| (name.to_owned(), why));
+    let Err((path, why)) = runs.and_then(|()| allowed()) else { return (true, true) };
+    context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted: true });
+    (is_tried(&Some(why)), false)
+}
+
+/// The state of validating one `virtual_server` block.
+//=> ServerValidator
+struct Block<'b, 'c> {
+    draft: ServerDraft,
+    /// The entries of the virtual server's group, if it has one.
+    entries: &'b [GroupEntry],
+    context: &'b mut Context<'c>,
+}
+
+impl<'b> Block<'b, '_> {
+    fn run(mut self, groups: &'b [Located<VirtualServerGroup>]) -> Option<VirtualServer> {
+        if !self.group(groups) {
+            return None;
+        }
+        self.marks();
+        self.service();
+        self.unique();
+        self.methods();
+        self.sorry_server();
+        self.quorum();
+        self.ports();
+        self.aimless();
+        let ServerDraft { server, sorry, real_servers, .. } = self.draft;
+        let real_servers = real_servers.into_iter().map(|real| real.value).collect();
+        Some(VirtualServer { sorry_server: sorry.map(|sorry| sorry.value), real_servers, ..server })
+    }
+
+    /// Resolves the virtual server's group. Returns `false` if it is undefined or of another family, which
+    /// keepalived only logs.
+    fn group(&mut self, groups: &'b [Located<VirtualServerGroup>]) -> bool {
+        let Service::Group(name) = &self.draft.server.service else { return true };
+        let group = groups.iter().find(|group| group.value.name == *name);
+        let family = self.draft.server.family;
+        let what = match group {
+            None => format!("names the group `{name}`, which is not defined, and is left out"),
+            Some(group) => {
+                let other =
+                    |entry: &GroupEntry| entry.family().zip(family).is_some_and(|(one, two)| one != two);
+                if !group.value.entries.iter().any(other) {
+                    self.entries = &group.value.entries;
+                    return true;
+                }
+                format!("names the group `{name}`, which is of another family, and is left out")
+            }
+        };
+        let keyword = "virtual_server";
+        self.context.problems.add(self.draft.position, ProblemKind::Remark { keyword, what });
+        false
+    }
+
+    fn has_marks(&self) -> bool {
+        let mark = |entry: &GroupEntry| matches!(entry, GroupEntry::Fwmark { .. });
+        matches!(self.draft.server.service, Service::Fwmark(_)) || self.entries.iter().any(mark)
+    }
+
+    /// Returns the service's ports. Firewall marks have none.
+    fn service_ports(&self) -> Vec<u16> {
+        match self.draft.server.service {
+            Service::Address { port, .. } => vec![port],
+            Service::Fwmark(_) => Vec::new(),
+            Service::Group(_) => self.entries.iter().filter_map(range_port).collect(),
+        }
+    }
+
+    fn marks(&mut self) {
+        if self.draft.server.ha_suspend && self.has_marks() {
+            self.draft.server.ha_suspend = false;
+            let position = self.draft.position_of("ha_suspend");
+            self.context.adjusted(position, "ha_suspend", "needs addresses, not marks, and is left out");
+        }
+    }
+
+    fn service(&mut self) {
+        let position = self.draft.position;
+        let ports = self.service_ports();
+        if ports.is_empty() {
+            if self.draft.server.protocol.take().is_some() {
+                let position = self.draft.position_of("protocol");
+                self.context.adjusted(position, "protocol", "is not used with marks");
+            }
+        } else {
+            if self.draft.server.protocol.is_none() {
+                self.draft.server.protocol = Some(Protocol::Udp);
+                self.context.adjusted(position, "virtual_server", "has no `protocol`; UDP is used");
+            }
+            if self.draft.server.one_packet && self.draft.server.protocol != Some(Protocol::Udp) {
+                self.draft.server.one_packet = false;
+                let position = self.draft.position_of("ops");
+                self.context.adjusted(position, "ops", "needs `protocol UDP` and is left out");
+            }
+            if ports.contains(&0) && self.draft.server.persistence.is_none() {
+                self.draft.server.persistence = Some(Duration::from_secs(360));
+                let what = "has no port, which needs persistence; `persistence_timeout 360` is used";
+                self.context.adjusted(position, "virtual_server", what);
+            }
+        }
+        if self.draft.server.scheduler.is_none() {
+            self.draft.server.scheduler = Some("wlc".to_owned());
+            self.context.adjusted(position, "virtual_server", "has no `lb_algo`; wlc is used");
+        }
+    }
+
+    //=> remove_duplicates
+    fn unique(&mut self) {
+        let mut known = FxHashSet::default();
+        let again = |real: &mut Located<RealServer>| !known.insert((real.value.address, real.value.port));
+        let surplus: Vec<_> = self.draft.real_servers.extract_if(.., again).collect();
+        for real in surplus {
+            let what = format!("{} is listed twice; the first one counts", real.value.address);
+            self.context.adjusted(real.position, "real_server", what);
+        }
+    }
+
+    //=> resolve_forwarding
+    fn methods(&mut self) {
+        let sorry = self.draft.sorry.as_ref();
+        let open = sorry.is_some_and(|sorry| sorry.value.forwarding.is_none())
+            || self.draft.real_servers.iter().any(|real| real.value.forwarding.is_none());
+        if open && self.draft.server.forwarding.is_none() {
+            self.draft.server.forwarding = Some(Forwarding::Nat);
+            let position = self.draft.position;
+            self.context.adjusted(position, "virtual_server", "has no `lb_kind`; NAT is used");
+        }
+        let own = self.draft.server.forwarding;
+        for real in &mut self.draft.real_servers {
+            real.value.forwarding = real.value.forwarding.or(own);
+        }
+        if let Some(sorry) = &mut self.draft.sorry {
+            sorry.value.forwarding = sorry.value.forwarding.or(own);
+        }
+    }
+
+    /// Gives a sorry server that is also a real server the same inhibit setting as that real server.
+    fn sorry_server(&mut self) {
+        let own = self.draft.server.defaults.inhibit;
+        let Some(sorry) = &mut self.draft.sorry else { return };
+        let same = |real: &&Located<RealServer>| {
+            real.value.address == sorry.value.address && real.value.port == sorry.value.port
+        };
+        let Some(twin) = self.draft.real_servers.iter().find(same) else { return };
+        let inhibit = twin.value.defaults.inhibit.or(own).unwrap_or(false);
+        if std::mem::replace(&mut sorry.value.inhibit, inhibit) != inhibit {
+            let position = sorry.position;
+            self.context.adjusted(
+                position,
+                "sorry_server",
+                "is a real server too; that one's inhibition counts",
+            );
+        }
+    }
+
+    fn quorum(&mut self) {
+        let own = self.draft.server.weight;
+        let weight = |real: &Located<RealServer>| u64::from(real.value.weight.unwrap_or(own));
+        let sum: u64 = self.draft.real_servers.iter().map(weight).sum();
+        if u64::from(self.draft.server.quorum) > sum {
+            self.draft.server.quorum = u32::try_from(sum).unwrap_or(u32::MAX);
+            let position = self.draft.position_of("quorum");
+            self.context.adjusted(
+                position,
+                "quorum",
+                format!("is more than all real servers weigh; {sum} is used"),
+            );
+        }
+        let (quorum, hysteresis) = (self.draft.server.quorum, self.draft.server.hysteresis);
+        if hysteresis >= quorum {
+            let most = quorum.saturating_sub(1);
+            self.draft.server.hysteresis = most;
+            let position = self.draft.position_of("hysteresis");
+            if quorum > 0 {
+                self.context.adjusted(
+                    position,
+                    "hysteresis",
+                    format!("is less than the quorum; {most} is used"),
+                );
+            }
+        }
+    }
+
+    /// Reports real and sorry servers whose port differs from the service's. Only NAT can rewrite the port.
+    fn ports(&mut self) {
+        let (services, marks) = (self.service_ports(), self.has_marks());
+        let differs = |port: u16| port != 0 && (marks || services.iter().any(|service| *service != port));
+        // Addresses of a group may have several ports, so a real server keeps its port for its name and its
+        // checks.
+        let has_group = matches!(self.draft.server.service, Service::Group(_));
+        let mut wrong = Vec::new();
+        for real in &mut self.draft.real_servers {
+            let RealServer { forwarding, port, checkers, .. } = &mut real.value;
+            if *forwarding != Some(Forwarding::Nat) && differs(*port) {
+                wrong.push((real.position, "real_server"));
+                if has_group {
+                    continue;
+                }
+                let written = std::mem::take(port);
+                // Health checks still use the configured port.
+                for connection in checkers.iter_mut().filter_map(Checker::connection_mut) {
+                    connection.port.get_or_insert(written);
+                }
+            }
+        }
+        if let Some(sorry) = &mut self.draft.sorry {
+            let SorryServer { forwarding, port, .. } = &mut sorry.value;
+            if *forwarding != Some(Forwarding::Nat) && differs(*port) {
+                *port = if has_group { *port } else { 0 };
+                wrong.push((sorry.position, "sorry_server"));
+            }
+        }
+        for (position, keyword) in wrong {
+            self.context.adjusted(
+                position,
+                keyword,
+                "has the port of the virtual server without NAT; its own is left out",
+            );
+        }
+    }
+
+    /// Warns about real servers whose health checks have no port and can therefore never pass.
+    //=> check_missing_ports
+    fn aimless(&mut self) {
+        let service = match self.draft.server.service {
+            Service::Address { port, .. } => port,
+            Service::Fwmark(_) | Service::Group(_) => 0,
+        };
+        for real in &mut self.draft.real_servers {
+            let RealServer { address, port, checkers, .. } = &mut real.value;
+            let needs_port = |checker: &mut Checker| {
+                let connection = checker.connection_mut().map(|connection| connection.port.unwrap_or(0));
+                connection == Some(0) && !matches!(checker, Checker::Ping(_))
+            };
+            if *port == 0 && service == 0 && checkers.iter_mut().any(needs_port) {
+                let what = format!(
+                    "{address} has a check without a port, which never passes: `connect_port` gives it one"
+                );
+                self.context
+                    .problems
+                    .add(real.position, ProblemKind::Remark { keyword: "real_server", what });
+            }
+        }
+    }
+}
+
+fn range_port(entry: &GroupEntry) -> Option<u16> {
+    match entry {
+        GroupEntry::Range { port, .. } => Some(*port),
+        GroupEntry::Fwmark { .. } => None,
+    }
+}
