@@ -23,12 +23,20 @@ tell_passed_alone() {
 }
 trap tell_passed_alone EXIT
 
-# Runs network tests. They mostly wait, so more of them than there are processors run at a time. What
-# fails then must pass alone.
+# Runs the network tests that match the filters. Most of them wait, so more of them run at a time than there are CPUs.
+# Those in a module named `exclusive` overload the machine or need an idle one, and run one at a time afterwards.
 network_tests() {
+    local exclusive
+    run_or_retry --test-threads="${LAB_THREADS:-10}" --skip exclusive:: "$@"
+    mapfile -t exclusive < <(list_tests "$@" | grep exclusive::)
+    [ ${#exclusive[@]} -eq 0 ] || run_or_retry --test-threads=1 --exact "${exclusive[@]}"
+}
+
+# Runs the network tests with these arguments. A test that fails must pass when it runs alone.
+run_or_retry() {
     local log failed name
     log=$(mktemp)
-    if cargo test --release --test netns -- --test-threads="${LAB_THREADS:-10}" "$@" 2>&1 | tee "$log"; then
+    if cargo test --release --test netns -- "$@" 2>&1 | tee "$log"; then
         rm "$log"
         return
     fi
@@ -43,9 +51,13 @@ network_tests() {
     done
 }
 
-# Prints the number of network tests that match the filters.
+# Prints the names of the network tests that match the filters.
+list_tests() {
+    cargo test --quiet --release --test netns -- --list "$@" | sed -n 's/: test$//p'
+}
+
 count_tests() {
-    cargo test --quiet --release --test netns -- --list "$@" | grep -c ': test$'
+    list_tests "$@" | wc -l
 }
 
 tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps \

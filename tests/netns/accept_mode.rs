@@ -122,7 +122,7 @@ fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
             lab.wait(Duration::from_secs(5), &format!("answers: {answers}"), done);
         }
         assert_eq!(node.place().times_removed("10.0.0.100/24"), 0);
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("Entering MASTER STATE", 1);
     });
 }
 
@@ -186,7 +186,7 @@ fn iptables_and_ipsets_are_served_by_nftables_and_that_is_said_once() {
         wait_until_serving(&lab, &node, Protocol::V3);
         assert!(!is_answered(&lab, "10.0.0.100"));
         for keyword in ["`vrrp_iptables` is served by nftables", "`vrrp_ipsets` is served by nftables"] {
-            assert_eq!(node.said(keyword), 1, "{keyword}");
+            node.assert_logged(keyword, 1);
         }
     });
 }
@@ -202,8 +202,8 @@ fn what_somebody_flushes_comes_back_at_once_and_is_said_once() {
             lab.wait(Duration::from_secs(5), "the rules are back", back);
             assert!(!is_answered(&lab, "10.0.0.100"));
         }
-        assert_eq!(node.said("`keepalived`; it is put back"), 1);
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("`keepalived`; it is put back", 1);
+        node.assert_logged("Entering MASTER STATE", 1);
     });
 }
 

@@ -80,7 +80,7 @@ fn an_address_goes_without_the_others_of_its_subnet() {
         lab.wait(Duration::from_secs(5), "the first is gone", || !node.has("10.9.0.1/24"));
         lab.holds(Duration::from_secs(1), "the second stays", || node.has("10.9.0.2/24"));
         assert_eq!(place.times_removed("10.9.0.2/24"), 0);
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("Entering MASTER STATE", 1);
     });
 }
 
@@ -115,38 +115,6 @@ fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
         assert_eq!(place.sysctl(SETTING), "0");
     });
 }
-/// The kernel had more to tell than a stopped daemon could take, and what mattered was in what it lost.
-#[test]
-fn an_address_that_was_removed_while_notices_were_lost_comes_back() {
-    differs("an_address_that_was_removed_while_notices_were_lost_comes_back", || {
-        let protocol = Protocol::V3;
-        let lab = Lab::new(1);
-        // It must not take the stop for a time in which others took over, for then it would renew everything anyway.
-        let text =
-            protocol.configuration(1, 255, &["state MASTER"]).replace("advert_int 0.3", "advert_int 30");
-        let node = lab.place(1).start(Program::Subject, &text);
-        wait_until_serving(&lab, &node, protocol);
-        let worker = node.worker().expect("the vrrp pid file names a process");
-        // The supervisor too, which would take it for one that hangs.
-        node.signal(Signal::SIGSTOP);
-        kill(worker, Signal::SIGSTOP).unwrap();
-        // 20,000 notices of addresses that are nobody's matter.
-        let mut batch = Batch::new(node.place().namespace());
-        for n in 0..10_000 {
-            let address = format!("127.2.{}.{}/32 dev lo", n / 250, n % 250 + 1);
-            batch.say(&format!("address add {address}"));
-            batch.say(&format!("address del {address}"));
-        }
-        batch.end();
-        node.place().ip("address del 10.0.0.100/24 dev eth0");
-        assert!(!node.has(protocol.vip()));
-        node.signal(Signal::SIGCONT);
-        kill(worker, Signal::SIGCONT).unwrap();
-        lab.wait(Duration::from_secs(5), "the address is back", || node.has(protocol.vip()));
-        let words = "notices were lost, reading all links and addresses again";
-        lab.wait(SLACK, "it knows that it missed something", || node.said(words) == 1);
-    });
-}
 
 #[test]
 fn who_removes_addresses_again_and_again_is_named_once() {
@@ -165,7 +133,8 @@ fn who_removes_addresses_again_and_again_is_named_once() {
     wait_until_serving(&lab, &node, protocol);
     if !Program::keepalived_is_judged() {
         let named = format!("again and again: on eth0 the last time ip, process {}", batch.process());
-        assert_eq!((node.said(&named), node.said("again and again")), (1, 1));
+        node.assert_logged(&named, 1);
+        node.assert_logged("again and again", 1);
     }
     batch.end();
 }
@@ -250,31 +219,69 @@ fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() 
     lab.holds(Duration::from_secs(4), "nobody wants it", || !node.has("2001:db8:1::100/64"));
 }
 
-/// The kernel tells of each address twice, and of all of them while the stop is ordered.
-#[test]
-fn a_stop_is_heard_among_the_notices_of_thousands_of_addresses() {
-    const COUNT: u32 = 4_000;
-    let lab = Lab::new(1);
-    let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
-    let lines = ["virtual_ipaddress_excluded {", &addresses, "}"];
-    let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
-    let last = format!("2001:db8:9::{COUNT:x}/128");
-    lab.wait(Duration::from_secs(30), "all are there", || node.has(&last));
-    node.signal(Signal::SIGTERM);
-    lab.wait(Duration::from_secs(3), "it gives up", || node.said("sent 0 priority") == 1);
-}
+/// Thousands of address changes hold the RTNL lock, which all network namespaces share.
+mod exclusive {
+    use super::*;
 
-/// Another router may take over at once: nothing is added any more that would have to be removed again.
-#[test]
-fn a_stop_leaves_undone_what_is_still_to_be_added() {
-    const COUNT: u32 = 20_000;
-    let lab = Lab::new(1);
-    let place = lab.place(1);
-    let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
-    let lines = ["state MASTER", "virtual_ipaddress_excluded {", &addresses, "}"];
-    let node = place.start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
-    lab.wait(Duration::from_secs(30), "it has begun", || node.has("2001:db8:9::1/128"));
-    node.stop(Duration::from_secs(30));
-    assert_eq!(place.times_told(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
-    assert!(!node.has("2001:db8:9::1/128"));
+    /// The kernel had more to tell than a stopped daemon could take, and what mattered was in what it lost.
+    #[test]
+    fn an_address_that_was_removed_while_notices_were_lost_comes_back() {
+        differs("an_address_that_was_removed_while_notices_were_lost_comes_back", || {
+            let protocol = Protocol::V3;
+            let lab = Lab::new(1);
+            // It must not take the stop for a time in which others took over, for then it would renew everything anyway.
+            let text =
+                protocol.configuration(1, 255, &["state MASTER"]).replace("advert_int 0.3", "advert_int 30");
+            let node = lab.place(1).start(Program::Subject, &text);
+            wait_until_serving(&lab, &node, protocol);
+            let worker = node.worker().expect("the vrrp pid file names a process");
+            // The supervisor too, which would take it for one that hangs.
+            node.signal(Signal::SIGSTOP);
+            kill(worker, Signal::SIGSTOP).unwrap();
+            // 20,000 notices of addresses that are nobody's matter.
+            let mut batch = Batch::new(node.place().namespace());
+            for n in 0..10_000 {
+                let address = format!("127.2.{}.{}/32 dev lo", n / 250, n % 250 + 1);
+                batch.say(&format!("address add {address}"));
+                batch.say(&format!("address del {address}"));
+            }
+            batch.end();
+            node.place().ip("address del 10.0.0.100/24 dev eth0");
+            assert!(!node.has(protocol.vip()));
+            node.signal(Signal::SIGCONT);
+            kill(worker, Signal::SIGCONT).unwrap();
+            lab.wait(Duration::from_secs(5), "the address is back", || node.has(protocol.vip()));
+            let words = "notices were lost, reading all links and addresses again";
+            lab.wait(SLACK, "it knows that it missed something", || node.said(words) == 1);
+        });
+    }
+
+    /// The kernel tells of each address twice, and of all of them while the stop is ordered.
+    #[test]
+    fn a_stop_is_heard_among_the_notices_of_thousands_of_addresses() {
+        const COUNT: u32 = 4_000;
+        let lab = Lab::new(1);
+        let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
+        let lines = ["virtual_ipaddress_excluded {", &addresses, "}"];
+        let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
+        let last = format!("2001:db8:9::{COUNT:x}/128");
+        lab.wait(Duration::from_secs(30), "all are there", || node.has(&last));
+        node.signal(Signal::SIGTERM);
+        lab.wait(Duration::from_secs(3), "it gives up", || node.said("sent 0 priority") == 1);
+    }
+
+    /// Another router may take over at once: nothing is added any more that would have to be removed again.
+    #[test]
+    fn a_stop_leaves_undone_what_is_still_to_be_added() {
+        const COUNT: u32 = 20_000;
+        let lab = Lab::new(1);
+        let place = lab.place(1);
+        let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
+        let lines = ["state MASTER", "virtual_ipaddress_excluded {", &addresses, "}"];
+        let node = place.start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
+        lab.wait(Duration::from_secs(30), "it has begun", || node.has("2001:db8:9::1/128"));
+        node.stop(Duration::from_secs(30));
+        assert_eq!(place.times_told(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
+        assert!(!node.has("2001:db8:9::1/128"));
+    }
 }

@@ -22,8 +22,11 @@ esac
 own=$OCF_RESKEY_folder/$OCF_RESOURCE_INSTANCE
 has=without
 ip address show dev eth0 | grep -q 10.0.0.100/24 && has=with
+# Decided before the call is logged, because a test may remove the file as soon as it sees the log line.
+hangs=false
+[ -e "$own.hang-$1" ] && hangs=true
 [ "$1" = monitor ] || echo "$1 $OCF_RESOURCE_INSTANCE $has" >>"$OCF_RESKEY_folder/log"
-if [ -e "$own.hang-$1" ]; then
+if $hangs; then
     trap '' TERM
     while :; do sleep 0.1; done
 fi

@@ -53,30 +53,6 @@ fn times(sent: &[(Duration, String)], address: &str) -> usize {
 }
 
 #[test]
-fn gratuitous_arps_of_an_interface_keep_their_interval() {
-    let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
-    let sent = announced(&configuration(global, "", ""), 12);
-    assert_paced(&sent);
-    for address in ADDRESSES {
-        assert_eq!(times(&sent, address), 3, "{address}: {sent:?}");
-    }
-    // They take turns: each is announced before any comes for the third time.
-    let third = sent.iter().enumerate().find(|(at, (_, address))| times(&sent[..*at], address) == 2);
-    let (third, _) = third.expect("three rounds");
-    let early = |address: &str| times(&sent[..third], address) > 0;
-    assert!(ADDRESSES.into_iter().all(early), "{sent:?}");
-}
-
-#[test]
-fn a_group_has_intervals_of_its_own() {
-    let group = "garp_group {\n    garp_interval 0.2\n    interfaces {\n        eth0\n    }\n}";
-    let global = "vrrp_garp_interval 3\n    vrrp_garp_master_delay 0";
-    let sent = announced(&configuration(global, "", group), 12);
-    assert_paced(&sent);
-    assert_eq!(sent.len(), 12, "{sent:?}");
-}
-
-#[test]
 fn one_group_without_an_interval_for_arp_lets_bursts_go() {
     let group = "garp_group {\n    gna_interval 5\n    interface eth0\n}";
     let global = "vrrp_garp_interval 3\n    vrrp_garp_master_delay 0";
@@ -88,19 +64,19 @@ fn one_group_without_an_interval_for_arp_lets_bursts_go() {
 fn what_a_master_gives_up_is_announced_no_more() {
     let lab = Lab::new(1);
     let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
-    let capture = Capture::start(&lab);
     let node = lab.place(1).start(Program::Subject, &configuration(global, "", ""));
     lab.wait(Duration::from_secs(5), "it is MASTER", || node.has("10.0.0.111/24"));
     node.place().unplug();
     lab.wait(Duration::from_secs(5), "it is in FAULT", || node.said("Entering FAULT STATE") == 1);
+    let capture = Capture::start(&lab);
     node.place().plug();
     lab.wait(Duration::from_secs(5), "it runs again", || node.said("Entering MASTER STATE") == 2);
     lab.holds(GAP * 15, "the daemon runs", || node.exit_status().is_none());
     let sent = capture.frames().announcements;
-    // At most one before the fault, and then three rounds for each of four addresses.
+    // Three rounds for each of four addresses, and nothing that was queued before the FAULT.
     let first: Vec<_> = sent.iter().filter(|sent| sent.address == "10.0.0.114").collect();
-    assert!(first.len() <= 4, "{sent:?}");
-    assert!(sent.len() <= 12 + 4, "{sent:?}");
+    assert!(first.len() <= 3, "{sent:?}");
+    assert!(sent.len() <= 12, "{sent:?}");
 }
 
 /// A timer for each mastership would announce four times a period after four of them.
@@ -169,4 +145,33 @@ fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
         assert_eq!(announced(&add_address_and_send_advert), [false, false, true]);
         assert_eq!(announced(&|| node.place().ip("address add 10.0.0.111/32 dev eth0")), [true, false, true]);
     });
+}
+
+/// These tests allow 50 ms of jitter, and a wait for the RTNL lock before the first announcement can take longer.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn gratuitous_arps_of_an_interface_keep_their_interval() {
+        let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
+        let sent = announced(&configuration(global, "", ""), 12);
+        assert_paced(&sent);
+        for address in ADDRESSES {
+            assert_eq!(times(&sent, address), 3, "{address}: {sent:?}");
+        }
+        // They take turns: each is announced before any comes for the third time.
+        let third = sent.iter().enumerate().find(|(at, (_, address))| times(&sent[..*at], address) == 2);
+        let (third, _) = third.expect("three rounds");
+        let early = |address: &str| times(&sent[..third], address) > 0;
+        assert!(ADDRESSES.into_iter().all(early), "{sent:?}");
+    }
+
+    #[test]
+    fn a_group_has_intervals_of_its_own() {
+        let group = "garp_group {\n    garp_interval 0.2\n    interfaces {\n        eth0\n    }\n}";
+        let global = "vrrp_garp_interval 3\n    vrrp_garp_master_delay 0";
+        let sent = announced(&configuration(global, "", group), 12);
+        assert_paced(&sent);
+        assert_eq!(sent.len(), 12, "{sent:?}");
+    }
 }

@@ -11,6 +11,7 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(10);
+const CONTROL_STARTED: &str = "Starting Control child process, pid=";
 
 fn configuration(priority: u8) -> String {
     format!(
@@ -53,10 +54,9 @@ fn both_nodes_say_who_serves_and_why() {
 
 /// How often a process has begun to answer, and the last one.
 fn answering(node: &Node) -> (usize, Option<Pid>) {
-    const STARTED: &str = "Starting Control child process, pid=";
     let log = node.log();
     let pids: Vec<&str> =
-        log.lines().filter_map(|line| line.split_once(STARTED).map(|(_, pid)| pid)).collect();
+        log.lines().filter_map(|line| line.split_once(CONTROL_STARTED).map(|(_, pid)| pid)).collect();
     (pids.len(), pids.last().map(|pid| Pid::from_raw(pid.parse().unwrap())))
 }
 
@@ -74,12 +74,12 @@ fn a_process_that_answers_is_there_only_while_somebody_asks_and_knows_what_was_b
         assert_eq!(status, Some(0), "{said}");
         assert!(said.contains("BACKUP -> MASTER  silence"), "{said}");
         assert!(ask(&node, &["status", "--json"]).1.contains("\"applied\":false"));
-        let (started, pid) = answering(&node);
-        assert_eq!(started, 1);
+        node.assert_logged(CONTROL_STARTED, 1);
+        let (_, pid) = answering(&node);
         let is_gone = || kill(pid.unwrap(), None).is_err();
         lab.wait(Duration::from_secs(100), "nobody asks any more, so nobody answers", is_gone);
         assert_eq!(ask(&node, &["status"]).0, Some(0));
-        assert_eq!(answering(&node).0, 2);
+        node.assert_logged(CONTROL_STARTED, 2);
         assert_eq!(node.said("ended unexpectedly"), 0);
     });
 }
@@ -94,12 +94,12 @@ fn a_dead_control_process_costs_nothing_and_has_a_successor() {
         for deaths in 1..=7 {
             let answers = || ask(&node, &["status"]).0 == Some(0);
             lab.wait(LIMIT, "somebody answers", answers);
-            let (started, pid) = answering(&node);
-            assert_eq!(started, deaths);
+            node.assert_logged(CONTROL_STARTED, deaths);
+            let (_, pid) = answering(&node);
             kill(pid.unwrap(), Signal::SIGKILL).unwrap();
             lab.wait(LIMIT, "its death is noticed", || node.said("ended unexpectedly") == deaths);
         }
-        assert_eq!(node.said("Entering"), 2, "BACKUP and MASTER, once each");
+        node.assert_logged("Entering", 2);
     });
 }
 
@@ -145,6 +145,6 @@ fn nobody_answers_where_that_is_not_wanted_or_not_possible() {
         lab.wait(LIMIT, "it serves all the same", || node.has("10.0.0.100/24"));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "it has reloaded", || node.said("Reload complete") == 1);
-        assert_eq!(node.said("nobody can ask this daemon"), 1);
+        node.assert_logged("nobody can ask this daemon", 1);
     });
 }

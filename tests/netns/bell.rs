@@ -23,10 +23,12 @@ impl Bell {
         let began = Instant::now();
         loop {
             let rings = *self.0.0.lock().unwrap();
+            // Read the clock first: a result from before a stall of this thread must not decide the timeout.
+            let is_last_attempt = began.elapsed() > limit;
             if condition() {
                 return Some(began.elapsed());
             }
-            if began.elapsed() > limit {
+            if is_last_attempt {
                 return None;
             }
             let unchanged = self.0.0.lock().unwrap();

@@ -186,49 +186,6 @@ fn no_neighbor_notices_that_another_program_takes_over() {
     neighbors.assert_no_session_went_down(&lab, &ours);
 }
 
-#[test]
-fn packets_that_are_wrong_or_forged_are_dropped_and_counted() {
-    let lab = Lab::new(2);
-    let ours = lab.place(1).start(Program::Subject, &block("a", 2, false, ""));
-    let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, ""));
-    meet(&lab, &[&ours, &theirs], &["a"]);
-    let wire = Wire::new(&lab.bridge, "br0");
-    let down = [0x20, 0x40, 3, 24, 0, 0, 0, 9, 0, 0, 0, 0, 0, 15, 66, 64, 0, 15, 66, 64, 0, 0, 0, 0];
-    let with = |place: usize, byte: u8| {
-        let mut packet = down;
-        packet[place] = byte;
-        packet
-    };
-    // One field each, and what is no session's: a discriminator that nobody has, a sender that nobody knows.
-    let wrong = [with(0, 0x40), with(1, 0x41), with(1, 0x44), with(1, 0x70), with(1, 0xc0), with(2, 0)];
-    let wrong = wrong.into_iter().chain([with(3, 23), with(7, 0), with(3, 25)]);
-    let of_neighbor = |packet: [u8; 24]| frame(2, 255, &packet);
-    let mut frames: Vec<_> = wrong.map(of_neighbor).collect();
-    frames.extend([frame(2, 254, &down), frame(7, 255, &down)]);
-    frames.extend((0..=255).map(|byte| of_neighbor(with(8, byte.max(1)))));
-    let began = Instant::now();
-    let mut sent = 0;
-    while began.elapsed() < Duration::from_secs(3) {
-        frames.iter().for_each(|frame| wire.send(frame));
-        sent += frames.len();
-    }
-    lab.holds(SLACK, "the session stays", || is_up(&ours, "a") && is_up(&theirs, "a"));
-    assert_eq!(ours.said("Entering Down"), 0, "after {sent} packets");
-    for reason in
-        ["it is malformed", "it uses BFD authentication", "its TTL", "it is addressed to an unknown"]
-    {
-        assert_eq!(ours.said(&format!("(a) dropped a BFD packet from 10.0.0.2: {reason}")), 1, "{reason}");
-    }
-    assert_eq!(ours.said("10.0.0.7"), 0, "an unknown sender is not logged");
-    ours.signal(Signal::SIGUSR1);
-    let dump = ours.directory().join("keepalived_bfd.data");
-    lab.wait(SLACK, "a dump", || dump.exists());
-    let text = fs::read_to_string(dump).unwrap();
-    for reason in ["its version is not 1", "there is no such session", "it has come too far"] {
-        assert!(text.contains(reason), "{reason}: {text}");
-    }
-}
-
 /// A control packet to node 1 that says it comes from 10.0.0.`source`.
 fn frame(source: u8, ttl: u8, packet: &[u8]) -> Vec<u8> {
     let length = |more: usize| u16::try_from(packet.len() + more).unwrap().to_be_bytes();
@@ -258,7 +215,7 @@ fn what_is_sent_is_what_keepalived_sends() {
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("pcap");
         fs::write(&path, captured).unwrap();
-        let mut tshark = Command::new("tshark");
+        let mut tshark = crate::capture::tshark();
         tshark.args(["-n", "-T", "fields", "-Y", "bfd.flags.p == 0 && bfd.flags.f == 0", "-r"]).arg(path);
         for field in ["ip.dsfield", "ip.flags.df", "ip.ttl", "udp.payload", "ip.len"] {
             tshark.args(["-e", field]);
@@ -353,4 +310,52 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     drop(frr);
     let expired = |name: &&str| ours.said(&format!("({name}) Expired after")) == 1;
     lab.wait(MEET, "its end is noticed", || names.iter().all(expired));
+}
+
+/// The flood occupies a CPU.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn packets_that_are_wrong_or_forged_are_dropped_and_counted() {
+        let lab = Lab::new(2);
+        let ours = lab.place(1).start(Program::Subject, &block("a", 2, false, ""));
+        let theirs = lab.place(2).start(Program::Peer, &block("a", 1, false, ""));
+        meet(&lab, &[&ours, &theirs], &["a"]);
+        let wire = Wire::new(&lab.bridge, "br0");
+        let down = [0x20, 0x40, 3, 24, 0, 0, 0, 9, 0, 0, 0, 0, 0, 15, 66, 64, 0, 15, 66, 64, 0, 0, 0, 0];
+        let with = |place: usize, byte: u8| {
+            let mut packet = down;
+            packet[place] = byte;
+            packet
+        };
+        // One field each, and what is no session's: a discriminator that nobody has, a sender that nobody knows.
+        let wrong = [with(0, 0x40), with(1, 0x41), with(1, 0x44), with(1, 0x70), with(1, 0xc0), with(2, 0)];
+        let wrong = wrong.into_iter().chain([with(3, 23), with(7, 0), with(3, 25)]);
+        let of_neighbor = |packet: [u8; 24]| frame(2, 255, &packet);
+        let mut frames: Vec<_> = wrong.map(of_neighbor).collect();
+        frames.extend([frame(2, 254, &down), frame(7, 255, &down)]);
+        frames.extend((0..=255).map(|byte| of_neighbor(with(8, byte.max(1)))));
+        let began = Instant::now();
+        let mut sent = 0;
+        while began.elapsed() < Duration::from_secs(3) {
+            frames.iter().for_each(|frame| wire.send(frame));
+            sent += frames.len();
+        }
+        lab.holds(SLACK, "the session stays", || is_up(&ours, "a") && is_up(&theirs, "a"));
+        assert_eq!(ours.said("Entering Down"), 0, "after {sent} packets");
+        for reason in
+            ["it is malformed", "it uses BFD authentication", "its TTL", "it is addressed to an unknown"]
+        {
+            ours.assert_logged(&format!("(a) dropped a BFD packet from 10.0.0.2: {reason}"), 1);
+        }
+        assert_eq!(ours.said("10.0.0.7"), 0, "an unknown sender is not logged");
+        ours.signal(Signal::SIGUSR1);
+        let dump = ours.directory().join("keepalived_bfd.data");
+        lab.wait(SLACK, "a dump", || dump.exists());
+        let text = fs::read_to_string(dump).unwrap();
+        for reason in ["its version is not 1", "there is no such session", "it has come too far"] {
+            assert!(text.contains(reason), "{reason}: {text}");
+        }
+    }
 }

@@ -103,6 +103,9 @@ impl Capture {
     pub(crate) fn start(lab: &Lab) -> Self {
         let directory = TempDir::with_prefix("vrrpd-capture-").unwrap();
         let mut command = Command::new("tcpdump");
+        // In immediate mode every slot of the ring has the snapshot length. With the defaults the ring holds so few
+        // frames that a burst of announcements overflows it.
+        command.args(["--snapshot-length", "2048", "--buffer-size", "8192"]);
         command.args(["-i", "br0", "-U", "--immediate-mode", "-Z", "root", "-w"]);
         command.arg(directory.path().join("pcap")).arg(FILTER).stderr(Stdio::piped()).stdout(Stdio::null());
         let mut tcpdump = lab.bridge.inside(move || command.spawn()).expect("tcpdump is needed");
@@ -123,7 +126,7 @@ impl Capture {
         kill(Pid::from_raw(self.tcpdump.borrow().id().cast_signed()), Signal::SIGTERM).unwrap();
         let _status = self.tcpdump.borrow_mut().wait();
 
-        let mut tshark = Command::new("tshark");
+        let mut tshark = tshark();
         tshark.args(["-n", "-T", "fields", "-E", "separator=/t", "-E", "occurrence=f", "-r"]).arg(&path);
         // keepalived's form of the VRRPv3 checksum over IPv4: with the pseudo-header.
         tshark.args(["-o", "vrrp.v3_checksum_as_in_v2:FALSE"]);
@@ -138,6 +141,13 @@ impl Capture {
         }
         frames
     }
+}
+
+/// Returns a tshark command with the lowest priority, because its startup would take the CPU from tests that measure time.
+pub(crate) fn tshark() -> Command {
+    let mut command = Command::new("nice");
+    command.args(["-n", "19", "tshark"]);
+    command
 }
 
 impl Frames {

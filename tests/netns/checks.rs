@@ -1,6 +1,7 @@
 //! A check script that fails: weight 0 is a fault, any other weight moves the priority.
 
 use std::fs;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -29,13 +30,13 @@ fn a_fault(subject: SubjectIs) {
     break_it(directory.path());
     pair.lab.wait(LIMIT, "node 2 serves", || pair.backup.has("10.0.0.100/24"));
     pair.lab.wait(LIMIT, "node 1 gave up", || !pair.master.has("10.0.0.100/24"));
-    assert_eq!(pair.master.said("Entering FAULT STATE"), 1);
+    pair.master.assert_logged("Entering FAULT STATE", 1);
 
     repair_it(directory.path());
     let back = || pair.master.has("10.0.0.100/24") && !pair.backup.has("10.0.0.100/24");
     pair.lab.wait(LIMIT, "node 1 alone serves again", back);
-    let returned = ["1", "0"].map(|status| pair.master.said(&format!("now returning {status}")));
-    assert_eq!(returned, [1, 1], "each change is said once");
+    pair.master.assert_logged("now returning 1", 1);
+    pair.master.assert_logged("now returning 0", 1);
     let frames = pair.judged_frames();
     assert!(frames.of(1).any(|advert| advert.priority == 0), "node 1 resigned: {frames:#?}");
 }
@@ -94,7 +95,19 @@ fn repair_it(directory: &Path) {
 /// Writes a shell script that may be run.
 pub(crate) fn executable(directory: &Path, name: &str, commands: &str) -> PathBuf {
     let path = directory.join(name);
-    fs::write(&path, format!("#!/bin/sh\n{commands}\n")).unwrap();
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    write_executable(&path, &format!("#!/bin/sh\n{commands}\n"));
     path
+}
+
+/// Writes an executable file, and returns when no process has it open for writing.
+///
+/// A child that another test forks meanwhile shares the descriptor until its exec, and until then executing the file fails
+/// with `ETXTBSY`. The lock is released when the last copy of the descriptor is closed.
+pub(crate) fn write_executable(path: &Path, text: &str) {
+    let mut file = fs::File::create(path).unwrap();
+    file.lock().unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    file.set_permissions(fs::Permissions::from_mode(0o755)).unwrap();
+    drop(file);
+    fs::File::open(path).unwrap().lock_shared().unwrap();
 }

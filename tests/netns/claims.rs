@@ -90,7 +90,7 @@ fn a_stranger_who_insists_gets_few_answers_and_the_operator_one_line() {
         let answers = sent.iter().filter(is_answer).count();
         // At 0, 0.1, 0.3, 0.7, 1.5 and 3.1 s.
         assert!((3..=6).contains(&answers) || seconds > 6.0, "{answers} in {seconds} s: {sent:#?}");
-        assert_eq!(node.said(&format!("{STRANGER} on eth0 claims {address}")), 1);
+        node.assert_logged(&format!("{STRANGER} on eth0 claims {address}"), 1);
     });
 }
 

@@ -146,7 +146,7 @@ fn both_processes_take_the_signals_and_clearing_starts_from_0() {
     assert!(parent.starts_with("------< Global definitions >------\n"), "{parent}");
     let mode = fs::metadata(node.file("keepalived.data")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    assert!(node.said("Printing and clearing VRRP stats for process(") == 1);
+    node.assert_logged("Printing and clearing VRRP stats for process(", 1);
 }
 
 /// They may come before there is anything to write, and never end the daemon.
@@ -183,7 +183,7 @@ fn a_dump_that_cannot_be_written_is_said_and_leaves_the_old_one() {
     send(node.supervisor(), DATA);
     let complaint = "/nonexistent/new.data: No such file or directory";
     lab.wait(SECONDS, "the log names the file", || node.said(complaint) == 1);
-    assert_eq!(node.said("Entering MASTER STATE"), 2);
+    node.assert_logged("Entering MASTER STATE", 2);
     assert!(fs::metadata(node.file("old.data")).unwrap().len() > 0);
 }
 
@@ -194,7 +194,7 @@ fn the_configuration_is_logged_when_asked_for() {
     let node = lab.place(1).start_with(Subject, &configuration, &["-d"]);
     lab.wait(SECONDS, "it runs", || node.said("Entering BACKUP STATE") == 1);
     for line in ["------< Global definitions >------", " VRRP Instance = VI_1", "   Virtual Router ID = 51"] {
-        assert_eq!(node.said(&format!(": {line}")), 1, "{line}");
+        node.assert_logged(&format!(": {line}"), 1);
     }
     assert_eq!(node.said("secret1"), 0);
 }

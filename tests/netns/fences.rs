@@ -104,9 +104,10 @@ impl Cluster {
 
     fn until_second_serves(&self) {
         self.lab.wait(LIMIT, "node 2 serves", || {
-            let both = [1, 2].map(|number| self.service(number).is_some());
-            assert_ne!(both, [true, true], "the service runs on both");
-            both == [false, true] && self.nodes[1].has(ADDRESS)
+            // Node 2 is read first, so that a takeover between the two reads does not look like an overlap.
+            let has_moved = self.service(2).is_some();
+            assert!(!has_moved || self.service(1).is_none(), "the service runs on both nodes");
+            has_moved && self.nodes[1].has(ADDRESS)
         });
     }
 
@@ -151,7 +152,7 @@ fn a_node_whose_daemon_dies_is_switched_off_before_its_service_starts_elsewhere(
     cluster.until_second_serves();
     assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("off", ""));
     assert_eq!(fs::read_to_string(cluster.path(1, "power")).unwrap(), "off");
-    assert_eq!(cluster.nodes[1].said("node1 is fenced"), 1);
+    cluster.nodes[1].assert_logged("node1 is fenced", 1);
     // Somebody switches it on again: no duel.
     fs::write(cluster.path(1, "power"), "on").unwrap();
     cluster.nodes[0].start_again();
@@ -198,7 +199,7 @@ fn while_a_node_cannot_be_switched_off_nobody_serves_until_an_operator_has_done_
     fs::write(cluster.path(1, "broken"), "").unwrap();
     cluster.kill_daemon();
     cluster.lab.wait(LIMIT, "it gives up", || second.said("node1 cannot be fenced") > 0);
-    assert!(second.said("the switch does not answer") > 0);
+    second.wait_for_log("the switch does not answer");
     let (_, said) = ask(second, &["status"]);
     assert!(said.contains("waits for node1: it may still run its services, and cannot be fenced"), "{said}");
     assert_eq!(ask(second, &["status", "--check"]).0, Some(2));
@@ -247,7 +248,7 @@ fn another_worker_knows_what_the_one_before_could_not_stop() {
     node.rewrite(&text.replace("vrrp_service fs", "vrrp_service db").replace("  fs\n", "  db\n"));
     node.signal(Signal::SIGHUP);
     cluster.lab.wait(LIMIT, "it goes on without it", || node.said("service db runs") > 0);
-    assert_eq!(node.said("service fs does not stop"), 1);
+    node.assert_logged("service fs does not stop", 1);
     fs::remove_file(cluster.path(1, "unstoppable")).unwrap();
     let worker = node.worker().unwrap();
     kill(worker, Signal::SIGKILL).unwrap();

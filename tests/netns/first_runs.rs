@@ -49,7 +49,7 @@ fn a_check_that_keepalived_leaves_out_counts_from_its_first_success_on() {
         let node = lab.place(1).start(Program::Subject, &text);
         lab.wait(LIMIT, "it fails", || node.said("does not count until it succeeds") == 1);
         serves(&lab, &node, "it serves all the same");
-        assert!(node.said("`check` counts from its first success on") > 0, "{}", node.log());
+        node.wait_for_log("`check` counts from its first success on");
 
         fs::write(&file, "").unwrap();
         lab.wait(LIMIT, "it succeeds", || node.said("VRRP_Script(check) succeeded") == 1);

@@ -91,7 +91,7 @@ impl Frr {
 
     /// What a power cut does.
     fn kill(&self) {
-        self.place.namespace().kill_all();
+        self.place.kill_all();
     }
 
     fn stop(&self) {
@@ -167,7 +167,8 @@ fn frr_is_worse(protocol: Protocol) {
     let frr = Frr::start(&bench, LOW);
     wait_for_frr(&bench, START);
     let node = bench.start(HIGH, &[]);
-    bench.lab.wait(START, "FRR gives way", || frr.said("Master -> Backup") == 1);
+    // FRR reacts to the first advert, which is sent before the VIP is added.
+    bench.lab.wait(START, "FRR gives way", || frr.said("Master -> Backup") == 1 && node.has(protocol.vip()));
     let alone = || frr.said("Backup -> Master") == 1 && node.has(protocol.vip());
     bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR believes node 2", alone);
 
@@ -195,7 +196,7 @@ fn frr_is_asked(protocol: Protocol) {
     bench.lab.wait(START, "FRR gives way", || gave_way(1));
     let (status, said) = ask(&node, &["switchover", "VI_1"]);
     assert_eq!((status, node.has(protocol.vip())), (Some(0), false), "{said}");
-    assert_eq!(frr.said("Backup -> Master"), 2);
+    bench.lab.wait(START, "FRR logs its second takeover", || frr.said("Backup -> Master") == 2);
     bench.lab.holds(protocol.master_down(HIGH) * 3 / 2, "it stays there", || !node.has(protocol.vip()));
     let (status, said) = ask(&node, &["switchover", "--back", "VI_1"]);
     assert_eq!(status, Some(0), "{said}");

@@ -102,7 +102,7 @@ fn lose_one_link(subject: SubjectIs) {
     let faults = groups.master.said("Entering FAULT STATE");
     groups.master.place().unplug_second();
     groups.moved(Protocol::V3.master_down(LOW) + SLACK);
-    assert_eq!(groups.master.said("Entering FAULT STATE"), faults + 2, "one line each");
+    groups.master.assert_logged("Entering FAULT STATE", faults + 2);
     groups.master.place().plug_second();
     groups.back();
 }

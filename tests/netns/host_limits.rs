@@ -3,12 +3,12 @@
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
 
+use crate::checks::write_executable;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::lacking::{OLD_IPV6, lacking};
@@ -45,11 +45,13 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
     // Huge pages too: we do without, and who is started by a hook may need them.
     let huge = "$(grep THP_enabled /proc/self/status)";
     let text = format!("#!/bin/sh\necho $(ulimit -Sn) $(ulimit -Hn) {huge} >> {}\n", heard.display());
-    fs::write(&script, text).unwrap();
-    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    write_executable(&script, &text);
     let text = many(&lab.place(1), &format!("notify_master {}", script.display()));
     let node = lab.place(1).start_by(&["prlimit", "--nofile=48:4096"], Program::Subject, &text);
-    let served = || (1..=INSTANCES).all(|number| node.has(&format!("10.9.2.{number}/32")));
+    let served = || {
+        let addresses = node.place().namespace().addresses();
+        (1..=INSTANCES).all(|number| addresses.contains(&format!("10.9.2.{number}/32")))
+    };
     lab.wait(LIMIT, "all serve", served);
     let heard = || fs::read_to_string(&heard).unwrap_or_default();
     lab.wait(LIMIT, "all hooks have run", || heard().lines().count() == INSTANCES);

@@ -53,34 +53,6 @@ fn an_advert_with_interval_0_makes_no_master_and_ends_none() {
     });
 }
 
-/// Adverts that lose, of 256 routers, as fast as 50,000 a second: each would deserve an answer.
-#[test]
-fn a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master() {
-    differs("a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master", || {
-        let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-        let wire = Wire::new(&pair.lab.bridge, "br0");
-        let worker = pair.master.worker().expect("the vrrp pid file names a process");
-        let (memory, sent, began) = (resident_kib(worker), frames_sent(&pair), Instant::now());
-        let frames = losing_adverts(1);
-        let rate = at_full_speed(&wire, &frames, || {
-            let unmoved =
-                || pair.master.said("Entering") == 2 && pair.backup.said("Entering MASTER STATE") == 0;
-            pair.lab.holds(pair.master_down() * 2, "nobody changes state", unmoved);
-            let (sent, seconds) = (frames_sent(&pair) - sent, began.elapsed().as_secs_f64());
-            // An answer in 10 ms, and a few announcements.
-            assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
-            wire.send(&winning_advert(1));
-            wire.send(&winning_advert(1));
-            wire.send(&winning_advert(1));
-            let beaten = || !pair.master.has(Protocol::V3.vip());
-            pair.lab.wait(Protocol::V3.interval(), "a beaten master gives the address up", beaten);
-        });
-        let grown = resident_kib(worker).saturating_sub(memory);
-        assert!(grown < 4096, "the worker takes {grown} KiB more after {rate:.0} packets a second");
-        eprintln!("{rate:.0} packets a second, {grown} KiB more");
-    });
-}
-
 /// How many frames have left the master's interface.
 fn frames_sent(pair: &Pair) -> u64 {
     let statistics = pair.master.place().ask("-s -o link show eth0");
@@ -171,48 +143,82 @@ impl Drop for SetOnDrop<'_> {
     }
 }
 
-/// More packets than can be read, so that there are always some: facts and orders have to come through all the same.
-#[test]
-fn a_flood_that_never_ends_hides_neither_a_lost_link_nor_a_stop() {
-    let lab = Lab::new(1).with_second_link();
-    let text = Protocol::V3.configuration(1, HIGH, &["track_interface {\n eth1\n }"]);
-    let node = lab.place(1).start(Program::Subject, &text);
-    lab.wait(LIMIT, "it serves", || node.has(Protocol::V3.vip()));
-    let frames = losing_adverts(1);
-    let done = AtomicBool::new(false);
-    let finally = SetOnDrop(&done);
-    thread::scope(|scope| {
-        for _ in 0..2 {
-            let wire = Wire::new(&lab.bridge, "br0");
-            let (frames, done) = (&frames, &done);
-            scope.spawn(move || {
-                for frame in frames.iter().cycle().take_while(|_| !done.load(Ordering::Relaxed)) {
-                    wire.send(frame);
-                }
-            });
-        }
-        let lost = || drops(&node);
-        let before = lost();
-        lab.wait(LIMIT, "packets find no room", || lost() > before + 1_000);
-        let mut worst = Duration::ZERO;
-        for round in 1..=5 {
-            node.place().unplug_second();
-            let took = lab.wait(LIMIT, "the lost link counts", || node.said("Entering FAULT STATE") == round);
-            worst = worst.max(took);
-            node.place().plug_second();
-            lab.wait(LIMIT, "the link counts again", || node.said("Entering MASTER STATE") == round + 1);
-        }
-        let told = Instant::now();
-        assert!(node.stop(LIMIT).success());
-        assert!(worst < Duration::from_secs(1), "a lost link counted after {worst:?}");
-        eprintln!("a lost link counted after {worst:?}, a stop took {:?}", told.elapsed());
-        drop(finally);
-    });
-}
-
 /// Packets for which the raw sockets of this node had no room.
 fn drops(node: &Node) -> u64 {
     let table = node.place().output("cat /proc/net/raw");
     let of = |line: &str| line.split_whitespace().last()?.parse::<u64>().ok();
     table.lines().skip(1).filter_map(of).sum()
+}
+
+/// These floods occupy all CPUs.
+mod exclusive {
+    use super::*;
+
+    /// Adverts that lose, of 256 routers, as fast as 50,000 a second: each would deserve an answer.
+    #[test]
+    fn a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master() {
+        differs("a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master", || {
+            let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
+            let wire = Wire::new(&pair.lab.bridge, "br0");
+            let worker = pair.master.worker().expect("the vrrp pid file names a process");
+            let (memory, sent, began) = (resident_kib(worker), frames_sent(&pair), Instant::now());
+            let frames = losing_adverts(1);
+            let rate = at_full_speed(&wire, &frames, || {
+                let unmoved =
+                    || pair.master.said("Entering") == 2 && pair.backup.said("Entering MASTER STATE") == 0;
+                pair.lab.holds(pair.master_down() * 2, "nobody changes state", unmoved);
+                let (sent, seconds) = (frames_sent(&pair) - sent, began.elapsed().as_secs_f64());
+                // An answer in 10 ms, and a few announcements.
+                assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
+                wire.send(&winning_advert(1));
+                wire.send(&winning_advert(1));
+                wire.send(&winning_advert(1));
+                let beaten = || !pair.master.has(Protocol::V3.vip());
+                pair.lab.wait(Protocol::V3.interval(), "a beaten master gives the address up", beaten);
+            });
+            let grown = resident_kib(worker).saturating_sub(memory);
+            assert!(grown < 4096, "the worker takes {grown} KiB more after {rate:.0} packets a second");
+            eprintln!("{rate:.0} packets a second, {grown} KiB more");
+        });
+    }
+
+    /// More packets than can be read, so that there are always some: facts and orders have to come through all the same.
+    #[test]
+    fn a_flood_that_never_ends_hides_neither_a_lost_link_nor_a_stop() {
+        let lab = Lab::new(1).with_second_link();
+        let text = Protocol::V3.configuration(1, HIGH, &["track_interface {\n eth1\n }"]);
+        let node = lab.place(1).start(Program::Subject, &text);
+        lab.wait(LIMIT, "it serves", || node.has(Protocol::V3.vip()));
+        let frames = losing_adverts(1);
+        let done = AtomicBool::new(false);
+        let finally = SetOnDrop(&done);
+        thread::scope(|scope| {
+            for _ in 0..2 {
+                let wire = Wire::new(&lab.bridge, "br0");
+                let (frames, done) = (&frames, &done);
+                scope.spawn(move || {
+                    for frame in frames.iter().cycle().take_while(|_| !done.load(Ordering::Relaxed)) {
+                        wire.send(frame);
+                    }
+                });
+            }
+            let lost = || drops(&node);
+            let before = lost();
+            lab.wait(LIMIT, "packets find no room", || lost() > before + 1_000);
+            let mut worst = Duration::ZERO;
+            for round in 1..=5 {
+                node.place().unplug_second();
+                let took =
+                    lab.wait(LIMIT, "the lost link counts", || node.said("Entering FAULT STATE") == round);
+                worst = worst.max(took);
+                node.place().plug_second();
+                lab.wait(LIMIT, "the link counts again", || node.said("Entering MASTER STATE") == round + 1);
+            }
+            let told = Instant::now();
+            assert!(node.stop(LIMIT).success());
+            assert!(worst < Duration::from_secs(1), "a lost link counted after {worst:?}");
+            eprintln!("a lost link counted after {worst:?}, a stop took {:?}", told.elapsed());
+            drop(finally);
+        });
+    }
 }

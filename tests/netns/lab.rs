@@ -9,6 +9,9 @@ use crate::bell::Bell;
 use crate::namespace::Namespace;
 use crate::node::Place;
 
+/// Time limit for new links to come up.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// A bridge and the nodes on it; everything vanishes on drop, also after a panic.
 ///
 /// Node N (from 1) has `eth0` with MAC 02:00:00:00:00:0N, 10.0.0.N/24, 2001:db8::N/64 and the link-local address of its
@@ -35,6 +38,7 @@ impl Lab {
             lab.connect(number, &namespace);
             lab.places.push(Place::new(number, namespace, Arc::clone(&lab.bridge), lab.bell.clone()));
         }
+        lab.wait_until_connected("br0", "eth0");
         lab
     }
 
@@ -56,7 +60,25 @@ impl Lab {
             place.ip(&format!("address add 10.1.0.{number}/24 dev eth1"));
             place.ip("link set eth1 up");
         }
+        self.wait_until_connected("br1", "eth1");
         self
+    }
+
+    /// Waits until `bridge` forwards on all ports and `interface` has a usable link-local address on every node.
+    ///
+    /// The kernel processes carrier changes in a work queue. A daemon that starts earlier begins in FAULT, or loses its
+    /// first packets.
+    fn wait_until_connected(&self, bridge: &str, interface: &str) {
+        self.wait(SETUP_TIMEOUT, "the bridge forwards", || {
+            let ports = self.bridge.ask(&format!("-d -o link show master {bridge}"));
+            ports.lines().all(|port| port.contains("state forwarding"))
+                && self.bridge.ask(&format!("-o link show {bridge}")).contains("state UP")
+        });
+        for place in &self.places {
+            self.wait(SETUP_TIMEOUT, "the node has its link-local address", || {
+                !place.ask(&format!("-o -6 address show dev {interface} scope link -tentative")).is_empty()
+            });
+        }
     }
 
     fn connect(&self, number: usize, node: &Namespace) {

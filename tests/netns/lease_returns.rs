@@ -24,7 +24,7 @@ fn a_better_node_that_is_back_has_the_address_again_after_a_moment() {
     let none = cluster.until(0, began).none;
     assert!(none < Duration::from_secs(1), "{none:?}");
     let asks = "10.0.0.1 asks for the lease with the higher priority 150: leaving in order";
-    assert_eq!(second.said(asks), 1, "{}", second.log());
+    second.assert_logged(asks, 1);
     // The other one does not leave twice in a minute, and people hear for whom this one waits.
     first.signal(Signal::SIGTERM);
     cluster.until(1, Instant::now());

@@ -101,30 +101,6 @@ fn a_reload_that_brings_the_lease_to_a_master_keeps_its_worker() {
     assert_eq!(node.worker(), worker);
 }
 
-#[test]
-fn the_lease_of_an_address_that_comes_back_is_not_returned() {
-    let cluster = Cluster::new();
-    let data = TempDir::new().unwrap();
-    let orders = data.path().join("again");
-    std::fs::write(&orders, format!("address add {ADDRESS} dev eth0\n").repeat(500_000)).unwrap();
-    let start = || {
-        // Somebody who is always faster than anybody looks.
-        let mut add = Command::new("chrt");
-        add.args(["-f", "10", "ip", "-force", "-batch"]).arg(&orders);
-        add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
-    };
-    let mut somebody = cluster.nodes[0].place().namespace().inside(start).unwrap();
-    cluster.stays(Duration::from_millis(100), 0);
-    let began = Instant::now();
-    cluster.nodes[0].signal(Signal::SIGTERM);
-    let told = || cluster.nodes[0].said("an address is still here") > 0;
-    cluster.lab.wait(LIMIT, "it says so", told);
-    somebody.kill().unwrap();
-    somebody.wait().unwrap();
-    cluster.lab.wait(LIMIT, "node 2 serves", || cluster.serves()[1]);
-    assert!(began.elapsed() > Duration::from_secs(4), "{:?}", began.elapsed());
-}
-
 /// The node that runs the service has its name in a folder that can be made once: both see it, as they would see a disk.
 const SERVICE: &str = r#"
 cd "$OCF_RESKEY_shared" || exit 1
@@ -172,4 +148,33 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
         "it ran on both"
     );
     assert!(cluster.asker.since(began).two.is_zero());
+}
+
+/// A real-time process occupies a CPU and the RTNL lock.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn the_lease_of_an_address_that_comes_back_is_not_returned() {
+        let cluster = Cluster::new();
+        let data = TempDir::new().unwrap();
+        let orders = data.path().join("again");
+        std::fs::write(&orders, format!("address add {ADDRESS} dev eth0\n").repeat(500_000)).unwrap();
+        let start = || {
+            // Somebody who is always faster than anybody looks.
+            let mut add = Command::new("chrt");
+            add.args(["-f", "10", "ip", "-force", "-batch"]).arg(&orders);
+            add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
+        };
+        let mut somebody = cluster.nodes[0].place().namespace().inside(start).unwrap();
+        cluster.stays(Duration::from_millis(100), 0);
+        let began = Instant::now();
+        cluster.nodes[0].signal(Signal::SIGTERM);
+        let told = || cluster.nodes[0].said("an address is still here") > 0;
+        cluster.lab.wait(LIMIT, "it says so", told);
+        somebody.kill().unwrap();
+        somebody.wait().unwrap();
+        cluster.lab.wait(LIMIT, "node 2 serves", || cluster.serves()[1]);
+        assert!(began.elapsed() > Duration::from_secs(4), "{:?}", began.elapsed());
+    }
 }

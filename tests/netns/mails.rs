@@ -178,6 +178,9 @@ fn the_mail_of_the_stop_arrives() {
         let node = start(&lab, "smtp_alert", &[]);
         lab.wait(LIMIT, "MASTER is told", || relay.mails().len() == 2);
         node.stop(LIMIT);
+        lab.wait(LIMIT, "the relay has read the last mail", || {
+            relay.mails().get(2).is_some_and(|mail| mail.ends_with("QUIT\r\n"))
+        });
         assert_eq!(relay.mails()[2..], [dialogue("Stopping", "VRRP Instance stopping")]);
     });
 }

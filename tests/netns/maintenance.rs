@@ -105,6 +105,6 @@ fn a_damaged_file_puts_nobody_into_maintenance() {
         fs::write(node.directory().join("vrrp.pid.d/maintenance"), "{\"form\":1,").unwrap();
         node.start_again();
         lab.wait(LIMIT, "it serves", || node.has(VIP));
-        assert_eq!(node.said("no instance is in maintenance"), 1);
+        node.assert_logged("no instance is in maintenance", 1);
     });
 }

@@ -11,25 +11,31 @@ use crate::protocol::{HIGH, Protocol};
 /// No instance serves before each of its checks has answered.
 const LIMIT: Duration = Duration::from_secs(60);
 
-#[test]
-fn hundreds_of_checks_that_are_due_together_delay_no_advert() {
-    const CHECKS: usize = 1_000;
-    let (mut checks, mut tracked) = (String::new(), String::from("track_script {\n"));
-    for number in 0..CHECKS {
-        let _infallible =
-            write!(checks, "vrrp_script c{number} {{\n script /usr/bin/true\n interval 3\n}}\n");
-        let _infallible = writeln!(tracked, "c{number}");
+/// The scripts occupy all CPUs.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn hundreds_of_checks_that_are_due_together_delay_no_advert() {
+        const CHECKS: usize = 1_000;
+        let (mut checks, mut tracked) = (String::new(), String::from("track_script {\n"));
+        for number in 0..CHECKS {
+            let _infallible =
+                write!(checks, "vrrp_script c{number} {{\n script /usr/bin/true\n interval 3\n}}\n");
+            let _infallible = writeln!(tracked, "c{number}");
+        }
+        tracked.push('}');
+        let text = Protocol::V3.configuration(1, HIGH, &[&tracked]);
+        let lab = Lab::new(1);
+        let capture = Capture::start(&lab);
+        let node = lab
+            .place(1)
+            .start(Program::Subject, &text.replacen("vrrp_instance", &(checks + "vrrp_instance"), 1));
+        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        // A whole round of all of them.
+        lab.holds(Duration::from_secs(4), "it goes on", || node.has("10.0.0.100/24"));
+        assert_eq!(node.said("timed out"), 0);
+        let gap = capture.frames().longest_gap(1);
+        assert!(gap < Protocol::V3.interval() * 3 / 2, "silent for {gap:?}");
     }
-    tracked.push('}');
-    let text = Protocol::V3.configuration(1, HIGH, &[&tracked]);
-    let lab = Lab::new(1);
-    let capture = Capture::start(&lab);
-    let node =
-        lab.place(1).start(Program::Subject, &text.replacen("vrrp_instance", &(checks + "vrrp_instance"), 1));
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
-    // A whole round of all of them.
-    lab.holds(Duration::from_secs(4), "it goes on", || node.has("10.0.0.100/24"));
-    assert_eq!(node.said("timed out"), 0);
-    let gap = capture.frames().longest_gap(1);
-    assert!(gap < Protocol::V3.interval() * 3 / 2, "silent for {gap:?}");
 }

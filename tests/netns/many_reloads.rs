@@ -105,11 +105,6 @@ fn a_storm_of_reloads_at_1_s_is_not_noticed_and_its_last_word_counts() {
     a_storm_of_reloads(Protocol::V2, Protocol::V2.interval());
 }
 
-#[test]
-fn a_storm_of_reloads_at_100_ms_is_not_noticed_and_its_last_word_counts() {
-    a_storm_of_reloads(Protocol::V3, Duration::from_millis(100));
-}
-
 /// One hundred a second; in the second half the file changes all the time.
 fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     let text = |node, priority, last| {
@@ -173,5 +168,15 @@ fn a_reload_during_the_start_ends_nothing() {
         });
         assert!(node.exit_status().is_none());
         assert!(node.stop(LIMIT).success());
+    }
+}
+
+/// This test allows an advert to be only 100 ms late.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_storm_of_reloads_at_100_ms_is_not_noticed_and_its_last_word_counts() {
+        a_storm_of_reloads(Protocol::V3, Duration::from_millis(100));
     }
 }

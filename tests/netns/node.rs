@@ -18,6 +18,9 @@ use tempfile::TempDir;
 use crate::bell::{Bell, Lines};
 use crate::namespace::Namespace;
 
+/// Time limit for an event that is certain to happen, such as the exit of a killed process or the arrival of a log line.
+const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Which of the two daemons of a test: the one that is judged, or the one that it must get on with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Program {
@@ -131,6 +134,14 @@ impl Place {
         self.namespace.name()
     }
 
+    /// Kills all processes of this node and waits until they have exited, so that none still sends or holds a lock.
+    pub(crate) fn kill_all(&self) {
+        let processes = self.namespace.processes();
+        self.namespace.kill_all();
+        let exited = self.wait(EVENT_TIMEOUT, || processes.iter().copied().all(has_exited));
+        assert!(exited.is_some() || std::thread::panicking(), "one of {processes:?} survived SIGKILL");
+    }
+
     pub(crate) fn plug(&self) {
         self.bridge.ip(&format!("link set port{} up", self.number));
     }
@@ -196,8 +207,9 @@ impl Place {
 
     fn follow(&self, from: &Namespace, program: Program, directory: TempDir, mut command: Command) -> Node {
         let log = Lines::default();
+        let started = Instant::now();
         let (child, _) = self.spawn(from, &log, &mut command);
-        Node { place: self.clone(), directory, child: RefCell::new(child), log, program }
+        Node { place: self.clone(), directory, child: RefCell::new(child), log, program, started }
     }
 
     fn spawn(&self, from: &Namespace, log: &Lines, command: &mut Command) -> (Child, JoinHandle<()>) {
@@ -293,6 +305,12 @@ impl Place {
     }
 }
 
+/// Whether all threads of a process have exited. It may not have been reaped yet.
+fn has_exited(pid: Pid) -> bool {
+    let Ok(status) = fs::read_to_string(format!("/proc/{pid}/status")) else { return true };
+    status.contains("State:\tZ") && status.contains("Threads:\t1\n")
+}
+
 /// The same command for a daemon that leaves its caller.
 fn in_background(command: &Command) -> Command {
     let mut daemon = Command::new(command.get_program());
@@ -314,6 +332,7 @@ pub(crate) struct Node {
     child: RefCell<Child>,
     log: Lines,
     program: Program,
+    started: Instant,
 }
 
 impl Node {
@@ -330,8 +349,31 @@ impl Node {
         self.log.count(|line| line.contains(words))
     }
 
+    /// Asserts that exactly `count` log lines contain `text`.
+    ///
+    /// Waits for missing lines, because a line can arrive later than the effect that it reports.
+    #[track_caller]
+    pub(crate) fn assert_logged(&self, text: &str, count: usize) {
+        self.place.wait(EVENT_TIMEOUT, || self.said(text) >= count);
+        assert_eq!(self.said(text), count, "log lines with `{text}`");
+    }
+
+    /// Waits until a log line contains `text`.
+    #[track_caller]
+    pub(crate) fn wait_for_log(&self, text: &str) {
+        assert!(
+            self.place.wait(EVENT_TIMEOUT, || self.said(text) > 0).is_some(),
+            "no log line with `{text}`"
+        );
+    }
+
     pub(crate) fn said_since(&self, since: Instant, words: &str) -> bool {
         self.log.since(since).iter().any(|line| line.contains(words))
+    }
+
+    /// Returns the time since just before the daemon was first started.
+    pub(crate) fn uptime(&self) -> Duration {
+        self.started.elapsed()
     }
 
     pub(crate) fn log(&self) -> String {
@@ -365,11 +407,13 @@ impl Node {
 
     /// kill -9 of everything at once.
     pub(crate) fn kill(&self) {
-        self.place.namespace.kill_all();
+        self.place.kill_all();
     }
 
     /// Starts it again where it was, with whatever the one before left.
     pub(crate) fn start_again(&self) {
+        // The previous supervisor locks its pid file until it has exited. It is reaped only after the start.
+        self.place.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
         let mut command = self.place.command(self.program, self.directory.path());
         let (child, _) = self.place.spawn(&self.place.namespace, &self.log, &mut command);
         let _status = self.child.replace(child).wait();

@@ -108,7 +108,7 @@ fn a_fifo_that_was_there_stays_and_a_file_is_no_fifo() {
     lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     lab.wait(LIMIT, "both lines", || reader.lines() == lines(&["BACKUP", "MASTER"]));
-    assert_eq!(node.said("is not a fifo we own - not using"), 1);
+    node.assert_logged("is not a fifo we own - not using", 1);
     node.stop(LIMIT);
     assert!(fs::metadata(&fifo).unwrap().file_type().is_fifo());
     assert_eq!(fs::read_to_string(&file).unwrap(), "kept");

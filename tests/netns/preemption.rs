@@ -41,7 +41,8 @@ in_both_roles! {
 fn preempt(protocol: Protocol, subject: SubjectIs) {
     let (lab, worse, better, capture) = worse_first(protocol, subject, &[]);
     let due = protocol.master_down(HIGH);
-    let took = lab.wait(due + START, "the better node has the address", || better.has(protocol.vip()));
+    lab.wait(due + START, "the better node has the address", || better.has(protocol.vip()));
+    let took = better.uptime();
     assert!(took + EARLY >= due, "{took:?} after its start, before its down time of {due:?}");
     lab.wait(SLACK, "the worse node gives way", || !worse.has(protocol.vip()));
     let settled = || better.has(protocol.vip()) && !worse.has(protocol.vip());

@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
-use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::checks::executable;
+use crate::checks::{executable, write_executable};
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -226,7 +225,8 @@ fn no_script_is_deaf_to_signals() {
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).unwrap();
     let script = |name: &str| {
         let text = format!(
-            "#!/bin/bash\nwhile read -r key mask; do\n[ $key != SigBlk: ] || echo $mask > {}/{name}.mask\ndone < /proc/$$/status\n",
+            "#!/bin/bash\nwhile read -r key mask; do\n[ $key != SigBlk: ] || echo $mask > {0}/{name}.new\ndone < /proc/$$/status\n\
+             mv {0}/{name}.new {0}/{name}.mask\n",
             folder.path().display()
         );
         write_executable(&folder.path().join(name), &text);
@@ -315,9 +315,4 @@ fn reports_of_local_groups_are_off_while_the_daemon_runs() {
 
 fn namespace_of(pid: Pid) -> u64 {
     fs::metadata(format!("/proc/{pid}/ns/net")).unwrap().ino()
-}
-
-fn write_executable(path: &Path, text: &str) {
-    fs::write(path, text).unwrap();
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }

@@ -90,13 +90,18 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
         ));
     }
     let [first, second] = pair(&lab, "A node that is cut off");
-    lab.wait(LIMIT, "node 1 serves, with the votes of the others", || first.has(ADDRESS));
+    // Node 2 may reach quorum first, and is then preempted.
+    lab.wait(LIMIT, "node 1 serves, with the votes of the others", || {
+        first.has(ADDRESS) && !second.has(ADDRESS)
+    });
 
     // Its link stays up and leads nowhere.
     lab.bridge.ip("link set port1 nomaster");
     lab.wait(LIMIT, "node 2 serves", || {
-        assert!(!(first.has(ADDRESS) && second.has(ADDRESS)), "both serve");
-        second.has(ADDRESS)
+        // Node 2 is read first, so that a takeover between the two reads does not look like a split brain.
+        let has_moved = second.has(ADDRESS);
+        assert!(!(has_moved && first.has(ADDRESS)), "both nodes hold the VIP");
+        has_moved
     });
     lab.bridge.ip("link set port1 master br0");
     lab.wait(LIMIT, "node 1 serves again", || first.has(ADDRESS) && !second.has(ADDRESS));
@@ -106,7 +111,7 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
 fn the_address_stays_as_long_as_one_of_two_paths_holds() {
     let lab = Lab::new(2).with_second_link();
     let [first, second] = pair(&lab, "A second path");
-    lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS) && !second.has(ADDRESS));
     // More than three intervals: node 2 has noticed.
     let alone = || first.has(ADDRESS) && !second.has(ADDRESS);
     for (what, cut, mended) in [

@@ -70,7 +70,7 @@ fn a_reload_comes_at_the_time_that_a_file_names() {
     lab.wait(LIMIT, "the reload", || node.has(ADDED));
     assert!(Local::now() >= soon - TimeDelta::seconds(1), "too early");
     lab.wait(LIMIT, "the file is gone", || !file.exists());
-    assert_eq!(node.said("Scheduling reload for "), 1);
+    node.assert_logged("Scheduling reload for ", 1);
 }
 
 #[test]

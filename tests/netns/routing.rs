@@ -216,7 +216,7 @@ fn a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached() {
         lab.wait(SOON, "the kernel's words", || node.said("Nexthop has invalid gateway") > 0);
         place.ip("address add 203.0.113.1/24 dev eth1");
         lab.wait(Duration::from_secs(5), "the route", || has_routing(&place, "10.1.0.0/16 via 203.0.113.9"));
-        assert_eq!(node.said("Entering BACKUP STATE"), 1);
+        node.assert_logged("Entering BACKUP STATE", 1);
     });
 }
 
@@ -293,7 +293,7 @@ fn static_entries_stand_whatever_the_state_and_are_put_back() {
         place.ip(arguments);
         lab.wait(SOON, &format!("put back after {arguments}"), stand);
     }
-    assert_eq!(node.said("Entering MASTER STATE"), 1);
+    node.assert_logged("Entering MASTER STATE", 1);
     node.stop(Duration::from_secs(5));
     assert!(!place.has("198.51.100.50/24") && !place.has("2001:db8:77::1/64"), "addresses are gone");
     assert_eq!(routing(&place), Vec::<String>::new());
@@ -341,7 +341,7 @@ fn static_routes_and_rules_are_put_back_without_a_track_group_too() {
         lab.wait(SOON, "the kernel drops the route", || routing(&place).len() == 1);
         place.ip("link set eth1 up");
         lab.wait(SOON, "it comes with the interface", || has_routing(&place, "10.1.0.0/16"));
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("Entering MASTER STATE", 1);
     });
 }
 
@@ -355,7 +355,7 @@ fn a_route_that_the_kernel_dropped_with_a_link_comes_back_with_it() {
         lab.wait(SOON, "the kernel drops it and tells nobody", || routing(&place).is_empty());
         place.ip("link set eth1 up");
         lab.wait(SOON, "it is back", || has_routing(&place, "10.1.0.0/16 via 198.51.100.9"));
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("Entering MASTER STATE", 1);
     });
 }
 
@@ -411,5 +411,5 @@ fn a_reload_restores_missing_routes_but_no_deleted_no_track_address_or_rule() {
         lab.wait(Duration::from_secs(10), "the reload restores the routes", has_routes);
     }
     assert!(!node.has("192.0.2.7/32") && !node.has("198.51.100.7/32") && !has_rule());
-    assert_eq!(node.said("Entering MASTER STATE"), 1);
+    node.assert_logged("Entering MASTER STATE", 1);
 }

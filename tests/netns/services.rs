@@ -1,5 +1,6 @@
 //! Services that start before the address comes and stop when it goes, with a real agent.
 
+use std::cell::Cell;
 use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,6 +21,8 @@ const LIMIT: Duration = Duration::from_secs(20);
 pub(crate) struct Agents {
     folder: TempDir,
     agent: PathBuf,
+    /// How many lines of each node's log have been returned.
+    lines_read: [Cell<usize>; 2],
 }
 
 impl Agents {
@@ -30,7 +33,7 @@ impl Agents {
         for number in 1..=2 {
             fs::create_dir(folder.path().join(number.to_string())).unwrap();
         }
-        Self { folder, agent }
+        Self { folder, agent, lines_read: Default::default() }
     }
 
     pub(crate) fn configuration(&self, number: usize, priority: u8, lines: &str) -> String {
@@ -56,8 +59,9 @@ impl Agents {
     pub(crate) fn asked(&self, number: usize) -> String {
         let log = self.folder.path().join(format!("{number}/log"));
         let text = fs::read_to_string(&log).unwrap_or_default();
-        let _ = fs::remove_file(&log);
-        text.lines().collect::<Vec<_>>().join(", ")
+        // The log is never truncated, because the agent may be appending to it.
+        let already_read = self.lines_read[number - 1].replace(text.lines().count());
+        text.lines().skip(already_read).collect::<Vec<_>>().join(", ")
     }
 
     pub(crate) fn runs(&self, number: usize, service: &str) -> bool {
@@ -110,7 +114,7 @@ fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over
     first.signal(Signal::SIGTERM);
     lab.wait(LIMIT, "node 2 serves", || {
         for service in ["fs", "app"] {
-            assert!(!(agents.runs(1, service) && agents.runs(2, service)), "{service} runs on both");
+            assert!(!(agents.runs(2, service) && agents.runs(1, service)), "{service} runs on both");
         }
         agents.serves(&second, 2)
     });
@@ -159,7 +163,7 @@ fn an_agent_that_hangs_holds_up_nobody_for_ever() {
     second.signal(Signal::SIGTERM);
     lab.wait(LIMIT, "node 1 serves", || agents.serves(&first, 1));
     lab.wait(LIMIT, "node 2 has ended", || second.exit_status().is_some());
-    assert_eq!(second.said("service app does not stop"), 1);
+    second.assert_logged("service app does not stop", 1);
 }
 
 #[test]

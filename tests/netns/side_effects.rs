@@ -82,7 +82,7 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
         }
         lab.wait(Duration::from_millis(500), "they are back again", stand);
         assert_eq!((node.said("Entering BACKUP STATE"), node.said("Entering MASTER STATE")), (1, 1));
-        assert_eq!(node.said("went with an address; putting back"), 1, "said once");
+        node.assert_logged("went with an address; putting back", 1);
     });
 }
 
@@ -99,8 +99,8 @@ fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a
         place.ip("address del 10.1.0.1/24 dev eth1");
         let gone = || place.times_removed("10.1.0.100/24") + place.times_removed("10.1.0.101/24") == 2;
         lab.wait(LIMIT, "they went and are back", || gone() && both());
-        assert_eq!(node.said("went with the first address of its subnet on eth1"), 1, "said once");
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("went with the first address of its subnet on eth1", 1);
+        node.assert_logged("Entering MASTER STATE", 1);
     });
 }
 
@@ -132,7 +132,7 @@ fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet(
                 && node.has("10.9.0.3/24")
                 && place.ask("route").contains("10.77.0.0/16 via")
         });
-        assert_eq!(node.said("Entering MASTER STATE"), 1);
+        node.assert_logged("Entering MASTER STATE", 1);
         node.stop(LIMIT);
         assert!(node.has("10.9.0.3/24") && !node.has("10.9.0.2/24"));
     });

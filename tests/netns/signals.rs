@@ -43,43 +43,6 @@ fn wait_for_first_instructions(node: &Node) {
 }
 
 #[test]
-fn signals_to_all_processes_end_none_however_young() {
-    differs("signals_to_all_processes_end_none_however_young", || {
-        let lab = Lab::new(1);
-        let node = leader(&lab);
-        let group = node.supervisor();
-        thread::scope(|scope| {
-            let (over, hear) = std::sync::mpsc::channel::<()>();
-            // Some thousands a second: over five starts no moment is spared.
-            let storm = scope.spawn(move || {
-                let mut sent = 0;
-                while hear.try_recv() == Err(std::sync::mpsc::TryRecvError::Empty) {
-                    killpg(group, HARMLESS[sent % HARMLESS.len()]).unwrap();
-                    sent += 1;
-                    thread::sleep(Duration::from_micros(50));
-                }
-                sent
-            });
-            // Each successor is as young once.
-            for workers in 1..=5 {
-                lab.wait(LIMIT, "a worker runs", || {
-                    node.said("Startup complete") == workers && node.has(VIP)
-                });
-                if workers < 5 {
-                    kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
-                }
-            }
-            drop(over);
-            let sent = storm.join().unwrap();
-            assert!(sent > 100, "{sent}");
-        });
-        assert_eq!(node.said("ended unexpectedly"), 4, "only those that were killed");
-        assert!(node.stop(LIMIT).success());
-        assert!(!node.has(VIP));
-    });
-}
-
-#[test]
 fn a_stop_at_any_moment_of_a_start_is_an_orderly_one() {
     differs("a_stop_at_any_moment_of_a_start_is_an_orderly_one", || {
         let lab = Lab::new(1);
@@ -113,7 +76,8 @@ fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
         lab.wait(LIMIT, "the script runs", || folder.path().join("begun").exists());
         node.signal(Signal::SIGHUP);
         assert!(node.stop(LIMIT).success(), "{:?}", node.exit_status());
-        assert_eq!(node.place().namespace().processes(), Vec::<Pid>::new());
+        // The daemon signals the script's `sleep` but cannot wait for it.
+        lab.wait(LIMIT, "no process is left", || node.place().namespace().processes().is_empty());
         assert!(!node.has(VIP));
         let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());
         assert_eq!(left.collect::<Vec<_>>(), ["daemon.conf"]);
@@ -142,6 +106,9 @@ fn who_ends_the_command_that_starts_a_daemon_gets_none() {
             lab.wait(LIMIT, "its caller ends", || node.exit_status().is_some());
             if node.exit_status().unwrap().success() {
                 lab.wait(LIMIT, "it had come back before, so there is one", || node.has(VIP));
+                // The next daemon may be stopped before it removes a stale VIP.
+                node.kill();
+                node.place().ip(&format!("address del {VIP} dev eth0"));
                 continue;
             }
             lab.wait(LIMIT, "nobody is left", || node.place().namespace().processes().is_empty());
@@ -233,4 +200,46 @@ fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
         assert!(told.elapsed() < Duration::from_millis(500), "{:?}", told.elapsed());
         assert!(!node.has(VIP));
     });
+}
+
+/// The signal storm occupies all CPUs.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn signals_to_all_processes_end_none_however_young() {
+        differs("signals_to_all_processes_end_none_however_young", || {
+            let lab = Lab::new(1);
+            let node = leader(&lab);
+            let group = node.supervisor();
+            thread::scope(|scope| {
+                let (over, hear) = std::sync::mpsc::channel::<()>();
+                // Some thousands a second: over five starts no moment is spared.
+                let storm = scope.spawn(move || {
+                    let mut sent = 0;
+                    while hear.try_recv() == Err(std::sync::mpsc::TryRecvError::Empty) {
+                        killpg(group, HARMLESS[sent % HARMLESS.len()]).unwrap();
+                        sent += 1;
+                        thread::sleep(Duration::from_micros(50));
+                    }
+                    sent
+                });
+                // Each successor is as young once.
+                for workers in 1..=5 {
+                    lab.wait(LIMIT, "a worker runs", || {
+                        node.said("Startup complete") == workers && node.has(VIP)
+                    });
+                    if workers < 5 {
+                        kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
+                    }
+                }
+                drop(over);
+                let sent = storm.join().unwrap();
+                assert!(sent > 100, "{sent}");
+            });
+            node.assert_logged("ended unexpectedly", 4);
+            assert!(node.stop(LIMIT).success());
+            assert!(!node.has(VIP));
+        });
+    }
 }

@@ -142,7 +142,7 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
         for times in 1..=2 {
             managed.start_agent();
             lab.wait(LIMIT, "the agent knows it", || managed.ask("snmpget", STATE).contains(&master));
-            assert_eq!(node.said("AgentX subagent connected"), times);
+            node.assert_logged("AgentX subagent connected", times);
             managed.kill_agent();
         }
         managed.start_agent();

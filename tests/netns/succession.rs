@@ -160,33 +160,11 @@ impl Pair {
 }
 
 #[test]
-fn a_start_survives_upgrades_and_crashes() {
-    let pair = Pair::starting(&released_binary(), 90);
-    let (new, installed) = (pair.first.directory().join("new"), pair.first.directory().join("vrrpd"));
-    assert!(std::process::Command::new("cp").arg(CURRENT).arg(&new).status().unwrap().success());
-    fs::rename(new, installed).unwrap();
-    pair.until_adopted(|| pair.upgrade());
-    pair.until_adopted(|| pair.upgrade());
-    pair.crash_worker();
-    pair.assert_waiting();
-    pair.until_adopted(|| {
-        let worker = pair.first.worker().unwrap();
-        // So that the supervisor does not replace the worker.
-        pair.first.signal(Signal::SIGSTOP);
-        kill(worker, Signal::SIGKILL).unwrap();
-        pair.first.signal(Signal::SIGKILL);
-        pair.first.start_again();
-    });
-    pair.assert_waiting();
-    pair.finish_start();
-}
-
-#[test]
 fn an_adopted_start_keeps_its_timeout_and_the_failure_survives_on_the_backup() {
     let pair = Pair::starting(Path::new(CURRENT), 8);
     pair.crash_worker();
     pair.wait_for_failover();
-    assert_eq!(pair.first.said("does not start (start timed out"), 1);
+    pair.first.assert_logged("does not start (start timed out", 1);
     assert_eq!(pair.files.log(1), "stop db, done, stop fs, done");
     let priority = || {
         let json: serde_json::Value =
@@ -207,7 +185,7 @@ fn the_exit_reason_is_logged_after_megabytes_of_output() {
     pair.set("db.fail-start");
     pair.clear("db.hold-start");
     pair.wait_for_failover();
-    assert_eq!(pair.first.said("does not start (start exited with status 1: out of tape)"), 1);
+    pair.first.assert_logged("does not start (start exited with status 1: out of tape)", 1);
 }
 
 #[test]
@@ -254,7 +232,7 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     pair.wait_for_log("stop db");
     pair.first.start_again();
     pair.assert_waiting();
-    assert_eq!(pair.first.said("Startup complete"), 1);
+    pair.first.assert_logged("Startup complete", 1);
     if worker_hangs {
         pair.until_adopted(|| kill(worker, Signal::SIGSTOP).unwrap());
     }
@@ -262,4 +240,31 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     pair.wait_for_log("stop db, done, stop fs, done");
     pair.wait_for_failover();
     pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.said("Startup complete") == 2);
+}
+
+/// The released binary may have to be compiled first, so `tests/run.sh` runs this with the other `released::` tests.
+mod released {
+    use super::*;
+
+    #[test]
+    fn a_start_survives_upgrades_and_crashes() {
+        let pair = Pair::starting(&released_binary(), 90);
+        let (new, installed) = (pair.first.directory().join("new"), pair.first.directory().join("vrrpd"));
+        assert!(std::process::Command::new("cp").arg(CURRENT).arg(&new).status().unwrap().success());
+        fs::rename(new, installed).unwrap();
+        pair.until_adopted(|| pair.upgrade());
+        pair.until_adopted(|| pair.upgrade());
+        pair.crash_worker();
+        pair.assert_waiting();
+        pair.until_adopted(|| {
+            let worker = pair.first.worker().unwrap();
+            // So that the supervisor does not replace the worker.
+            pair.first.signal(Signal::SIGSTOP);
+            kill(worker, Signal::SIGKILL).unwrap();
+            pair.first.signal(Signal::SIGKILL);
+            pair.first.start_again();
+        });
+        pair.assert_waiting();
+        pair.finish_start();
+    }
 }

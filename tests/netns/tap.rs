@@ -14,6 +14,9 @@ use nix::sys::socket::{
 use crate::lab::Lab;
 use crate::wire::link_address;
 
+/// Size of the socket's receive buffer. Frames stay there until a test looks at them, and the default holds about 200.
+const RECEIVE_BUFFER: usize = 8 << 20;
+
 /// Keeps every frame that the bridge takes in or sends.
 pub(crate) struct Tap {
     socket: OwnedFd,
@@ -39,10 +42,15 @@ impl Tap {
             let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
             let socket = socket(AddressFamily::Packet, SockType::Raw, flags, SockProtocol::EthAll).unwrap();
             setsockopt(&socket, sockopt::ReceiveTimestampns, &true).unwrap();
+            setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).unwrap();
             bind(socket.as_raw_fd(), &link_address(bridge)).unwrap();
             socket
         });
-        Self { socket, frames: RefCell::default() }
+        let tap = Self { socket, frames: RefCell::default() };
+        // Until it was bound, the socket also received a copy of each frame from every bridge port.
+        tap.read();
+        tap.frames.borrow_mut().clear();
+        tap
     }
 
     /// The IPv4 frames so far, in order.

@@ -43,11 +43,11 @@ impl Watching {
     fn follows_the_router(&self) {
         self.router.kill();
         self.lab.wait(DETECTION, "node 2 serves", || self.other.has(VIP) && !self.ours.has(VIP));
-        assert_eq!(self.ours.said("VRRP_Instance(VI_1) Tracked BFD instance up is DOWN"), 1);
+        self.ours.assert_logged("VRRP_Instance(VI_1) Tracked BFD instance up is DOWN", 1);
         restart_killed_peer(&self.router);
         let is_back = || self.ours.has(VIP) && !self.other.has(VIP);
         self.lab.wait(LIMIT, "node 1 alone serves again", is_back);
-        assert_eq!(self.ours.said("VRRP_Instance(VI_1) Tracked BFD instance up is UP"), 2);
+        self.ours.assert_logged("VRRP_Instance(VI_1) Tracked BFD instance up is UP", 2);
     }
 }
 
@@ -57,7 +57,7 @@ fn a_session_that_is_lost_is_a_fault_and_the_address_moves_at_once() {
     let watching = Watching::settled(&tracks);
     let faults = watching.ours.said("(VI_1) Entering FAULT STATE");
     watching.follows_the_router();
-    assert_eq!(watching.ours.said("(VI_1) Entering FAULT STATE"), faults + 1);
+    watching.ours.assert_logged("(VI_1) Entering FAULT STATE", faults + 1);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_session_with_a_weight_lowers_the_priority_below_that_of_the_other_node() {
     let watching = Watching::settled(&tracks);
     watching.follows_the_router();
     assert_eq!(watching.ours.said("(VI_1) Entering FAULT STATE"), 0);
-    assert!(watching.ours.said("(VI_1) Changing effective priority from 200 to 50") > 0);
+    watching.ours.wait_for_log("(VI_1) Changing effective priority from 200 to 50");
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_session_of_a_sync_group_takes_all_members_along() {
     let watching = Watching::settled(&format!("{one}vrrp_instance{another}{group}\n"));
     watching.follows_the_router();
     let fault = "VRRP_Group(G) Syncing instances to FAULT state";
-    assert_eq!(watching.ours.said(fault), 1);
+    watching.ours.assert_logged(fault, 1);
     let both = || watching.ours.has(VIP) && watching.ours.has("10.0.0.101/24");
     watching.lab.wait(LIMIT, "both are back", both);
 }

@@ -64,8 +64,7 @@ fn a_number_beyond_reason_is_a_fault_and_one_of_weight_0_too() {
         assert_eq!(fs::read_to_string(&path).unwrap(), "0\n", "written at the start");
         fs::write(&path, number).unwrap();
         moves(&pair, LIMIT);
-        let faults = pair.master.said("Entering FAULT STATE");
-        assert!(faults > 0, "{weight} {number}");
+        pair.master.wait_for_log("Entering FAULT STATE");
         fs::write(&path, "0").unwrap();
         comes_back(&pair);
     }

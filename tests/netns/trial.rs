@@ -51,6 +51,8 @@ fn a_failover_happens_as_it_was_simulated() {
         let ([first_states, second_states], waited) = simulated(&texts);
         let lab = Lab::new(2);
         let first = lab.place(1).start(Program::Subject, &texts[0]);
+        // The timer of node 1 must run first: the skew times differ by only 117 ms.
+        first.wait_for_log("Entering BACKUP STATE");
         let second = lab.place(2).start(Program::Subject, &texts[1]);
         wait_until_serving(&lab, &first, protocol);
         let capture = Capture::start(&lab);
@@ -62,6 +64,7 @@ fn a_failover_happens_as_it_was_simulated() {
         let frames = capture.frames();
         let last = frames.last_of(1).at;
         assert_due(frames.first_after(2, last).at - last, waited, "the takeover");
+        second.wait_for_log("Entering MASTER STATE");
         assert_eq!(entered(&second), second_states, "{protocol:?}");
         assert_eq!(entered(&first), first_states[..first_states.len() - 1], "{protocol:?}");
     }

@@ -114,34 +114,9 @@ const FAILING: [(&str, &str); 2] = [
     // Somebody kills its worker before that serves.
     (
         "exec \"$real\" \"$@\"",
-        "(until [ \"$(cat vrrp.pid)\" != \"$old\" ]; do :; done; kill -9 \"$(cat vrrp.pid)\") < /dev/null > /dev/null 2>&1 &",
+        "(until read -r new < vrrp.pid && [ $new != $old ]; do :; done; kill -9 $new) < /dev/null > /dev/null 2>&1 &",
     ),
 ];
-
-#[test]
-fn a_program_that_fails_after_it_has_taken_over_gives_the_place_back() {
-    let lab = Lab::new(1);
-    let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
-    wait_until_serving(&lab, &node, Protocol::V2);
-    for (trial, then) in FAILING {
-        node.keep_program();
-        let folder = node.directory().display();
-        let script = format!(
-            "#!/bin/bash\ncd {folder}\nreal={folder}/kept\nold=$(cat vrrp.pid)\n\
-             if [ \"$1\" = __upgrade ]; then\n{trial}\nfi\n{then}\nexec -a {folder}/vrrpd \"$real\" \"$@\"\n"
-        );
-        std::fs::write(node.directory().join("script"), script).unwrap();
-        install(&node, "cat script");
-        let (status, said) = ask(&node, &["upgrade"]);
-        assert_eq!(status, Some(1), "{said}");
-        assert!(said.contains("could not take over") && said.contains("goes on"), "{said}");
-        node.put_program_back();
-    }
-    assert!(node.has("10.0.0.100/24"));
-    assert_eq!(node.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
-    assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
-    assert!(node.stop(LIMIT).success());
-}
 
 /// A program that says that it can take over, and ends when it has: this is how.
 const DYING: [(&str, &str); 3] = [
@@ -149,44 +124,10 @@ const DYING: [(&str, &str); 3] = [
     ("kill -9 $$", "killed"),
     // Its worker may have begun.
     (
-        "(until [ \"$(cat vrrp.pid)\" != \"$old\" ]; do :; done; kill -9 $$) < /dev/null > /dev/null 2>&1 &",
+        "(until read -r new < vrrp.pid && [ $new != $old ]; do :; done; kill -9 $$) < /dev/null > /dev/null 2>&1 &",
         "with a worker of its own",
     ),
 ];
-
-#[test]
-fn a_program_that_dies_after_it_has_taken_over_is_followed_by_the_one_before() {
-    let lab = Lab::new(1);
-    for (dies, how) in DYING {
-        let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
-        wait_until_serving(&lab, &node, Protocol::V2);
-        let removed = node.place().times_removed("10.0.0.100/24");
-        node.keep_program();
-        let folder = node.directory().display();
-        let script = format!(
-            "#!/bin/bash\ncd {folder}\nold=$(cat vrrp.pid)\nif [ \"$1\" != __upgrade ]; then\n{dies}\nfi\n\
-             exec -a {folder}/vrrpd {folder}/kept \"$@\"\n"
-        );
-        std::fs::write(node.directory().join("script"), script).unwrap();
-        install(&node, "cat script");
-        let (status, said) = ask(&node, &["upgrade"]);
-        assert_eq!(status, Some(1), "{how}: {said}");
-        assert!(said.contains("ended before it served") && said.contains("goes on"), "{how}: {said}");
-        node.put_program_back();
-        lab.wait(LIMIT, "the process that was started is dead", || node.exit_status().is_some());
-        assert_eq!(ask(&node, &["status", "--check"]).0, Some(0), "{how}");
-        // The next one takes over in the process that serves now.
-        assert_eq!(ask(&node, &["upgrade"]).0, Some(0), "{how}");
-        assert_eq!(node.place().times_removed("10.0.0.100/24"), removed, "{how}: the address was never away");
-        let daemon = std::fs::read_to_string(node.directory().join("parent.pid")).unwrap();
-        let daemon = Pid::from_raw(daemon.trim().parse().unwrap());
-        assert_ne!(daemon, node.supervisor(), "{how}");
-        kill(daemon, Signal::SIGTERM).unwrap();
-        lab.wait(LIMIT, "a stop is a stop", || {
-            !node.has("10.0.0.100/24") && !node.directory().join("parent.pid").exists()
-        });
-    }
-}
 
 /// The process that waits to roll an upgrade of `node` back. Its standard output is the handover data.
 fn rollback_process(node: &Node) -> Option<Pid> {
@@ -259,6 +200,9 @@ fn hooks_fifos_orders_and_what_stands_in_the_kernel_survive_an_upgrade() {
     assert_eq!(ask(&node, &["maintenance", "on", "three", "--force"]).0, Some(0));
     let left = |file, words: &str| text(file).lines().filter(|line| line.contains(words)).count() == 2;
     lab.wait(LIMIT, "all is told", || left(&hooked, "three BACKUP") && left(&read, "\"three\" BACKUP"));
+    lab.wait(LIMIT, "the notify scripts of the group have run", || {
+        ["one MASTER", "two MASTER"].iter().all(|line| text(&hooked).contains(line))
+    });
     let (routes, told) = (node.place().ask("route show table all"), node.place().times_told("10."));
     let before = [text(&hooked), text(&read)];
 
@@ -278,7 +222,7 @@ fn hooks_fifos_orders_and_what_stands_in_the_kernel_survive_an_upgrade() {
     node.rewrite(&(head + &both));
     assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
     assert!(!node.has("10.0.0.103/24"));
-    assert_eq!(node.said("(three) sent 0 priority"), 2, "for the maintenance and now");
+    node.assert_logged("(three) sent 0 priority", 2);
     assert!(node.stop(LIMIT).success());
     assert!(!folder.path().join("fifo").exists(), "who made it removes it");
 }
@@ -302,5 +246,73 @@ fn a_stop_in_the_middle_of_an_upgrade_is_a_stop() {
             2,
             "{moment}: the program and its file"
         );
+    }
+}
+
+/// A busy loop must kill a process within milliseconds of its start, which needs an idle CPU.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_program_that_fails_after_it_has_taken_over_gives_the_place_back() {
+        let lab = Lab::new(1);
+        let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
+        wait_until_serving(&lab, &node, Protocol::V2);
+        for (trial, then) in FAILING {
+            node.keep_program();
+            let folder = node.directory().display();
+            let script = format!(
+                "#!/bin/bash\ncd {folder}\nreal={folder}/kept\nold=$(cat vrrp.pid)\n\
+             if [ \"$1\" = __upgrade ]; then\n{trial}\nfi\n{then}\nexec -a {folder}/vrrpd \"$real\" \"$@\"\n"
+            );
+            std::fs::write(node.directory().join("script"), script).unwrap();
+            install(&node, "cat script");
+            let (status, said) = ask(&node, &["upgrade"]);
+            assert_eq!(status, Some(1), "{said}");
+            assert!(said.contains("could not take over") && said.contains("goes on"), "{said}");
+            node.put_program_back();
+        }
+        assert!(node.has("10.0.0.100/24"));
+        assert_eq!(node.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
+        assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
+        assert!(node.stop(LIMIT).success());
+    }
+
+    #[test]
+    fn a_program_that_dies_after_it_has_taken_over_is_followed_by_the_one_before() {
+        let lab = Lab::new(1);
+        for (dies, how) in DYING {
+            let node = lab.place(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
+            wait_until_serving(&lab, &node, Protocol::V2);
+            let removed = node.place().times_removed("10.0.0.100/24");
+            node.keep_program();
+            let folder = node.directory().display();
+            let script = format!(
+                "#!/bin/bash\ncd {folder}\nold=$(cat vrrp.pid)\nif [ \"$1\" != __upgrade ]; then\n{dies}\nfi\n\
+             exec -a {folder}/vrrpd {folder}/kept \"$@\"\n"
+            );
+            std::fs::write(node.directory().join("script"), script).unwrap();
+            install(&node, "cat script");
+            let (status, said) = ask(&node, &["upgrade"]);
+            assert_eq!(status, Some(1), "{how}: {said}");
+            assert!(said.contains("ended before it served") && said.contains("goes on"), "{how}: {said}");
+            node.put_program_back();
+            lab.wait(LIMIT, "the process that was started is dead", || node.exit_status().is_some());
+            assert_eq!(ask(&node, &["status", "--check"]).0, Some(0), "{how}");
+            // The next one takes over in the process that serves now.
+            assert_eq!(ask(&node, &["upgrade"]).0, Some(0), "{how}");
+            assert_eq!(
+                node.place().times_removed("10.0.0.100/24"),
+                removed,
+                "{how}: the address was never away"
+            );
+            let daemon = std::fs::read_to_string(node.directory().join("parent.pid")).unwrap();
+            let daemon = Pid::from_raw(daemon.trim().parse().unwrap());
+            assert_ne!(daemon, node.supervisor(), "{how}");
+            kill(daemon, Signal::SIGTERM).unwrap();
+            lab.wait(LIMIT, "a stop is a stop", || {
+                !node.has("10.0.0.100/24") && !node.directory().join("parent.pid").exists()
+            });
+        }
     }
 }

@@ -97,7 +97,7 @@ fn settings_that_a_vmac_needs_are_put_back_when_others_change_them_and_that_is_s
         lab.wait(LIMIT, "they are as before", || kept.iter().all(|(name, value)| is(name, value)));
         lab.wait(LIMIT, "eth7 is as strict as all was to be", || is("eth7/rp_filter", "2"));
         assert!(lab.whose_is("10.0.0.100").is_some());
-        assert_eq!(node.said("somebody set"), 1);
+        node.assert_logged("somebody set", 1);
         assert!(node.stop(LIMIT).success());
         assert_eq!(place.sysctl("net/ipv4/conf/all/rp_filter"), "2", "what somebody wanted last");
     });

@@ -52,5 +52,5 @@ fn with_vrrp_a_backup_takes_over_without_the_store_and_stays_when_that_names_the
     cluster.lab.holds(Duration::from_secs(15), "node 2 serves on", || cluster.serves() == [false, true]);
     let times = cluster.asker.since(began);
     assert!(times.are_nothing(), "{times:?}");
-    assert!(cluster.nodes[1].said("the lease is ours") > 0);
+    cluster.nodes[1].wait_for_log("the lease is ours");
 }

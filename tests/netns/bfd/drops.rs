@@ -39,7 +39,7 @@ fn a_low_ttl_is_explained_until_the_suggested_max_hops_is_configured() {
     assert!(text.contains("BFD session uplink") && text.contains(advice), "{text}");
     let (status, text) = ask(&ours, &["why", "other"]);
     assert!(status == Some(0) && !text.contains("BFD"), "{text}");
-    assert_eq!(ours.said(advice), 1);
+    ours.assert_logged(advice, 1);
 
     ours.rewrite(&configuration("max_hops 191"));
     ours.signal(Signal::SIGHUP);

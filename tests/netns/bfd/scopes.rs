@@ -85,7 +85,7 @@ fn an_ambiguous_link_local_session_is_logged_and_uses_the_interface_that_its_nei
     let ours = start(&lab, 1, &[session("a", "fe80::2", "source_ip fe80::11")]);
     let theirs = start(&lab, 2, &[session("a", "fe80::11%eth1", "source_ip fe80::2")]);
     meet(&lab, &[&ours, &theirs], &["a"]);
-    assert_eq!(ours.said("write `neighbor_ip fe80::2%INTERFACE`"), 1);
+    ours.assert_logged("write `neighbor_ip fe80::2%INTERFACE`", 1);
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn overlapping_addresses_mean_the_default_vrf_or_need_the_name_of_a_vrf() {
             ],
         );
         meet(&lab, &[&ours, &theirs], &["subnet", "onlink", "named"]);
-        assert_eq!(ours.said("(unclear) the session with 10.1.0.2 is ambiguous"), 1);
+        ours.assert_logged("(unclear) the session with 10.1.0.2 is ambiguous", 1);
         assert!(!is_up(&ours, "unclear"));
     });
 }

@@ -33,7 +33,7 @@ fn refused(protocol: Protocol, faults: &[fn(&mut Forged)]) {
     bench.assert_claims(last_good, protocol.master_down(LOW), "the first advert beside spoiled ones");
     let enough = bench.adverts().len() + 2 + faults.len();
     send_until("it does not go on", &|| bench.adverts().len() >= enough);
-    assert_eq!(node.said("Entering MASTER STATE"), 1);
+    node.assert_logged("Entering MASTER STATE", 1);
     let serves = || node.has(protocol.vip());
     assert!(serves(), "a spoiled advert ended it");
 
