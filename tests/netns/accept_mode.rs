@@ -1,4 +1,4 @@
-//! Whether a master takes packets to its addresses, asked from another host.
+//! Accept mode: whether a master accepts packets addressed to its VIPs, probed from another host.
 
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::{Ipv6Addr, SocketAddr, SocketAddrV6, TcpStream, UdpSocket};
@@ -20,12 +20,12 @@ use crate::node::{Node, Place, Program};
 use crate::pair::{Pair, SLACK, SubjectIs, wait_until_serving};
 use crate::protocol::{HIGH, Protocol};
 
-/// How long somebody who gets no answer waits for it.
+/// Timeout after which a connection attempt counts as dropped.
 const PATIENCE: Duration = Duration::from_millis(400);
-/// No service has this port: who takes packets refuses them.
+/// A closed port, so a host that accepts the packet refuses the connection.
 const PORT: u16 = 9;
 
-/// Lines of the instance, its priority, and whether it takes packets.
+/// Extra instance lines, the priority, and whether the master accepts packets.
 const CASES: &[(&[&str], u8, bool)] = &[
     (&[], HIGH, true),
     (&["no_accept"], HIGH, false),
@@ -55,7 +55,7 @@ fn whether_an_ipv6_master_answers_follows_its_accept_mode() {
             assert_answered(&lab, own, true, &format!("its own address, {lines:?}"));
         }
         for address in ["2001:db8::100", "fe80::100"] {
-            // Neighbour discovery finds it, or this fails.
+            // This also fails if neighbour discovery does not find the address.
             assert_answered(&lab, address, *answers, &format!("{lines:?}, priority {priority}"));
         }
         node.stop(Duration::from_secs(5));
@@ -99,13 +99,13 @@ fn no_packet_gets_through_from_the_first_moment_to_the_last() {
     kill(worker, Signal::SIGKILL).unwrap();
     let replaced = || node.worker().is_some_and(|now| now != worker);
     lab.wait(Duration::from_secs(5), "another worker runs", replaced);
-    // keepalived takes the address away and runs for it again.
+    // keepalived removes the VIP here and holds a new election.
     lab.holds(Duration::from_secs(2), "nothing answers", || !probe.was_refused());
     lab.wait(Duration::from_secs(5), "the address is served", || node.has("10.0.0.100/24"));
     node.stop(Duration::from_secs(5));
     assert!(!probe.was_refused(), "a packet was taken");
 
-    // The same probe does notice a master that takes packets.
+    // Control: the same probe detects a master that accepts packets.
     let _open = serving(&lab, Protocol::V3, HIGH, &[]);
     lab.wait(Duration::from_secs(5), "a packet is refused", || probe.was_refused());
 }
@@ -246,7 +246,8 @@ fn serving(lab: &Lab, protocol: Protocol, priority: u8, lines: &[&str]) -> Node 
     node
 }
 
-/// Somebody who is answered may have to wait for it on a busy machine; nobody else is.
+/// Asserts whether `address` accepts packets. Only an expected response is retried, because a busy machine
+/// may delay it.
 fn assert_answered(lab: &Lab, address: &str, answered: bool, why: &str) {
     if answered {
         lab.wait(Duration::from_secs(5), &format!("{address} answers: {why}"), || is_answered(lab, address));
@@ -255,8 +256,8 @@ fn assert_answered(lab: &Lab, address: &str, answered: bool, why: &str) {
     }
 }
 
-/// Whether a connection from the bridge is refused, which takes a host that accepts its packets. One that nobody was
-/// found for fails the test.
+/// Whether a TCP connection from the bridge is refused, which shows that the host accepts packets. Panics if
+/// the address cannot be resolved.
 fn is_answered(lab: &Lab, address: &str) -> bool {
     lab.bridge.inside(|| {
         let connected = TcpStream::connect_timeout(&socket_address(address), PATIENCE);
@@ -268,7 +269,7 @@ fn is_answered(lab: &Lab, address: &str) -> bool {
     })
 }
 
-/// To be called on the bridge.
+/// Must be called in the bridge's namespace, because a link-local address needs the index of `br0`.
 fn socket_address(address: &str) -> SocketAddr {
     match address.parse::<Ipv6Addr>() {
         Ok(address) if address.is_unicast_link_local() => {
@@ -288,7 +289,7 @@ fn nft(place: &Place, arguments: &str) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Somebody on the bridge who sends a datagram to the virtual address every millisecond.
+/// A thread that sends a UDP datagram from the bridge to the VIP every millisecond.
 struct Probe {
     refused: Arc<AtomicBool>,
     ended: Arc<AtomicBool>,
@@ -326,11 +327,11 @@ impl Drop for Probe {
     }
 }
 
-/// Stops the one thread that waits for nftables, as a kernel would that is busy with the rules of others.
+/// Stops the daemon's firewall thread, to imitate a kernel that is busy with other nftables transactions.
 struct Busy(Child);
 
 impl Busy {
-    /// Traces the thread and interrupts it; it goes on when this process ends.
+    /// Python script that interrupts the thread with ptrace. The thread resumes when the script exits.
     const SCRIPT: &str = "
 import ctypes, sys
 trace = ctypes.CDLL(None, use_errno=True).ptrace

@@ -1,4 +1,4 @@
-//! The virtual address against the hands of somebody else.
+//! VIPs that another program removes, that a dead daemon left behind, or that the kernel rejects.
 
 use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
@@ -48,7 +48,7 @@ fn an_address_that_a_dead_predecessor_left_is_removed_at_a_start() {
     let lab = Lab::new(1);
     lab.place(1).ip("address add 10.0.0.100/24 dev eth0");
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
-    // Its own turn comes after 3.2 s: before that nobody serves.
+    // The node becomes MASTER only after 3.2 s, so the VIP must be absent until then.
     lab.wait(Duration::from_secs(2), "the address is gone", || !node.has(protocol.vip()));
 }
 
@@ -59,7 +59,7 @@ fn an_address_that_was_left_on_an_interface_without_others_is_removed_at_a_start
     lab.place(1).ip("address flush dev eth0 scope global");
     lab.place(1).ip("address add 10.0.0.100/24 dev eth0");
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
-    // It stays in FAULT, having no source: another node serves meanwhile.
+    // The instance has no source address and stays in FAULT, while another node may hold the VIP.
     lab.wait(Duration::from_secs(2), "the address is gone", || !node.has(protocol.vip()));
 }
 
@@ -121,7 +121,7 @@ fn who_removes_addresses_again_and_again_is_named_once() {
     let protocol = Protocol::V3;
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
-    // One process, as a network manager is.
+    // All removals come from one process, as they would from a network manager.
     let mut batch = Batch::new(node.place().namespace());
     for removals in 1..=4 {
         wait_until_serving(&lab, &node, protocol);
@@ -139,7 +139,7 @@ fn who_removes_addresses_again_and_again_is_named_once() {
     batch.end();
 }
 
-/// One `ip` that does what it is told, line by line.
+/// A single `ip -batch` process that executes one command per line.
 struct Batch(Child);
 
 impl Batch {
@@ -163,7 +163,7 @@ impl Batch {
     }
 }
 
-/// The kernel refuses IPv6 addresses where IPv6 is off, and takes them when somebody switches it on.
+/// The kernel rejects IPv6 addresses while `disable_ipv6` is set, and accepts them once it is cleared.
 #[test]
 fn an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_any_more() {
     differs("an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_any_more", || {
@@ -182,7 +182,7 @@ fn an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_a
         let node = place.start(Program::Subject, &text);
         let refused = || node.said("2001:db8::100/64 on interface");
         lab.wait(LIMIT, "it serves and says what is missing", || node.has("10.0.0.100/24") && refused() == 1);
-        // Tried again at least once without success, which is not said.
+        // This is long enough for at least one failed retry, which must not be logged.
         lab.holds(Duration::from_millis(1_500), "it is said once", || refused() == 1);
         switch_off("0");
         lab.wait(LIMIT, "the address comes", || node.has("2001:db8::100/64"));
@@ -201,7 +201,8 @@ fn an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_a
     });
 }
 
-/// What it gives up does not name the address, whose interface is away at that moment.
+/// The interface of the rejected address is missing when the instance leaves MASTER, so the removal does not
+/// list that address.
 #[test]
 fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() {
     let lab = Lab::new(1).with_second_link();
@@ -223,22 +224,24 @@ fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() 
 mod exclusive {
     use super::*;
 
-    /// The kernel had more to tell than a stopped daemon could take, and what mattered was in what it lost.
+    /// The netlink socket of a stopped daemon overflows, and the removal of the VIP is among the lost
+    /// notifications.
     #[test]
     fn an_address_that_was_removed_while_notices_were_lost_comes_back() {
         differs("an_address_that_was_removed_while_notices_were_lost_comes_back", || {
             let protocol = Protocol::V3;
             let lab = Lab::new(1);
-            // It must not take the stop for a time in which others took over, for then it would renew everything anyway.
+            // With a short interval the daemon would treat the pause as a possible takeover and restore
+            // everything anyway.
             let text =
                 protocol.configuration(1, 255, &["state MASTER"]).replace("advert_int 0.3", "advert_int 30");
             let node = lab.place(1).start(Program::Subject, &text);
             wait_until_serving(&lab, &node, protocol);
             let worker = node.worker().expect("the vrrp pid file names a process");
-            // The supervisor too, which would take it for one that hangs.
+            // The supervisor is stopped too, because it would kill the worker as hung.
             node.signal(Signal::SIGSTOP);
             kill(worker, Signal::SIGSTOP).unwrap();
-            // 20,000 notices of addresses that are nobody's matter.
+            // 20,000 notifications about unrelated addresses.
             let mut batch = Batch::new(node.place().namespace());
             for n in 0..10_000 {
                 let address = format!("127.2.{}.{}/32 dev lo", n / 250, n % 250 + 1);
@@ -256,7 +259,7 @@ mod exclusive {
         });
     }
 
-    /// The kernel tells of each address twice, and of all of them while the stop is ordered.
+    /// The kernel sends two notifications per address, and SIGTERM arrives while they are pending.
     #[test]
     fn a_stop_is_heard_among_the_notices_of_thousands_of_addresses() {
         const COUNT: u32 = 4_000;
@@ -270,7 +273,8 @@ mod exclusive {
         lab.wait(Duration::from_secs(3), "it gives up", || node.said("sent 0 priority") == 1);
     }
 
-    /// Another router may take over at once: nothing is added any more that would have to be removed again.
+    /// A peer may take over immediately, so a stopping daemon must not add addresses that it would have to
+    /// remove again.
     #[test]
     fn a_stop_leaves_undone_what_is_still_to_be_added() {
         const COUNT: u32 = 20_000;

@@ -1,4 +1,4 @@
-//! How closely gratuitous ARPs and neighbour advertisements follow each other.
+//! Pacing and repetition of gratuitous ARP and unsolicited neighbour advertisements.
 
 use std::time::Duration;
 
@@ -11,12 +11,13 @@ use crate::node::Program;
 use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
-/// How late a frame may leave on a busy machine: the gap to the next one is shorter by it.
+/// Allowed scheduling delay of one frame, which shortens the gap to the next frame.
 const EARLY: Duration = Duration::from_millis(50);
 const GAP: Duration = Duration::from_millis(200);
 const ADDRESSES: [&str; 4] = ["10.0.0.111", "10.0.0.112", "10.0.0.113", "10.0.0.114"];
 
-/// An owner of four addresses; further lines of `global_defs`, of the instance and of the root level.
+/// Configuration of an address owner with four VIPs, with extra lines for `global_defs`, the instance and the
+/// top level.
 fn configuration(global: &str, lines: &str, root: &str) -> String {
     let addresses = ADDRESSES.map(|address| format!("        {address}/24\n")).concat();
     format!(
@@ -26,13 +27,14 @@ fn configuration(global: &str, lines: &str, root: &str) -> String {
     )
 }
 
-/// Runs the subject for `span` from its first announcement on; what it announced, and when after the first.
+/// Runs the daemon long enough for `wanted` paced announcements. Returns each announced address with its time
+/// since the first.
 fn announced(configuration: &str, wanted: usize) -> Vec<(Duration, String)> {
     let lab = Lab::new(1);
     let capture = Capture::start(&lab);
     let node = lab.place(1).start(Program::Subject, configuration);
     lab.wait(Duration::from_secs(5), "it is MASTER", || node.said("Entering MASTER STATE") == 1);
-    // Nothing more may come than what is wanted: three gaps of silence show it.
+    // Three more intervals show that no extra announcement follows.
     let span = GAP * u32::try_from(wanted + 3).unwrap();
     lab.holds(span, "the daemon runs", || node.exit_status().is_none());
     let sent: Vec<Announcement> = capture.frames().announcements;
@@ -79,7 +81,8 @@ fn what_a_master_gives_up_is_announced_no_more() {
     assert!(sent.len() <= 12, "{sent:?}");
 }
 
-/// A timer for each mastership would announce four times a period after four of them.
+/// If each transition to MASTER started its own refresh timer, four transitions would cause four refreshes
+/// per period.
 #[test]
 fn refreshes_do_not_multiply_with_masterships() {
     crate::known_differences::differs("refreshes_do_not_multiply_with_masterships", || {
@@ -97,7 +100,7 @@ fn refreshes_do_not_multiply_with_masterships() {
             node.place().plug();
         }
         lab.wait(Duration::from_secs(9), "it is MASTER again", || node.said("Entering MASTER STATE") == 4);
-        // Past the second bursts of all masterships.
+        // Wait until the delayed bursts of all transitions are over.
         lab.holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
         let capture = Capture::start(&lab);
         lab.holds(Duration::from_secs(6), "the daemon runs", || node.exit_status().is_none());
@@ -159,7 +162,7 @@ mod exclusive {
         for address in ADDRESSES {
             assert_eq!(times(&sent, address), 3, "{address}: {sent:?}");
         }
-        // They take turns: each is announced before any comes for the third time.
+        // Round robin: every address is announced before any is announced for the third time.
         let third = sent.iter().enumerate().find(|(at, (_, address))| times(&sent[..*at], address) == 2);
         let (third, _) = third.expect("three rounds");
         let early = |address: &str| times(&sent[..third], address) > 0;

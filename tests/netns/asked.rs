@@ -1,4 +1,4 @@
-//! What a running daemon answers to who asks it: `status`, `why`, `watch`, `wait`.
+//! The read-only subcommands `status`, `why`, `watch` and `wait`, and the control process that serves them.
 
 use std::process::Command;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn configuration(priority: u8) -> String {
     )
 }
 
-/// What the daemon of this node answers, with the exit status.
+/// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output.
 pub(crate) fn ask(node: &Node, words: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     let output = command.arg("-r").arg(node.directory().join("vrrp.pid")).args(words).output().unwrap();
@@ -52,7 +52,7 @@ fn both_nodes_say_who_serves_and_why() {
     });
 }
 
-/// How often a process has begun to answer, and the last one.
+/// Returns how many control processes have been started, and the PID of the last one.
 fn answering(node: &Node) -> (usize, Option<Pid>) {
     let log = node.log();
     let pids: Vec<&str> =
@@ -90,7 +90,7 @@ fn a_dead_control_process_costs_nothing_and_has_a_successor() {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100));
         lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
-        // More often than its supervisor takes for chance.
+        // Seven crashes are more than the supervisor restarts without a backoff.
         for deaths in 1..=7 {
             let answers = || ask(&node, &["status"]).0 == Some(0);
             lab.wait(LIMIT, "somebody answers", answers);
@@ -139,7 +139,7 @@ fn nobody_answers_where_that_is_not_wanted_or_not_possible() {
         assert!(node.stop(LIMIT).success());
         assert!(!node.directory().join("vrrp.pid.d").exists(), "nothing is left");
         drop(node);
-        // Something else stands in the place of the folder.
+        // A regular file occupies the path of the socket directory.
         let by = ["sh", "-c", "touch $TMPDIR/vrrp.pid.d; exec \"$@\"", "sh"];
         let node = lab.place(1).start_by(&by, Program::Subject, &configuration(100));
         lab.wait(LIMIT, "it serves all the same", || node.has("10.0.0.100/24"));

@@ -1,4 +1,4 @@
-//! Adverts that must be believed and adverts that must not: sequence numbers, stamps, replays, mixed settings.
+//! Advert authentication: AH sequence numbers, HMAC timestamps, replays, and peers with different settings.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use crate::protocol::{HIGH, HMAC_SECRET, LOW, Protocol};
 use crate::tap::Tap;
 use crate::wire::Wire;
 
-/// Sequence number of a frame with an authentication header.
+/// Returns the sequence number of a frame with an IPsec authentication header (AH).
 fn sequence(frame: &[u8]) -> u32 {
     u32::from_be_bytes(frame[42..46].try_into().unwrap())
 }
 
-/// Frames with an authentication header of `node`.
+/// Returns the frames with an authentication header that `node` has sent.
 fn sealed_by(tap: &Tap, node: u8) -> Vec<Vec<u8>> {
     tap.frames().into_iter().filter(|frame| frame[23] == 51 && frame[29] == node).collect()
 }
@@ -76,7 +76,8 @@ fn a_node_that_starts_again_is_heard_by_those_that_know_its_numbers() {
         let protocol = Protocol::V2Ah;
         let pair = Pair::settled(protocol, subject);
         let program = subject.programs()[0];
-        // A master that is away for less than its peer waits begins with number 1 although more are known.
+        // A master that restarts within its peer's master down interval starts at sequence number 1, below
+        // what the peer has seen.
         pair.lab.holds(protocol.interval() * 3, "node 2 is BACKUP", || {
             pair.backup.said("Entering MASTER STATE") == 0
         });
@@ -85,7 +86,7 @@ fn a_node_that_starts_again_is_heard_by_those_that_know_its_numbers() {
         let again = pair.lab.place(1).start(program, &protocol.configuration(1, HIGH, &[]));
         let agreed = || again.has(protocol.vip()) && !pair.backup.has(protocol.vip());
         pair.lab.wait(protocol.master_down(LOW) * 3, "node 1 serves, node 2 does not", agreed);
-        // One that began with a number known already is not believed before it has heard the other one.
+        // A node that reuses old sequence numbers is rejected until it has received an advert from its peer.
         let _settling = pair.lab.bell.wait(protocol.master_down(LOW), || false);
         pair.lab.holds(protocol.master_down(LOW), "they agree", agreed);
     }
@@ -103,7 +104,7 @@ fn a_master_that_starts_again_at_once_is_believed_at_once() {
         let again = pair.lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
         let serves = || again.has(protocol.vip());
         pair.lab.wait(protocol.master_down(HIGH) + Duration::from_secs(2), "node 1 serves", serves);
-        // Node 2 waits longer than node 1 by the difference of their priorities, which a slow start may use up.
+        // Node 2 waits longer than node 1 only by the difference in skew time, which a slow start may use up.
         let claimed_before = claims();
         pair.lab.holds(protocol.master_down(LOW) * 2, "node 2 believes it", || {
             claims() == claimed_before && again.has(protocol.vip())
@@ -112,7 +113,7 @@ fn a_master_that_starts_again_at_once_is_believed_at_once() {
     });
 }
 
-/// Sends what node 1 said once more, again and again, in its place, after its death.
+/// Kills node 1 and replays its recorded adverts continuously. Node 2 must still take over in time.
 fn replay(protocol: Protocol, recorded: impl Fn(&Tap) -> Vec<Vec<u8>>) {
     let pair = Pair::settled(protocol, SubjectIs::Backup);
     let tap = Tap::new(&pair.lab);
@@ -161,7 +162,7 @@ fn replays_are_known_after_a_reload() {
     });
 }
 
-/// `auth_hmac` in this mode on node `node`.
+/// Returns the configuration of `node` with `auth_hmac` in the given mode.
 fn in_mode(mode: &str, node: usize, priority: u8) -> String {
     let text = Protocol::V3Hmac.configuration(node, priority, &[]);
     text.replace("active_key 7", &format!("active_key 7\n        mode {mode}"))
@@ -174,7 +175,7 @@ fn start(lab: &Lab, node: usize, program: Program, text: &str) -> Node {
 #[test]
 fn modes_go_together_as_an_operator_turns_them_on_node_by_node() {
     let plain = |node, priority| Protocol::V3.configuration(node, priority, &[]);
-    // (better node, worse node, whether the worse one believes the better)
+    // (higher-priority node, lower-priority node, whether the second accepts adverts from the first)
     let cases = [
         (in_mode("enforce", 1, HIGH), in_mode("enforce", 2, LOW), true),
         (in_mode("enforce", 1, HIGH), in_mode("permissive", 2, LOW), true),

@@ -1,14 +1,16 @@
-//! Rung by whatever may have changed what a test waits for: a line of a log, an address that came or went.
+//! Waiting for a condition, with a wake-up whenever a child process writes a log line or reports an address
+//! change.
 
 use std::io::{BufRead, BufReader, Read};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How long a wait sleeps when nothing rings: for facts that ring no bell (a file that a hook writes).
+/// Polling interval for conditions that cause no wake-up, such as a file that a script writes.
 const UNRUNG: Duration = Duration::from_millis(10);
 
-/// Counts what happened, so that a ring between look and sleep is not lost.
+/// Wakes waiting tests. It counts notifications, so one that arrives between a check and the sleep is not
+/// lost.
 #[derive(Clone, Default)]
 pub(crate) struct Bell(Arc<(Mutex<u64>, Condvar)>);
 
@@ -18,7 +20,7 @@ impl Bell {
         self.0.1.notify_all();
     }
 
-    /// Looks until `condition` holds and says how long that took; `None` when `limit` passed first.
+    /// Polls until `condition` is true and returns the time that took, or `None` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, mut condition: impl FnMut() -> bool) -> Option<Duration> {
         let began = Instant::now();
         loop {
@@ -37,12 +39,12 @@ impl Bell {
     }
 }
 
-/// The lines that a child has written so far, each with the time it was read.
+/// The output lines of a child process so far, each with the time at which it was read.
 #[derive(Clone, Default)]
 pub(crate) struct Lines(Arc<Mutex<Vec<(Instant, String)>>>);
 
 impl Lines {
-    /// Reads `source` to its end on a thread of its own, ringing `bell` at every line.
+    /// Reads `source` to its end on a new thread, and wakes waiting tests at every line.
     pub(crate) fn follow(&self, source: impl Read + Send + 'static, bell: &Bell) -> thread::JoinHandle<()> {
         let (lines, bell) = (self.clone(), bell.clone());
         thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! The judged router on a link whose other router is made of packets.
+//! One router under test on a link where the test plays the other router with forged packets.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,11 +12,11 @@ use crate::protocol::Protocol;
 use crate::tap::{Seen, Tap};
 use crate::wire::Wire;
 
-/// The node that is judged: not the first, so that somebody on its link can have a lower address.
+/// Node number of the router under test. It is not 1, so that a peer can have a lower address.
 pub(crate) const SUBJECT: usize = 2;
-/// A priority above any that the judged router has where it must yield.
+/// A priority above that of the router under test, in every test where it must yield.
 pub(crate) const BETTER: u8 = 250;
-/// How long a daemon may take to begin.
+/// Time limit for a daemon to start.
 pub(crate) const START: Duration = Duration::from_secs(10);
 
 pub(crate) struct Bench {
@@ -37,7 +37,7 @@ impl Bench {
         Self { lab, protocol, tap, wire }
     }
 
-    /// Starts the judged router with further lines in its instance.
+    /// Starts the router under test with `use_vmac` and extra instance lines.
     pub(crate) fn start(&self, priority: u8, lines: &[&str]) -> Node {
         self.start_at(SUBJECT, Program::Subject, priority, lines)
     }
@@ -47,7 +47,7 @@ impl Bench {
         self.lab.place(node).start(program, &self.protocol.configuration(node, priority, &lines))
     }
 
-    /// The same, and a better router that it hears and follows.
+    /// Starts the router under test and keeps it in BACKUP with higher-priority adverts.
     pub(crate) fn start_backup(&self, priority: u8, lines: &[&str]) -> Node {
         self.start_backup_of(&self.advert(BETTER), priority, lines)
     }
@@ -63,7 +63,7 @@ impl Bench {
         node
     }
 
-    /// The same, and the better router resigns: the judged one serves.
+    /// Starts the router under test and makes it MASTER with a priority 0 advert.
     pub(crate) fn start_master(&self, priority: u8, lines: &[&str]) -> Node {
         self.start_master_after(&self.advert(0), priority, lines)
     }
@@ -76,7 +76,7 @@ impl Bench {
         node
     }
 
-    /// Advertises `times`, an interval apart; the judged router says nothing meanwhile.
+    /// Sends `times` adverts, one interval apart, and asserts that the router under test sends none.
     pub(crate) fn lead(&self, better: &Forged, times: usize) {
         for _ in 0..times {
             self.send(better);
@@ -86,7 +86,7 @@ impl Bench {
         }
     }
 
-    /// An advert of the other router, whose address is higher than that of the judged one.
+    /// Returns an advert of the forged router, whose address is higher than that of the router under test.
     pub(crate) fn advert(&self, priority: u8) -> Forged {
         let source = if self.is_ipv6() { "fe80::7700:0:0:77" } else { "10.0.0.77" };
         Forged::new(self.protocol, source.parse().unwrap(), priority)
@@ -100,13 +100,13 @@ impl Bench {
         self.wire.send(frame);
     }
 
-    /// When the last advert of our own making left.
+    /// Returns the capture time of the last forged advert.
     pub(crate) fn last_sent(&self) -> Duration {
         let ours = |frame: &Seen| protocol_of(frame) == Some(112) && frame.bytes[11] == 0xfe;
         self.tap.seen(ours).last().expect("one was sent").at
     }
 
-    /// The adverts of real routers.
+    /// Returns the adverts that real daemons have sent.
     pub(crate) fn adverts(&self) -> Vec<Seen> {
         self.tap.seen(|frame| protocol_of(frame) == Some(112) && frame.bytes[11] != 0xfe)
     }
@@ -115,7 +115,8 @@ impl Bench {
         self.adverts().into_iter().filter(|advert| advert.at > after).collect()
     }
 
-    /// Waits for the first advert after that time, which must come when it is due.
+    /// Waits for the first advert later than `after`, asserts that it came `due` after that, and returns its
+    /// time.
     pub(crate) fn assert_claims(&self, after: Duration, due: Duration, what: &str) -> Duration {
         let limit = due + START;
         self.lab.wait(limit, what, || !self.adverts_after(after).is_empty());
@@ -124,19 +125,20 @@ impl Bench {
         first
     }
 
-    /// The link-layer addresses that the link was told for the virtual address after that time, asked or unasked.
+    /// Returns the MAC addresses that ARP or neighbour advertisements have associated with the VIP since
+    /// `after`.
     pub(crate) fn told_after(&self, after: Duration) -> BTreeSet<[u8; 6]> {
         let vip = octets(self.vip());
         let tells = |frame: &Seen| {
             let bytes = &frame.bytes;
             if self.is_ipv6() {
-                // ICMPv6 type 136 for the address, with a target link-layer address.
+                // ICMPv6 type 136 for the VIP, with a target link-layer address option.
                 protocol_of(frame) == Some(58)
                     && bytes.len() >= 86
                     && bytes[54] == 136
                     && bytes[62..78] == vip
             } else {
-                // Who asks for somebody else by ARP tells its own address too.
+                // An ARP request for another host also publishes the sender's address.
                 bytes[12..14] == [8, 6] && bytes[28..32] == vip
             }
         };
@@ -145,13 +147,13 @@ impl Bench {
         telling.iter().map(|frame| frame.bytes[hardware.clone()].try_into().unwrap()).collect()
     }
 
-    /// Whether the judged router sent this advert.
+    /// Whether the router under test sent this advert.
     pub(crate) fn is_of_subject(&self, advert: &Seen) -> bool {
         let source = if self.is_ipv6() { 22..38 } else { 26..30 };
         advert.bytes[source] == octets(self.subject())
     }
 
-    /// Where the judged router sends from.
+    /// Returns the source address of the router under test.
     pub(crate) fn subject(&self) -> IpAddr {
         if self.is_ipv6() { "fe80::ff:fe00:2" } else { "10.0.0.2" }.parse().unwrap()
     }
@@ -164,19 +166,19 @@ impl Bench {
         self.protocol.bare_vip().parse().unwrap()
     }
 
-    /// RFC 9568 §7.3.
+    /// Returns the virtual router MAC address (RFC 9568 §7.3).
     pub(crate) fn virtual_mac(&self) -> [u8; 6] {
         [0, 0, 0x5e, 0, if self.is_ipv6() { 2 } else { 1 }, 51]
     }
 
-    /// A packet from a host on the link to one behind the judged router, in a frame to the virtual MAC address.
+    /// Sends a packet to the virtual MAC address, from a host on the first link to a host on the second.
     pub(crate) fn send_through(&self) {
         let [source, destination] = self.strangers();
         let datagram = forged::packet(source, destination, 64, 17, &[0, 9, 0, 9, 0, 8, 0, 0]);
         self.send_frame(&forged::frame(self.virtual_mac(), &datagram));
     }
 
-    /// A host on the link, and one on the second link.
+    /// Returns the addresses of an ordinary host on the first link and of one on the second.
     pub(crate) fn strangers(&self) -> [IpAddr; 2] {
         let hosts =
             if self.is_ipv6() { ["2001:db8::50", "2001:db8:1::50"] } else { ["10.0.0.50", "10.1.0.50"] };
@@ -184,7 +186,7 @@ impl Bench {
     }
 }
 
-/// What the payload of an IP packet is.
+/// Returns the IP protocol number of a frame, or `None` if it is not IP.
 fn protocol_of(frame: &Seen) -> Option<u8> {
     match frame.bytes.get(12..14)? {
         [0x08, 0x00] => frame.bytes.get(23).copied(),

@@ -1,5 +1,5 @@
-//! BFD sessions with keepalived and FRR at the other end: over IPv4 and IPv6, one hop and several; through reloads and deaths
-//! of the process that speaks; among packets that are wrong.
+//! BFD sessions with keepalived and FRR: IPv4 and IPv6, single hop and multihop, reloads, crashes of the BFD
+//! process, and invalid packets.
 
 mod drops;
 mod scopes;
@@ -18,12 +18,12 @@ use crate::lab::Lab;
 use crate::node::{Node, Place, Program};
 use crate::wire::Wire;
 
-/// Time to meet: both ends say hardly more than a packet a second until then.
+/// Time limit for a session to come up. Until then both ends send about one packet per second.
 const MEET: Duration = Duration::from_secs(15);
-/// What a busy test machine may add.
+/// Allowance for delays on a busy test machine.
 const SLACK: Duration = Duration::from_secs(2);
 
-/// A session with node `other` by its address of this family, with these lines.
+/// Returns a `bfd_instance` block for a session with node `other`, with extra lines.
 fn block(name: &str, other: u8, is_ipv6: bool, lines: &str) -> String {
     let neighbor = if is_ipv6 { format!("2001:db8::{other}") } else { format!("10.0.0.{other}") };
     format!(
@@ -95,7 +95,7 @@ pub(crate) fn restart_killed_peer(peer: &Node) {
     peer.start_again();
 }
 
-/// The process that speaks.
+/// Returns the PID of the active BFD process.
 fn speaker(node: &Node) -> Option<Pid> {
     let text = fs::read_to_string(node.directory().join("bfd.pid")).ok()?;
     text.trim().parse().ok().map(Pid::from_raw)
@@ -114,7 +114,7 @@ fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     lab.wait(Duration::from_secs(1) + SLACK, "its silence is noticed", all_expired);
     restart_killed_peer(&theirs);
     meet(&lab, &[&ours, &theirs], names);
-    // A stop in order is told, and passed on there to who tracks the session.
+    // An orderly stop is signalled to the neighbor as Administratively Down.
     let stopped = Instant::now();
     ours.stop(SLACK * 2);
     let words = "Remote diagnostic - Administratively Down";
@@ -186,7 +186,7 @@ fn no_neighbor_notices_that_another_program_takes_over() {
     neighbors.assert_no_session_went_down(&lab, &ours);
 }
 
-/// A control packet to node 1 that says it comes from 10.0.0.`source`.
+/// Returns a frame with a BFD control packet for node 1 and the source address 10.0.0.`source`.
 fn frame(source: u8, ttl: u8, packet: &[u8]) -> Vec<u8> {
     let length = |more: usize| u16::try_from(packet.len() + more).unwrap().to_be_bytes();
     let mut ip =
@@ -196,7 +196,7 @@ fn frame(source: u8, ttl: u8, packet: &[u8]) -> Vec<u8> {
     let sum = !u16::try_from((sum & 0xffff) + (sum >> 16)).unwrap();
     ip[10..12].copy_from_slice(&sum.to_be_bytes());
     let ethernet = [2, 0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0xfe, 8, 0];
-    // Port 3784; over IPv4 UDP may go without a checksum.
+    // Port 3784. The UDP checksum is optional over IPv4.
     let udp = [&[0xc0, 0, 0x0e, 0xc8][..], &length(8), &[0, 0]].concat();
     [&ethernet[..], &ip, &udp, packet].concat()
 }
@@ -223,13 +223,13 @@ fn what_is_sent_is_what_keepalived_sends() {
         let output = String::from_utf8(tshark.output().expect("tshark is needed").stdout).unwrap();
         let line = output.lines().last().expect("packets").replace(':', "");
         let payload = line.find("20c0").expect("a session that is up");
-        // But for the discriminators, which are chosen by chance.
+        // Omit the discriminators, which are random.
         format!("{}{}", &line[..payload + 8], &line[payload + 24..])
     };
     assert_eq!(packets(Program::Subject), packets(Program::Peer));
 }
 
-/// FRR's zebra and bfdd on a node; they end with this value.
+/// FRR's zebra and bfdd on one node. Both are killed on drop.
 struct Frr {
     place: Place,
     daemons: Vec<Child>,
@@ -267,7 +267,7 @@ impl Frr {
         Self { place, daemons, log, directory }
     }
 
-    /// Configures a peer.
+    /// Applies a configuration command to a BFD peer through vtysh.
     fn order(&self, peer: &str, words: &str) {
         let mut vtysh = Command::new("vtysh");
         vtysh.arg("--vty_socket").arg(self.directory.path()).args(["-c", "configure terminal", "-c", "bfd"]);
@@ -329,7 +329,8 @@ mod exclusive {
             packet[place] = byte;
             packet
         };
-        // One field each, and what is no session's: a discriminator that nobody has, a sender that nobody knows.
+        // One invalid field per packet, then packets that match no session: an unknown sender or an unknown
+        // discriminator.
         let wrong = [with(0, 0x40), with(1, 0x41), with(1, 0x44), with(1, 0x70), with(1, 0xc0), with(2, 0)];
         let wrong = wrong.into_iter().chain([with(3, 23), with(7, 0), with(3, 25)]);
         let of_neighbor = |packet: [u8; 24]| frame(2, 255, &packet);

@@ -1,4 +1,5 @@
-//! What was on the wire: tcpdump on the bridge, judged by tshark's own dissectors.
+//! Packet capture with tcpdump on the bridge. tshark decodes it, so the result is independent of vrrpd's own
+//! decoder.
 
 use std::cell::RefCell;
 use std::fs;
@@ -16,18 +17,19 @@ use crate::namespace::Namespace;
 use crate::protocol::Protocol;
 use crate::wire::Wire;
 
-/// Last byte of the link-layer address that a hostile test sends from: the bridge's.
+/// Last byte of the bridge's MAC address, from which tests send invalid packets.
 const JUNK_SENDER: u8 = 0xfe;
 
-/// The virtual router of nearly all tests, and the one that some examples have beside it.
+/// The VRID of nearly all tests. Some examples also use [`SECOND_VRID`].
 const VRID: u8 = 51;
 const SECOND_VRID: u8 = 52;
 
-/// A frame of ours that says "all before this has been captured": broadcast, local experimental EtherType.
+/// Marker frame (broadcast, local experimental EtherType). Once it is in the file, all earlier frames are
+/// too.
 const MARK: &[u8] =
     b"\xff\xff\xff\xff\xff\xff\x02\x00\x00\x00\x00\xfe\x88\xb5the capture ends here, says the observer....";
 const FILTER: &str = "ip proto 112 or ip proto 51 or ip6 proto 112 or arp or icmp6 or ether proto 0x88b5";
-/// tshark's names of what [`Frame`] holds, in the order of [`Frame::read`].
+/// The tshark fields to print, in the order that [`Frames::read`] expects.
 const FIELDS: &[&str] = &[
     "frame.time_epoch",
     "eth.src",
@@ -52,7 +54,7 @@ const FIELDS: &[&str] = &[
 ];
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// A running tcpdump; [`Capture::frames`] looks at what it has seen so far.
+/// A running tcpdump. [`Capture::frames`] stops it and returns what it captured.
 pub(crate) struct Capture {
     bridge: Arc<Namespace>,
     tcpdump: RefCell<Child>,
@@ -60,17 +62,15 @@ pub(crate) struct Capture {
     bell: crate::bell::Bell,
 }
 
-/// One advert on the wire.
+/// One captured VRRP advert.
 #[derive(Clone, Debug)]
 pub(crate) struct Advert {
-    /// Since the epoch, by the kernel's clock.
+    /// Kernel timestamp, since the Unix epoch.
     pub(crate) at: Duration,
-    /// The node whose interface sent it; with a virtual MAC address all nodes look the same.
+    /// The sending node, taken from the last byte of the source MAC address. A virtual MAC address hides it.
     pub(crate) node: u8,
-    /// Of its virtual router.
     pub(crate) vrid: u8,
     pub(crate) mac: String,
-    /// The IP source address.
     pub(crate) source: String,
     pub(crate) priority: u8,
     pub(crate) version: u8,
@@ -86,16 +86,17 @@ pub(crate) struct Announcement {
     pub(crate) node: u8,
     pub(crate) mac: String,
     pub(crate) address: String,
-    /// ARP: a request that asks for its own address with target hardware ff:ff:ff:ff:ff:ff. NA: override is set.
+    /// For ARP: a request for the sender's own address with target MAC ff:ff:ff:ff:ff:ff. For NA: the
+    /// Override flag is set.
     pub(crate) well_formed: bool,
 }
 
-/// What a capture holds.
+/// The decoded contents of a capture.
 #[derive(Debug, Default)]
 pub(crate) struct Frames {
     pub(crate) adverts: Vec<Advert>,
     pub(crate) announcements: Vec<Announcement>,
-    /// ARP replies: the Ethernet address that each tells, and for which address.
+    /// ARP replies, as the sender's MAC address and IP address.
     pub(crate) answers: Vec<(String, String)>,
 }
 
@@ -115,11 +116,11 @@ impl Capture {
         Self { bridge: Arc::clone(&lab.bridge), tcpdump: tcpdump.into(), directory, bell: lab.bell.clone() }
     }
 
-    /// Ends the capture and has tshark judge it.
+    /// Stops the capture and decodes it with tshark.
     pub(crate) fn frames(&self) -> Frames {
         let path = self.directory.path().join("pcap");
         Wire::new(&self.bridge, "br0").send(MARK);
-        // Adverts may follow the mark before we look.
+        // More adverts may follow the marker, so it is not necessarily at the end of the file.
         let complete =
             || fs::read(&path).is_ok_and(|bytes| bytes.windows(MARK.len()).any(|part| part == MARK));
         assert!(self.bell.wait(LIMIT, complete).is_some(), "tcpdump did not see the end mark");
@@ -128,7 +129,7 @@ impl Capture {
 
         let mut tshark = tshark();
         tshark.args(["-n", "-T", "fields", "-E", "separator=/t", "-E", "occurrence=f", "-r"]).arg(&path);
-        // keepalived's form of the VRRPv3 checksum over IPv4: with the pseudo-header.
+        // keepalived includes the pseudo-header in the VRRPv3 checksum over IPv4.
         tshark.args(["-o", "vrrp.v3_checksum_as_in_v2:FALSE"]);
         for field in FIELDS {
             tshark.args(["-e", field]);
@@ -177,7 +178,7 @@ impl Frames {
         else {
             panic!("tshark gave {} fields", fields.len())
         };
-        // A host without a daemon sends adverts over IPv6 back, in an error.
+        // Skip ICMPv6 errors that quote an advert. A host without a daemon sends them.
         if !icmp.is_empty() && !prio.is_empty() {
             return;
         }
@@ -218,7 +219,7 @@ impl Frames {
         self.of_router(VRID, node)
     }
 
-    /// The adverts of `node` for one of its virtual routers.
+    /// Returns the adverts that `node` sent for one VRID.
     pub(crate) fn of_router(&self, vrid: u8, node: u8) -> impl DoubleEndedIterator<Item = &Advert> {
         self.adverts.iter().filter(move |advert| (advert.vrid, advert.node) == (vrid, node))
     }
@@ -227,7 +228,7 @@ impl Frames {
         self.of(node).next_back().unwrap_or_else(|| panic!("no advert of node {node} was captured"))
     }
 
-    /// The first advert of `node` later than `after`.
+    /// Returns the first advert of `node` later than `after`.
     pub(crate) fn first_after(&self, node: u8, after: Duration) -> &Advert {
         let mut later = self.of(node).filter(|advert| advert.at > after);
         later
@@ -235,13 +236,14 @@ impl Frames {
             .unwrap_or_else(|| panic!("no advert of node {node} was captured after {after:?}: {self:#?}"))
     }
 
-    /// The longest silence of `node` between two of its adverts.
+    /// Returns the longest time between two consecutive adverts of `node`.
     pub(crate) fn longest_gap(&self, node: u8) -> Duration {
         let times: Vec<Duration> = self.of(node).map(|advert| advert.at).collect();
         times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
     }
 
-    /// Fails unless each advert is what this protocol asks for.
+    /// Asserts that every advert has the checksum, version, authentication type and TTL that `protocol`
+    /// requires.
     pub(crate) fn assert_valid(&self, protocol: Protocol) {
         assert!(!self.adverts.is_empty(), "no advert was captured");
         for advert in &self.adverts {

@@ -1,4 +1,4 @@
-//! A check script that fails: weight 0 is a fault, any other weight moves the priority.
+//! Failing track scripts: weight 0 causes FAULT, and any other weight changes the priority.
 
 use std::fs;
 use std::io::Write as _;
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, LOW, Protocol};
 
-/// A run each second, its result, and a whole election.
+/// Time limit for one script run (every second) and the election that follows.
 const LIMIT: Duration = Duration::from_secs(8);
 
 #[test]
@@ -68,7 +68,7 @@ fn a_weight(subject: SubjectIs) {
     assert!(!priorities.contains(&0), "a weight is no reason to resign: {priorities:?}");
 }
 
-/// A v3 pair whose node 1 runs a check that fails while the file `broken` exists.
+/// Starts a VRRPv3 pair in which node 1 tracks a script that fails while the file `broken` exists.
 fn pair_with_check(subject: SubjectIs, directory: &Path, weight: i32) -> Pair {
     let script = executable(directory, "check", &format!("test ! -e {}/broken", directory.display()));
     let check = format!(
@@ -92,7 +92,7 @@ fn repair_it(directory: &Path) {
     fs::remove_file(directory.join("broken")).unwrap();
 }
 
-/// Writes a shell script that may be run.
+/// Writes an executable shell script into `directory` and returns its path.
 pub(crate) fn executable(directory: &Path, name: &str, commands: &str) -> PathBuf {
     let path = directory.join(name);
     write_executable(&path, &format!("#!/bin/sh\n{commands}\n"));

@@ -1,4 +1,5 @@
-//! Somebody else says that a virtual address is his: hosts must find the master again, and nobody may fill the link.
+//! Another host announces our VIP. Neighbours must learn the master's MAC address again, without a flood of
+//! announcements.
 
 use std::time::Duration;
 
@@ -12,10 +13,11 @@ use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(5);
-/// No second burst, which would set things right by chance.
+/// Disables the second burst of announcements, which would hide a missing defence of the VIP.
 const ONE_BURST: &str = "garp_master_delay 0";
 
-/// A master on node 1; the host on the bridge is its neighbour, and the stranger sits on node 2.
+/// Starts a master on node 1 and returns a raw socket on node 2, the conflicting host. The bridge acts as
+/// their neighbour.
 fn served(protocol: Protocol, lines: &[&str]) -> (Node, Wire, Lab) {
     let lab = Lab::new(2);
     let lines = [&[ONE_BURST], lines].concat();
@@ -25,7 +27,7 @@ fn served(protocol: Protocol, lines: &[&str]) -> (Node, Wire, Lab) {
     (node, stranger, lab)
 }
 
-/// Where the host on the bridge sends what is meant for `address`.
+/// Returns the bridge's neighbour table entry for `address`.
 fn neighbour(lab: &Lab, address: &str) -> String {
     lab.bridge.ask(&format!("neigh show {address} dev br0"))
 }
@@ -35,9 +37,9 @@ fn comes_back(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
     let address = protocol.bare_vip();
     lab.bridge.ip(&format!("neigh replace {address} lladdr {mac} dev br0 nud reachable"));
     let capture = Capture::start(&lab);
-    // As keepalived does when it becomes master for a moment.
+    // keepalived sends five announcements when it briefly becomes MASTER.
     (0..5).for_each(|_| stranger.send(claim));
-    // The last of the five was answered, too.
+    // Allow time for the response to the last of the five.
     let deadline = std::time::Instant::now() + Duration::from_millis(150);
     lab.wait(LIMIT, "the host finds the master again", || {
         std::time::Instant::now() > deadline && neighbour(&lab, address).contains(mac)
@@ -88,7 +90,7 @@ fn a_stranger_who_insists_gets_few_answers_and_the_operator_one_line() {
         let first = sent.iter().find(|sent| sent.mac == STRANGER).expect("the stranger announced it").at;
         let is_answer = |sent: &&Announcement| sent.node == 1 && sent.address == address && sent.at > first;
         let answers = sent.iter().filter(is_answer).count();
-        // At 0, 0.1, 0.3, 0.7, 1.5 and 3.1 s.
+        // With exponential backoff, the responses are due at 0, 0.1, 0.3, 0.7, 1.5 and 3.1 s.
         assert!((3..=6).contains(&answers) || seconds > 6.0, "{answers} in {seconds} s: {sent:#?}");
         node.assert_logged(&format!("{STRANGER} on eth0 claims {address}"), 1);
     });
@@ -116,7 +118,7 @@ fn a_virtual_router_with_our_number_or_our_addresses_is_named() {
     differs("a_virtual_router_with_our_number_or_our_addresses_is_named", || {
         let (node, _, lab) = served(Protocol::V3, &[]);
         let wire = Wire::new(&lab.bridge, "br0");
-        // Neither: nobody's matter.
+        // An advert with neither our VRID nor our VIP must be ignored.
         wire.send(&foreign_advert(1, 53, [10, 0, 0, 200]));
         for _ in 0..5 {
             wire.send(&foreign_advert(1, 52, [10, 0, 0, 100]));

@@ -1,4 +1,5 @@
-//! Two nodes that need the lease of an etcd of three members, beside a host that asks all the time who has their address.
+//! Two nodes that need a lease from a three-member etcd cluster, and a prober that records which of them
+//! answers for the VIP.
 
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::process::{Child, Command, Stdio};
@@ -17,34 +18,34 @@ use crate::node::{Node, Program};
 use crate::wire::link_address;
 
 pub(crate) const ADDRESS: &str = "10.0.0.100/24";
-/// From one question to the next.
+/// Interval between ARP probes.
 const PACE: Duration = Duration::from_millis(5);
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
-/// The places of its members.
+/// Node numbers of the etcd members.
 pub(crate) const STORE: [usize; 3] = [3, 4, 5];
 
-/// Which of the two nodes had the address, and when they were asked.
+/// The time of each probe, and whether each of the two nodes replied.
 type Heard = Arc<Mutex<Vec<(Instant, [bool; 2])>>>;
 
-/// Asks each of the two nodes by ARP, on its own cable, whether it has the address.
+/// Sends ARP requests for the VIP to each of the two nodes, directly on its bridge port.
 pub(crate) struct Asker {
     is_over: Arc<AtomicBool>,
     heard: Heard,
     thread: Option<JoinHandle<()>>,
 }
 
-/// For how long an address was on both nodes, and the longest time for which it was on none.
+/// The total time for which both nodes held the VIP, and the longest time for which neither did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
     pub(crate) two: Duration,
     pub(crate) none: Duration,
 }
 
-/// An answer that a busy machine delays counts as none.
+/// Allowance for ARP replies that a busy machine delays, which look like an outage.
 pub(crate) const BUSY: Duration = Duration::from_millis(200);
 
 impl Times {
-    /// Nobody has noticed anything.
+    /// Whether there was neither a split brain nor a measurable outage.
     pub(crate) fn are_nothing(self) -> bool {
         self.two.is_zero() && self.none < BUSY
     }
@@ -76,12 +77,13 @@ impl Asker {
         Self { is_over, heard, thread: Some(thread) }
     }
 
-    /// What came of the address since then.
+    /// Returns the split brain and outage times since `began`.
     pub(crate) fn since(&self, began: Instant) -> Times {
         self.seen_by(began, |_| true)
     }
 
-    /// The same for somebody whom only these nodes can reach, numbered from 0.
+    /// Like [`Self::since`], for a client that reaches only the nodes (numbered from 0) that `reaches`
+    /// accepts.
     pub(crate) fn seen_by(&self, began: Instant, reaches: impl Fn(usize) -> bool) -> Times {
         let heard = self.heard.lock().unwrap();
         let (mut last, mut before) = (began, began);
@@ -98,7 +100,7 @@ impl Asker {
         times
     }
 
-    /// Who has it now.
+    /// Returns which nodes replied to the latest probe.
     pub(crate) fn now(&self) -> [bool; 2] {
         self.heard.lock().unwrap().last().map_or([false; 2], |(_, found)| *found)
     }
@@ -117,11 +119,12 @@ fn ask(cable: &OwnedFd) {
     let ethernet = [&[0xff; 6][..], &ASKER, &[8, 6]].concat();
     let question =
         [&[0, 1, 8, 0, 6, 4, 0, 1][..], &ASKER, &[10, 0, 0, 253], &[0; 6], &[10, 0, 0, 100]].concat();
-    // A cable may be out for a moment.
+    // The link may be down temporarily.
     let _ = send(cable.as_raw_fd(), &[ethernet, question].concat(), MsgFlags::empty());
 }
 
-/// The bridge sends the answer of one node out to the other, where it is seen as well.
+/// Whether `node` has replied on this port. The source is checked, because the bridge also floods the other
+/// node's reply here.
 fn answers(cable: &OwnedFd, node: u8) -> bool {
     let (mut frame, mut found) = ([0; 2048], false);
     while let Ok(length) = recv(cable.as_raw_fd(), &mut frame, MsgFlags::empty()) {
@@ -135,7 +138,7 @@ fn answers(cable: &OwnedFd, node: u8) -> bool {
     found
 }
 
-/// Three members of etcd, which end with it.
+/// A three-member etcd cluster, which is killed on drop.
 pub(crate) struct Store {
     members: Vec<Child>,
     _data: TempDir,
@@ -146,13 +149,13 @@ impl Store {
         Self::named(lab, "first")
     }
 
-    /// Another one in its place, which knows nothing of it.
+    /// Replaces the cluster with a new, empty one at the same addresses.
     pub(crate) fn build_anew(&mut self, lab: &Lab) {
         self.end();
         *self = Self::named(lab, "second");
     }
 
-    /// Its number follows from its name.
+    /// Starts a cluster whose ID is derived from `name`.
     fn named(lab: &Lab, name: &str) -> Self {
         let data = TempDir::with_prefix_in("vrrpd-etcd-", "/dev/shm").unwrap();
         let peers = STORE.map(|number| format!("e{number}=http://10.0.0.{number}:2380")).join(",");
@@ -177,14 +180,14 @@ impl Store {
         }
     }
 
-    /// To these members, numbered from 0.
+    /// Sends a signal to these members, numbered from 0.
     pub(crate) fn signal(&self, members: impl IntoIterator<Item = usize>, signal: Signal) {
         for member in members {
             kill(Pid::from_raw(self.members[member].id().cast_signed()), signal).unwrap();
         }
     }
 
-    /// The member that the others follow, numbered from 0.
+    /// Returns the index of the etcd leader, counted from 0.
     pub(crate) fn leader(&self, lab: &Lab) -> usize {
         let leads = |number: &usize| {
             let url = format!("http://10.0.0.{number}:2379/v3/maintenance/status");
@@ -202,7 +205,7 @@ impl Drop for Store {
     }
 }
 
-/// Two nodes and their store.
+/// Two vrrpd nodes, their etcd cluster and an ARP prober.
 pub(crate) struct Cluster {
     pub(crate) asker: Asker,
     pub(crate) nodes: [Node; 2],
@@ -215,12 +218,12 @@ impl Cluster {
         Self::with("release")
     }
 
-    /// With this after `on_store_loss`.
+    /// Starts a cluster with this value of `on_store_loss`.
     pub(crate) fn with(on_loss: &str) -> Self {
         Self::of(|_, priority| configuration(priority, on_loss))
     }
 
-    /// With this configuration of each node, from its number and priority.
+    /// Starts a cluster whose nodes get their configuration from a function of node number and priority.
     pub(crate) fn of(configuration: impl Fn(usize, u8) -> String) -> Self {
         let lab = Lab::new(5);
         let store = Store::start(&lab);
@@ -239,7 +242,8 @@ impl Cluster {
         [0, 1].map(|node: usize| self.nodes[node].has(ADDRESS))
     }
 
-    /// Waits until this node alone has the address, and keeps it; what came of the address since `began`.
+    /// Waits until only `node` holds the VIP and keeps it for 2 s. Returns the split brain and outage times
+    /// since `began`.
     pub(crate) fn until(&self, node: usize, began: Instant) -> Times {
         let wanted = [node == 0, node == 1];
         self.lab.wait(LIMIT, &format!("node {} serves", node + 1), || self.serves() == wanted);
@@ -247,13 +251,13 @@ impl Cluster {
         self.asker.since(began)
     }
 
-    /// This node alone has the address for so long.
+    /// Asserts that only `node` holds the VIP for the given time.
     pub(crate) fn stays(&self, time: Duration, node: usize) {
         let wanted = [node == 0, node == 1];
         self.lab.holds(time, &format!("node {} serves", node + 1), || self.serves() == wanted);
     }
 
-    /// To every process of the first node.
+    /// Sends a signal to every process of the first node.
     pub(crate) fn signal_all(&self, signal: Signal) {
         for pid in self.nodes[0].place().namespace().processes() {
             let _gone_already = kill(pid, signal);
@@ -261,7 +265,7 @@ impl Cluster {
     }
 }
 
-/// The `lease` of every node.
+/// Returns the `lease` block that all nodes use.
 pub(crate) fn lease(on_loss: &str) -> String {
     let servers = STORE.map(|number| format!("http://10.0.0.{number}:2379")).join(" ");
     format!(" lease {{\n  etcd {servers}\n  on_store_loss {on_loss}\n }}\n")

@@ -1,4 +1,4 @@
-//! Others who do not agree with a master: whoever is to know hears of it once when it has lasted, and once when it is over.
+//! A persistent conflict with another router raises one alert when it begins and one when it ends.
 
 use std::fs;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::notices::{Reader, configuration, folder};
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(10);
-/// It is over when nobody has heard of it for ten seconds.
+/// Time limit for the end of a conflict, which is declared ten seconds after its last packet.
 const END: Duration = Duration::from_secs(20);
 
 #[test]

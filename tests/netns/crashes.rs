@@ -1,4 +1,5 @@
-//! Processes that are killed or hang, in every order: no address is served by nobody's will, and none for ever.
+//! Daemon processes that are killed or hang, in every order. No VIP may stay assigned without a daemon that
+//! manages it.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -27,7 +28,7 @@ fn pair() -> Pair {
     Pair::settled(Protocol::V2, SubjectIs::Master)
 }
 
-/// An owner, which serves at once.
+/// Starts an address owner, which becomes MASTER immediately.
 fn owner(lab: &Lab, options: &[&str]) -> Node {
     let node = lab.place(1).start_with(Program::Subject, &Protocol::V2.configuration(1, 255, &[]), options);
     lab.wait(LIMIT, "it serves", || node.has(VIP));
@@ -58,7 +59,7 @@ fn a_daemon_whose_worker_hangs_can_be_stopped() {
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "it reloads", || node.said("Reload complete") == 1);
         kill(worker(&node), Signal::SIGSTOP).unwrap();
-        // A configuration that is larger than what a socket holds waits in the supervisor.
+        // This configuration exceeds the socket buffer, so the supervisor has to queue it.
         let scripts: String =
             (0..4_000).map(|nth| format!("vrrp_script s{nth} {{\n script /bin/true\n}}\n")).collect();
         node.rewrite(&format!("{scripts}{}", Protocol::V2.configuration(1, 255, &[])));
@@ -79,7 +80,7 @@ fn a_worker_that_hangs_is_replaced() {
         let replaced = || pair.master.worker().is_some_and(|now| now != hung);
         pair.lab.wait(LIMIT, "another worker runs", replaced);
         assert!(began.elapsed() > Duration::from_secs(3), "a worker may be busy: {:?}", began.elapsed());
-        // It listens first; then the better node serves again, alone.
+        // The new worker starts as BACKUP, and then preempts node 2.
         let alone = || pair.master.has(VIP) && !pair.backup.has(VIP);
         pair.lab.wait(LIMIT, "node 1 serves alone", alone);
     });
@@ -126,7 +127,7 @@ fn before_a_pause_nothing_is_left() {
         for _ in 0..6 {
             let before = last;
             lab.wait(LIMIT, "another worker serves", || {
-                // The file names nobody while it is written.
+                // The pid file is empty while it is being written.
                 last = node.worker();
                 last.is_some() && last != before && node.has(VIP)
             });

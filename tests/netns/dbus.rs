@@ -1,4 +1,4 @@
-//! keepalived's interface on D-Bus, with a bus and clients of the reference implementation.
+//! keepalived's D-Bus interface, tested with the reference implementation's bus and clients.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -42,7 +42,7 @@ impl Drop for Bus {
 }
 
 impl Bus {
-    /// None runs yet.
+    /// Writes the bus configuration without starting the bus.
     fn new() -> Self {
         let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
         fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
@@ -80,7 +80,7 @@ impl Bus {
         let _gone = fs::remove_file(self.folder.path().join("bus"));
     }
 
-    /// Starts a daemon that looks for its bus here.
+    /// Starts a daemon that uses this bus as its system bus.
     fn start(&self, lab: &Lab, number: u8, text: &str) -> Node {
         let address = format!("DBUS_SYSTEM_BUS_ADDRESS={}", Self::address(&self.folder));
         lab.place(number.into()).start_by(&["env", &address], Program::Subject, text)
@@ -90,7 +90,7 @@ impl Bus {
         fs::read_to_string(self.folder.path().join("said")).unwrap()
     }
 
-    /// The states of the instance that were told, and what was told of the daemon.
+    /// Returns the instance states and the daemon signals that the monitor has received.
     fn told(&self) -> (Vec<String>, Vec<String>) {
         let said = self.said();
         let lines: Vec<&str> = said.lines().collect();
@@ -100,7 +100,7 @@ impl Bus {
         (states.collect(), of_daemon.map(|(_, member)| member.to_owned()).collect())
     }
 
-    /// What somebody gets who calls `interface.member` of an object, with these words.
+    /// Calls the method `member` of the object `path` as `user`, and returns the reply or the error.
     fn call(&self, user: u32, path: &str, member: &str, words: &[&str]) -> String {
         let mut command = Command::new("dbus-send");
         command.arg(format!("--bus={}", Self::address(&self.folder)));

@@ -1,5 +1,5 @@
-//! What monitors make of the dumps, by the same expressions as theirs: keepalived-exporter's parsers of text and JSON,
-//! and VyOS's wait for a file.
+//! Reads the dump files the way monitoring tools do: keepalived-exporter's text and JSON parsers, and VyOS's
+//! wait for a file.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 use serde_json::Value;
 
-/// What the exporter knows of an instance.
+/// The fields that keepalived-exporter extracts for an instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Exported {
     pub(crate) state: String,
@@ -16,15 +16,15 @@ pub(crate) struct Exported {
     pub(crate) interface: String,
     pub(crate) garp_delay: u32,
     pub(crate) vrid: u8,
-    /// Address and interface.
+    /// Each VIP with its interface.
     pub(crate) addresses: Vec<(String, String)>,
     pub(crate) excluded: Vec<(String, String)>,
 }
 
-/// What the exporter knows of a script: status and state.
+/// The status and the state that keepalived-exporter extracts for a script.
 pub(crate) type ExportedScript = (String, String);
 
-/// The instances and scripts of `keepalived.data`, line by line as the exporter goes.
+/// Parses the instances and scripts in `keepalived.data` line by line, as keepalived-exporter does.
 pub(crate) fn exporter_reads_data(
     text: &str,
 ) -> (BTreeMap<String, Exported>, BTreeMap<String, ExportedScript>) {
@@ -60,7 +60,7 @@ pub(crate) fn exporter_reads_data(
 }
 
 impl Exported {
-    /// An item counts for the key before it, whatever that is.
+    /// Applies one line. An indented list item belongs to the preceding key, whatever that is.
     fn take(&mut self, key: &str, line: &str) {
         match key {
             "State" => self.state = known_state(line),
@@ -81,24 +81,24 @@ fn value(line: &str) -> String {
     line.split('=').nth(1).unwrap().trim().to_owned()
 }
 
-/// Any other word fails the scrape.
+/// Returns the state in `line`. Panics on an unknown state, which would fail the exporter's scrape.
 fn known_state(line: &str) -> String {
     let state = value(line);
     assert!(["INIT", "BACKUP", "MASTER", "FAULT"].contains(&&*state), "{line}");
     state
 }
 
-/// Words 0 and 2 of an item.
+/// Returns the address and the interface of a list item, which are its first and third words.
 fn address(line: &str) -> Option<(String, String)> {
     let item = line.strip_prefix("     ")?;
     let words: Vec<&str> = item.split(' ').collect();
     Some((words[0].to_owned(), words[2].to_owned()))
 }
 
-/// Counters of an instance as `Section/Key`.
+/// The counters of an instance, keyed by `Section/Key`.
 pub(crate) type Counters = BTreeMap<String, u64>;
 
-/// `keepalived.stats` as the exporter goes through it.
+/// Parses `keepalived.stats` as keepalived-exporter does.
 pub(crate) fn exporter_reads_stats(text: &str) -> BTreeMap<String, Counters> {
     let mut instances = BTreeMap::<String, Counters>::new();
     let (mut instance, mut section) = (String::new(), String::new());
@@ -120,7 +120,7 @@ pub(crate) fn exporter_reads_stats(text: &str) -> BTreeMap<String, Counters> {
     instances
 }
 
-/// `keepalived.json` as the exporter and VyOS take it: an array whose numbers are integers where theirs are.
+/// Parses `keepalived.json` and asserts the field types that keepalived-exporter and VyOS require.
 pub(crate) fn monitors_read_json(text: &str) -> Vec<Value> {
     let Value::Array(instances) = serde_json::from_str(text).unwrap() else { panic!("no array: {text}") };
     for instance in &instances {
@@ -137,7 +137,7 @@ pub(crate) fn monitors_read_json(text: &str) -> Vec<Value> {
     instances
 }
 
-/// VyOS's wait: asks, and returns when a file of that name in `folder` was closed after writing.
+/// Requests a dump and waits, as VyOS does, until the file `name` has been closed after writing.
 pub(crate) fn vyos_waits_for(folder: &Path, name: &str, ask: impl FnOnce()) {
     let inotify = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
     inotify.add_watch(folder, AddWatchFlags::IN_CLOSE_WRITE).unwrap();

@@ -1,4 +1,5 @@
-//! What signals have written: for everybody who reads it from keepalived, whole, and without harm to the daemon.
+//! Dump files requested by signal. They must be complete, readable by keepalived's consumers, and harmless to
+//! the daemon.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,7 +21,7 @@ use crate::node::Program::{Peer, Subject};
 use crate::protocol::{HIGH, LOW, Protocol};
 use crate::wire::Wire;
 
-/// keepalived's numbers, which scripts write out.
+/// keepalived's signal numbers, which scripts hard-code.
 const DATA: i32 = 10;
 const STATS: i32 = 12;
 pub(crate) const JSON: i32 = 36;
@@ -28,7 +29,7 @@ const STATS_CLEAR: i32 = 63;
 
 const SECONDS: Duration = Duration::from_secs(10);
 
-/// Two instances with something of everything that monitors look at.
+/// Two instances that use every feature that monitoring tools read.
 const CONFIGURATION: &str = "
 global_defs {
     script_user root
@@ -73,13 +74,13 @@ vrrp_instance DB {
 ";
 
 impl Node {
-    /// Sends a signal by its number to the process `to`, and waits until the file is there as a whole.
+    /// Sends a signal to the process `to`, waits until `file` is complete, and returns its content.
     fn dumps_by(&self, to: Pid, signal: i32, file: &str) -> String {
         vyos_waits_for(self.directory(), file, || send(to, signal));
         fs::read_to_string(self.file(file)).unwrap()
     }
 
-    /// Sends a signal by its number to the daemon; the file that it writes.
+    /// Sends a signal to the supervisor, waits until `file` is complete, and returns its content.
     pub(crate) fn dumps(&self, signal: i32, file: &str) -> String {
         self.dumps_by(self.supervisor(), signal, file)
     }
@@ -89,13 +90,13 @@ impl Node {
     }
 }
 
-/// Signals in real time have no name.
+/// Sends a signal by number, because nix has no names for real-time signals.
 fn send(to: Pid, signal: i32) {
     let sent = Command::new("kill").args([format!("-{signal}"), to.to_string()]).status().unwrap();
     assert!(sent.success());
 }
 
-/// keepalived with the same configuration in a lab of its own is understood in the same way.
+/// keepalived runs the same configuration in a second lab, and both dumps must parse to the same values.
 #[test]
 fn monitors_understand_our_dumps_as_they_understand_keepalived_s() {
     let read = |program| {
@@ -149,7 +150,7 @@ fn both_processes_take_the_signals_and_clearing_starts_from_0() {
     node.assert_logged("Printing and clearing VRRP stats for process(", 1);
 }
 
-/// They may come before there is anything to write, and never end the daemon.
+/// Dump signals may arrive before there is anything to dump, and must not terminate the daemon.
 #[test]
 fn signals_during_the_start_end_nobody() {
     let lab = Lab::new(1);
@@ -170,7 +171,7 @@ fn a_dump_that_cannot_be_written_is_said_and_leaves_the_old_one() {
     };
     let node = lab.place(1).start(Subject, &named("old.data"));
     lab.wait(SECONDS, "both serve", || node.said("Entering MASTER STATE") == 2);
-    // A link is replaced; what it leads to is not touched.
+    // A symbolic link is replaced, and its target is not modified.
     fs::write(node.file("shadow"), "secret").unwrap();
     symlink(node.file("shadow"), node.file("old.data")).unwrap();
     node.dumps(DATA, "old.data");
@@ -199,7 +200,7 @@ fn the_configuration_is_logged_when_asked_for() {
     assert_eq!(node.said("secret1"), 0);
 }
 
-/// Packets that keepalived drops and does not count.
+/// Invalid packets that keepalived drops without counting them.
 const UNCOUNTED: &[&str] = &["another interval"];
 
 #[test]
@@ -212,7 +213,7 @@ fn what_is_counted_of_vrrp_version_3_is_what_keepalived_counts() {
     counts_alike(Protocol::V3);
 }
 
-/// Both hear the same packets, wrong in every way.
+/// Sends the same invalid packets to vrrpd and keepalived, and compares their error counters.
 fn counts_alike(protocol: Protocol) {
     let lab = Lab::new(3);
     let master = lab.place(1).start(Peer, &protocol.configuration(1, HIGH, &[]));
@@ -246,7 +247,7 @@ fn counts_alike(protocol: Protocol) {
     }
 }
 
-/// Counters of what was wrong.
+/// Returns the error counters of the instance.
 fn errors(node: &Node) -> Counters {
     let mut all = exporter_reads_stats(&node.dumps(STATS, "keepalived.stats"));
     let mut counters = all.remove("VI_1").unwrap();

@@ -1,4 +1,4 @@
-//! The configurations in `examples/`: each is checked, and each is run as the pair it is written for.
+//! Validates every configuration in `examples/`, and runs each as the pair of nodes it is written for.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -17,7 +17,7 @@ use crate::node::{Node, Program};
 const IDS: [&str; 2] = ["node1", "node2"];
 const FIRST: &str = "10.0.0.100/24";
 const SECOND: &str = "10.0.0.101/24";
-/// Checks that fail twice, then a whole VRRPv2 election, on a busy machine.
+/// Time limit for two failed checks and a VRRPv2 election on a busy machine.
 const LIMIT: Duration = Duration::from_secs(12);
 
 #[test]
@@ -53,7 +53,7 @@ fn every_example_passes_check_config_as_it_stands() {
 #[test]
 fn the_pair_with_a_password_and_a_process_check_follows_the_process() {
     let directory = TempDir::new().unwrap();
-    // Both nodes see the processes of this machine, so each looks for an nginx of its own.
+    // Both nodes see all processes of this machine, so each gets its own process name.
     let named = |node: usize| format!("nginx{node}{}", std::process::id() % 100_000);
     let texts: [String; 2] = [1, 2].map(|node| {
         let text = localised(&example(&format!("master-backup-{node}.conf")), directory.path());
@@ -129,7 +129,7 @@ fn the_notify_script_keeps_the_role_and_the_state() {
     lab.wait(LIMIT, "the script heard STOP", demoted);
 }
 
-/// Starts one example on both nodes, node 1 being the subject.
+/// Returns a function that starts an example on both nodes, with the program under test on node 1.
 fn pair_of(file: &str) -> impl Fn(&Lab) -> [Node; 2] {
     let text = fs::read_to_string(example(file)).unwrap();
     move |lab| {
@@ -153,7 +153,7 @@ fn all() -> Vec<PathBuf> {
     files
 }
 
-/// An example with its absolute directories inside `directory`.
+/// Returns the example `name` with its absolute paths redirected into `directory`.
 pub(crate) fn localised_example(name: &str, directory: &Path) -> String {
     localised(&example(name), directory)
 }
@@ -162,13 +162,13 @@ fn localised(file: &Path, directory: &Path) -> String {
     localise(&fs::read_to_string(file).unwrap(), directory)
 }
 
-/// The same text with its absolute directories inside `directory`.
+/// Redirects the absolute paths in `text` into `directory`.
 fn localise(text: &str, directory: &Path) -> String {
     let inside = format!("{}/", directory.display());
     text.replace("/etc/keepalived/", &inside).replace("/run/", &inside)
 }
 
-/// A process of this name that does nothing.
+/// Starts an idle process with the given name.
 fn pretend(directory: &Path, name: &str) -> Child {
     let path = directory.join(name);
     if !path.exists() {

@@ -1,4 +1,4 @@
-//! Who serves next when the master is killed, stopped or cut off, and when: every protocol, both roles.
+//! Failover timing when the master is killed, stopped or disconnected, for every protocol and both roles.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use crate::capture::Frames;
 use crate::pair::{Pair, SLACK, SubjectIs, assert_due};
 use crate::protocol::{HIGH, Protocol};
 
-/// The five announcements of a takeover are a burst: they follow each other within microseconds.
+/// Time limit for the five announcements of a takeover, which normally follow each other within microseconds.
 const BURST: Duration = Duration::from_millis(300);
 
 macro_rules! with_role {
@@ -117,7 +117,8 @@ fn live(protocol: Protocol, subject: SubjectIs) {
     assert!(frames.longest_gap(1) < protocol.interval() * 2, "an advert is missing: {frames:#?}");
 }
 
-/// RFC 9568 §6.4.2: an announcement for the address follows the first advert; keepalived's default is five.
+/// Asserts that announcements of the VIP follow the first advert (RFC 9568 §6.4.2). keepalived's default is
+/// five.
 fn assert_announced(frames: &Frames, protocol: Protocol, first_advert: Duration) {
     let by_node_2 =
         frames.announcements.iter().filter(|sent| sent.node == 2 && sent.address == protocol.bare_vip());

@@ -1,5 +1,6 @@
-//! Services that a dead daemon has left running: their node is switched off before they start elsewhere, with a real etcd, real
-//! processes and `fence_dummy` (Debian's fence-agents).
+//! Fencing: a node whose dead daemon left services running is powered off before they start elsewhere.
+//!
+//! Uses a real etcd, real processes and `fence_dummy` from Debian's fence-agents.
 
 use std::fs;
 use std::path::PathBuf;
@@ -16,10 +17,10 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const ADDRESS: &str = "10.0.0.100/24";
-/// A lease that runs out, an election, two tries of an agent.
+/// Time limit for lease expiry, an election and two fence attempts.
 const LIMIT: Duration = Duration::from_secs(40);
 
-/// An agent whose service is a process, which outlives whoever has started it.
+/// A resource agent whose service is a process that outlives the daemon.
 const SERVICE: &str = r#"
 pid=$OCF_RESKEY_folder/$OCF_RESOURCE_INSTANCE.pid
 runs() { [ -e "$pid" ] && kill -0 "$(cat "$pid")" 2>/dev/null; }
@@ -39,7 +40,7 @@ monitor) runs || exit 7 ;;
 esac
 "#;
 
-/// Two nodes, their store, and a power switch for each.
+/// Two nodes with a fence device each, and their etcd.
 struct Cluster {
     nodes: [Node; 2],
     store: Child,
@@ -84,7 +85,7 @@ impl Cluster {
         self.folder.path().join(number.to_string()).join(name)
     }
 
-    /// The process of the service on this node.
+    /// Returns the PID of the service on this node, if it runs.
     fn service(&self, number: usize) -> Option<Pid> {
         let pid =
             fs::read_to_string(self.path(number, "fs.pid")).ok()?.trim().parse().ok().map(Pid::from_raw)?;
@@ -92,7 +93,7 @@ impl Cluster {
         (!state.contains(") Z")).then_some(pid)
     }
 
-    /// The daemon of node 1 dies with all its processes; the service does not notice.
+    /// Kills all daemon processes on node 1 and leaves its service running.
     fn kill_daemon(&self) {
         let service = self.service(1).unwrap();
         let processes = self.nodes[0].place().namespace().processes();
@@ -111,7 +112,7 @@ impl Cluster {
         });
     }
 
-    /// What the switch of this node was asked to do besides saying how it is.
+    /// Returns the actions other than `status` that this node's fence agent has received.
     fn switched(&self, number: usize) -> String {
         let asked = fs::read_to_string(self.path(number, "power.log")).unwrap();
         asked.lines().filter(|line| *line != "status").collect::<Vec<_>>().join(" ")
@@ -153,7 +154,7 @@ fn a_node_whose_daemon_dies_is_switched_off_before_its_service_starts_elsewhere(
     assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("off", ""));
     assert_eq!(fs::read_to_string(cluster.path(1, "power")).unwrap(), "off");
     cluster.nodes[1].assert_logged("node1 is fenced", 1);
-    // Somebody switches it on again: no duel.
+    // Powering node 1 on again must not make it fence node 2.
     fs::write(cluster.path(1, "power"), "on").unwrap();
     cluster.nodes[0].start_again();
     cluster.lab.holds(Duration::from_secs(10), "node 2 serves on", || {
@@ -185,7 +186,7 @@ fn a_node_that_leaves_while_the_store_stands_still_is_not_switched_off() {
     kill(store, Signal::SIGSTOP).unwrap();
     cluster.nodes[0].signal(Signal::SIGTERM);
     cluster.lab.wait(LIMIT, "its service stops", || cluster.service(1).is_none());
-    // An election in etcd takes as long.
+    // A leader election in etcd takes about this long.
     cluster.lab.holds(Duration::from_secs(2), "nobody serves", || cluster.service(2).is_none());
     kill(store, Signal::SIGCONT).unwrap();
     cluster.until_second_serves();
@@ -207,7 +208,7 @@ fn while_a_node_cannot_be_switched_off_nobody_serves_until_an_operator_has_done_
         cluster.service(2).is_none() && !second.has(ADDRESS)
     });
     cluster.nodes[0].kill();
-    // The spelling of an option does as well as that of a verb.
+    // The option form `--fenced` is equivalent to the subcommand.
     let (status, said) = ask(second, &["--fenced", "node1"]);
     assert_eq!(status, Some(0), "{said}");
     assert!(said.contains("node1 counts as switched off"), "{said}");
@@ -221,7 +222,7 @@ fn an_option_that_the_agent_does_not_know_ends_a_start_and_leaves_a_reload_witho
     let node = &cluster.nodes[0];
     let good = fs::read_to_string(node.directory().join("daemon.conf")).unwrap();
     let switch = cluster.folder.path().join("fence_lab").display().to_string();
-    // The real one has said "Already OFF" of a machine that was on when this was misspelt.
+    // With this misspelt parameter, the real agent reported "Already OFF" for a running machine.
     let wrong = good.replace(&switch, "fence_dummy").replace("status_file", "status_flie");
     let wrong: String =
         wrong.lines().filter(|line| !line.contains("netns")).map(|line| line.to_owned() + "\n").collect();

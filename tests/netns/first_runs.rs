@@ -1,4 +1,5 @@
-//! Checks that have never succeeded: why is said, and those that keepalived leaves out keep no node from serving.
+//! Track scripts that have never succeeded. The reason is logged, and a script that keepalived would ignore
+//! causes no FAULT.
 
 use std::fs;
 use std::path::Path;
@@ -14,10 +15,10 @@ use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
 
 const VIP: &str = "10.0.0.100/24";
-/// A run each second, its result, and a whole election.
+/// Time limit for one script run (every second) and the election that follows.
 const LIMIT: Duration = Duration::from_secs(8);
 
-/// One node that tracks a check with this command and these lines.
+/// Returns the configuration of one node that tracks `command`, with extra `vrrp_script` lines.
 fn configuration(command: &str, lines: &str) -> String {
     let check = format!("vrrp_script check {{\n    script \"{command}\"\n    {lines}\n}}\n");
     let instance = Protocol::V3.configuration(1, HIGH, &["track_script {", "check", "}"]);
@@ -32,7 +33,7 @@ fn gives_up(lab: &Lab, node: &Node, why: &str) {
     lab.wait(LIMIT, why, || !node.has(VIP));
 }
 
-/// Whoever runs a check may look there.
+/// Creates a temporary directory that every script user can read.
 fn open_folder() -> TempDir {
     let folder = TempDir::new().unwrap();
     fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();

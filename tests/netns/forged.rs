@@ -1,18 +1,18 @@
-//! Packets of our own making, written byte by byte: nothing of the daemon's own encoder is used here.
+//! Builds packets byte by byte, independently of vrrpd's own encoder.
 
 use std::net::{IpAddr, Ipv6Addr};
 
 use crate::protocol::Protocol;
 
-/// Protocol number of VRRP.
+/// IP protocol number of VRRP.
 pub(crate) const VRRP: u8 = 112;
-/// The link-layer address that these packets come from: the bridge's.
+/// Source MAC address of forged frames, which is the bridge's.
 const SENDER: [u8; 6] = [0x02, 0, 0, 0, 0, 0xfe];
 
-/// An advert of another router: right unless a test spoils it.
+/// An advert of a simulated peer. It is valid unless a test modifies its fields.
 #[derive(Clone, Debug)]
 pub(crate) struct Forged {
-    /// Decides the layout, whatever `version` says.
+    /// Determines the message layout, regardless of the `version` field.
     protocol: Protocol,
     pub(crate) source: IpAddr,
     pub(crate) ttl: u8,
@@ -21,20 +21,20 @@ pub(crate) struct Forged {
     pub(crate) vrid: u8,
     pub(crate) priority: u8,
     pub(crate) addresses: Vec<IpAddr>,
-    /// How many addresses it says that it has.
+    /// Value of the address count field.
     pub(crate) count: u8,
-    /// VRRPv2 alone.
+    /// Used only by VRRPv2.
     pub(crate) auth_type: u8,
     /// Seconds in VRRPv2, centiseconds in VRRPv3.
     pub(crate) interval: u16,
-    /// What is wrong with the checksum.
+    /// Bits to flip in the low byte of the checksum.
     pub(crate) checksum_error: u8,
-    /// How many bytes of the message are sent.
+    /// Length to which the message is truncated.
     pub(crate) length: usize,
 }
 
 impl Forged {
-    /// What a router at `source` sends that serves the virtual address of the tests.
+    /// Returns a valid advert from `source` for the tests' default VRID and VIP.
     pub(crate) fn new(protocol: Protocol, source: IpAddr, priority: u8) -> Self {
         let centiseconds = protocol.interval().as_millis() as u16 / 10;
         let addresses: &[&str] =
@@ -56,13 +56,13 @@ impl Forged {
         }
     }
 
-    /// The same from a router with another interval.
+    /// Returns this advert with an interval of `seconds`.
     pub(crate) fn every(self, seconds: u16) -> Self {
         let interval = if self.protocol.version() == 2 { seconds } else { seconds * 100 };
         Self { interval, ..self }
     }
 
-    /// The VRRP message.
+    /// Encodes the VRRP message.
     pub(crate) fn message(&self) -> Vec<u8> {
         let mut message = vec![self.version << 4 | self.kind, self.vrid, self.priority, self.count];
         if self.protocol.version() == 2 {
@@ -91,7 +91,7 @@ impl Forged {
         message
     }
 
-    /// The whole frame, to everybody in the group.
+    /// Encodes the Ethernet frame, addressed to the VRRP multicast group.
     pub(crate) fn frame(&self) -> Vec<u8> {
         let group = self.group();
         let mac = match group {
@@ -101,13 +101,13 @@ impl Forged {
         frame(mac, &packet(self.source, group, self.ttl, VRRP, &self.message()))
     }
 
-    /// Where adverts go.
+    /// Returns the multicast group of this advert's address family.
     pub(crate) fn group(&self) -> IpAddr {
         group(self.source.is_ipv6())
     }
 }
 
-/// Where routers of this family send their adverts.
+/// Returns the VRRP multicast group of an address family.
 pub(crate) fn group(is_ipv6: bool) -> IpAddr {
     if is_ipv6 { "ff02::12" } else { "224.0.0.18" }.parse().unwrap()
 }
@@ -119,13 +119,13 @@ pub(crate) fn octets(address: IpAddr) -> Vec<u8> {
     }
 }
 
-/// An Ethernet frame from the bridge.
+/// Wraps an IP packet in an Ethernet frame from the bridge.
 pub(crate) fn frame(destination: [u8; 6], packet: &[u8]) -> Vec<u8> {
     let kind = if packet[0] >> 4 == 4 { [0x08, 0x00] } else { [0x86, 0xdd] };
     [&destination[..], &SENDER, &kind, packet].concat()
 }
 
-/// An IP packet of the family of its addresses.
+/// Builds an IPv4 or IPv6 packet, depending on `source`.
 pub(crate) fn packet(source: IpAddr, destination: IpAddr, ttl: u8, protocol: u8, payload: &[u8]) -> Vec<u8> {
     let addresses = [octets(source), octets(destination)].concat();
     let mut header = if source.is_ipv6() {
@@ -143,7 +143,7 @@ pub(crate) fn packet(source: IpAddr, destination: IpAddr, ttl: u8, protocol: u8,
     [header, payload.to_vec()].concat()
 }
 
-/// Tells everybody, unasked, that this address has another MAC address now (RFC 4861 §7.2.6).
+/// Builds an unsolicited neighbour advertisement that maps `address` to `mac` (RFC 4861 §7.2.6).
 pub(crate) fn neighbour_advertisement(address: Ipv6Addr, mac: [u8; 6]) -> Vec<u8> {
     const ICMPV6: u8 = 58;
     let everybody = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
@@ -157,7 +157,7 @@ pub(crate) fn neighbour_advertisement(address: Ipv6Addr, mac: [u8; 6]) -> Vec<u8
     frame([0x33, 0x33, 0, 0, 0, 1], &packet(address.into(), everybody.into(), 255, ICMPV6, &message))
 }
 
-/// RFC 1071.
+/// Computes the Internet checksum (RFC 1071).
 pub(crate) fn checksum(bytes: &[u8]) -> u16 {
     let words = bytes.chunks(2).map(|pair| u64::from(pair[0]) << 8 | u64::from(*pair.get(1).unwrap_or(&0)));
     let mut sum: u64 = words.sum();
@@ -169,7 +169,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u16 {
 
 #[test]
 fn the_checksums_of_these_frames_are_those_of_a_capture() {
-    // A v3 advert of keepalived from 10.0.0.1: priority 200, 1 s, 10.0.0.100.
+    // A VRRPv3 advert that keepalived sent from 10.0.0.1: priority 200, interval 1 s, VIP 10.0.0.100.
     let captured = [10, 0, 0, 1, 224, 0, 0, 18, 0, 112, 0, 12, 0x31, 51, 200, 1, 0, 100, 0, 0, 10, 0, 0, 100];
     assert_eq!(checksum(&captured), 0x1173);
 }

@@ -1,15 +1,15 @@
-//! Frames that no honest router sends, written byte by byte: nothing of the daemon's own encoder is used here.
+//! Invalid and conflicting frames, built byte by byte and independently of vrrpd's own encoder.
 
 use crate::forged::{self, checksum};
 use crate::protocol::Protocol;
 
-/// The sender that the frames claim: a better router than any in the tests.
+/// Source address of these frames. No node of a lab has it.
 const INTRUDER: [u8; 4] = [10, 0, 0, 77];
 const GROUP: [u8; 4] = [224, 0, 0, 18];
 const VIP: [u8; 4] = [10, 0, 0, 100];
 const PRIORITY: u8 = 250;
 
-/// Frames for the interface of `node`, each wrong in one way, with what is wrong.
+/// Returns frames for `node` that each have one defect, with a description of the defect.
 pub(crate) fn junk(protocol: Protocol, node: u8) -> Vec<(&'static str, Vec<u8>)> {
     let payloads = match protocol {
         Protocol::V2Pass => v2_pass(),
@@ -51,29 +51,29 @@ fn v3() -> Vec<(&'static str, u8, Vec<u8>)> {
     ]
 }
 
-/// A v3 advert that is right but for its interval of 0 (RFC 9568 §5.2.7, erratum 8301), for the interface of `node`.
+/// Returns a VRRPv3 advert for `node` whose only defect is an interval of 0 (RFC 9568 §5.2.7, erratum 8301).
 pub(crate) fn advert_with_interval_0(node: u8) -> Vec<u8> {
     let mut message = vec![0x31, 51, PRIORITY, 1, 0, 0, 0, 0];
     message.extend(VIP);
     frame(node, 255, &fill_checksum(message, true))
 }
 
-/// A v3 advert that is right but of a router that is worse than any in the tests.
+/// Returns a valid VRRPv3 advert with a lower priority than any test node has.
 pub(crate) fn losing_advert(node: u8) -> Vec<u8> {
     advert(INTRUDER, node, 1)
 }
 
-/// Right v3 adverts of many routers that are worse than any in the tests.
+/// Returns valid VRRPv3 adverts with priority 1 from 256 different sources.
 pub(crate) fn losing_adverts(node: u8) -> Vec<Vec<u8>> {
     (0..=255).map(|last| advert([10, 0, 1, last], node, 1)).collect()
 }
 
-/// A right v3 advert of a router that is better than any in the tests.
+/// Returns a valid VRRPv3 advert with a higher priority than any test node has.
 pub(crate) fn winning_advert(node: u8) -> Vec<u8> {
     advert(INTRUDER, node, PRIORITY)
 }
 
-/// A right v3 advert, of the lowest priority, for another virtual router or with another address.
+/// Returns a valid VRRPv3 advert with priority 1 and the given VRID and VIP.
 pub(crate) fn foreign_advert(node: u8, vrid: u8, address: [u8; 4]) -> Vec<u8> {
     advert_for(vrid, address, INTRUDER, node, 1)
 }
@@ -89,11 +89,11 @@ fn advert_for(vrid: u8, address: [u8; 4], source: [u8; 4], node: u8, priority: u
     frame_from(source, node, 255, &fill_checksum_from(source, message, true))
 }
 
-/// The link-layer address of somebody who claims what is not his.
+/// MAC address of a foreign host that announces our VIP.
 pub(crate) const STRANGER: &str = "02:00:00:00:00:77";
 const STRANGER_MAC: [u8; 6] = [2, 0, 0, 0, 0, 0x77];
 
-/// The stranger's gratuitous ARP for the virtual IPv4 address, as a request or as a reply.
+/// Returns the foreign host's gratuitous ARP for the IPv4 VIP, as a request or as a reply.
 pub(crate) fn arp_claim(is_reply: bool) -> Vec<u8> {
     let mut frame =
         [&[0xff; 6][..], &STRANGER_MAC, &[8, 6, 0, 1, 8, 0, 6, 4, 0, 1 + u8::from(is_reply)]].concat();
@@ -101,7 +101,7 @@ pub(crate) fn arp_claim(is_reply: bool) -> Vec<u8> {
     frame
 }
 
-/// The stranger's unsolicited neighbour advertisement for 2001:db8::100, with the Override flag.
+/// Returns the foreign host's unsolicited neighbour advertisement for 2001:db8::100, with the Override flag.
 pub(crate) fn na_claim() -> Vec<u8> {
     let address = "2001:db8::100".parse::<std::net::Ipv6Addr>().unwrap().octets();
     let all_nodes = "ff02::1".parse::<std::net::Ipv6Addr>().unwrap().octets();
@@ -137,7 +137,7 @@ fn v2_pass() -> Vec<(&'static str, u8, Vec<u8>)> {
     ]
 }
 
-/// An Ethernet frame to `node` alone, so that the other node hears nothing of it.
+/// Wraps a VRRP message in a frame to the MAC address of `node`, so that the other node does not receive it.
 fn frame(node: u8, ttl: u8, payload: &[u8]) -> Vec<u8> {
     frame_from(INTRUDER, node, ttl, payload)
 }

@@ -1,4 +1,5 @@
-//! A node in a virtual machine, which its host can stop as when it moves it or takes a snapshot: no clock in there goes on.
+//! A node in a QEMU virtual machine that is frozen, as for a migration or a snapshot. All of the guest's
+//! clocks stop.
 
 use std::cell::OnceCell;
 use std::io::{self, Write as _};
@@ -12,14 +13,14 @@ use crate::cluster::{ADDRESS, Asker, Store, Times, configuration};
 use crate::lab::Lab;
 use crate::node::Program;
 
-/// Its processor is emulated, and others compute as well.
+/// Time limit for each step. It is long because the guest's CPU is emulated on a busy machine.
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// Node 1 of a laboratory, in place of the one that is there.
+/// A virtual machine that replaces node 1 of a lab.
 struct Machine {
-    /// tests/guest/run.sh
+    /// The `tests/guest/run.sh` process.
     guest: Child,
-    /// QEMU's monitor and the console.
+    /// Contains QEMU's monitor socket and the console log.
     folder: TempDir,
     monitor: OnceCell<UnixStream>,
 }
@@ -48,10 +49,11 @@ impl Machine {
         Self { guest, folder, monitor: OnceCell::new() }
     }
 
-    /// To QEMU: `stop`, `cont`, `quit`.
+    /// Sends a command to the QEMU monitor: `stop`, `cont` or `quit`.
     fn tell(&self, order: &str) -> io::Result<()> {
         if self.monitor.get().is_none() {
-            // What is said on a connection that ends at once may be lost.
+            // Keep the connection open, because QEMU may drop a command from a connection that closes
+            // immediately.
             let _first = self.monitor.set(UnixStream::connect(self.folder.path().join("monitor"))?);
         }
         self.monitor.get().map_or(Ok(()), |mut monitor| writeln!(monitor, "{order}"))
@@ -71,7 +73,7 @@ impl Drop for Machine {
     }
 }
 
-/// The first node stands still for twice as long as its lease lasts.
+/// Freezes the master for twice its lease TTL. Returns the split brain and outage times after it resumes.
 pub(crate) fn a_frozen_machine() -> Times {
     let lab = Lab::new(5);
     let _store = Store::start(&lab);

@@ -1,4 +1,4 @@
-//! FRR's vrrpd as the other router: who serves next, in both directions.
+//! Failover between the router under test and FRR's VRRP daemon, in both directions.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -16,9 +16,9 @@ use crate::pair::SLACK;
 use crate::protocol::{HIGH, LOW, Protocol};
 
 const FRR: &str = "/usr/lib/frr";
-/// The macvlan that FRR wants for a virtual router: with its MAC address, holding its address.
+/// Name of the macvlan that FRR requires for a virtual router. It has the virtual MAC address and the VIP.
 const MACVLAN: &str = "virtual";
-/// FRR rounds its waiting times down to centiseconds.
+/// FRR rounds its timers down to centiseconds.
 const ROUNDED: Duration = Duration::from_millis(10);
 
 macro_rules! with_protocols {
@@ -51,7 +51,7 @@ with_protocols! {
     v3_ipv6: V3Ipv6,
 }
 
-/// FRR's zebra and vrrpd on node 1; they end with this value.
+/// FRR's zebra and VRRP daemon on node 1. Both are killed on drop.
 struct Frr {
     place: Place,
     daemons: [Child; 2],
@@ -89,7 +89,7 @@ impl Frr {
         self.log.count(|line| line.contains(words))
     }
 
-    /// What a power cut does.
+    /// Kills all processes of the node, like a power failure.
     fn kill(&self) {
         self.place.kill_all();
     }

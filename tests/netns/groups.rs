@@ -1,4 +1,4 @@
-//! Sync groups over two links: one instance on each, both on the same node whatever happens to either.
+//! Sync groups with one instance on each of two links. Both instances must always be MASTER on the same node.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::protocol::{HIGH, LOW, Protocol};
 
 const FIRST: &str = "10.0.0.100/24";
 const SECOND: &str = "10.1.0.100/24";
-/// A check each second, its result, and a whole election that waits for its slowest member.
+/// Time limit for one script run (every second) and an election that waits for the slowest member.
 const LIMIT: Duration = Duration::from_secs(8);
 
 macro_rules! with_role {
@@ -43,7 +43,7 @@ macro_rules! with_role {
 with_role!(subject_is_master, Master);
 with_role!(subject_is_backup, Backup);
 
-/// Two nodes with two links; node 1 serves on both.
+/// Two nodes with two links. Node 1 is MASTER on both.
 struct Groups {
     master: Node,
     backup: Node,

@@ -1,4 +1,4 @@
-//! Notify scripts: which run, with which arguments, in which order.
+//! Notify scripts: which ones run, with which arguments and in which order.
 
 use std::fs;
 use std::time::Duration;

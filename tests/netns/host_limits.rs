@@ -1,4 +1,4 @@
-//! Hosts as they are: with limits, with kernels of some years ago, with texts that are none.
+//! Hosts with low resource limits, old kernels or interface aliases that are not UTF-8.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -18,10 +18,11 @@ use crate::protocol::{HIGH, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(8);
 
-/// Each on a link of its own, which takes a socket.
+/// Number of instances. Each has its own link and therefore its own socket.
 const INSTANCES: usize = 60;
 
-/// Owners of 10.9.2.N with 10.9.0.N to speak from; `line` stands in each.
+/// Creates the links and returns a configuration in which instance N owns 10.9.2.N, sends from 10.9.0.N and
+/// contains `line`.
 fn many(place: &Place, line: &str) -> String {
     let mut text = String::from("global_defs {\n    script_user root\n}\n");
     for number in 1..=INSTANCES {
@@ -42,7 +43,7 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
     let lab = Lab::new(1);
     let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
     let (script, heard) = (folder.path().join("hook"), folder.path().join("limits"));
-    // Huge pages too: we do without, and who is started by a hook may need them.
+    // The daemon disables transparent huge pages for itself, but programs that a script starts may need them.
     let huge = "$(grep THP_enabled /proc/self/status)";
     let text = format!("#!/bin/sh\necho $(ulimit -Sn) $(ulimit -Hn) {huge} >> {}\n", heard.display());
     write_executable(&script, &text);

@@ -1,4 +1,5 @@
-//! A flood of wrong packets changes no state, silences no master and delays no takeover.
+//! A flood of invalid or lower-priority packets must not change a state, silence a master or delay a
+//! takeover.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -15,7 +16,7 @@ use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(10);
-/// Between two wrong packets: many in each interval.
+/// Pause between two invalid packets, so that many arrive in each advert interval.
 const PACE: Duration = Duration::from_millis(3);
 
 #[test]
@@ -53,7 +54,7 @@ fn an_advert_with_interval_0_makes_no_master_and_ends_none() {
     });
 }
 
-/// How many frames have left the master's interface.
+/// Returns the number of frames that the master's interface has sent.
 fn frames_sent(pair: &Pair) -> u64 {
     let statistics = pair.master.place().ask("-s -o link show eth0");
     let (_, sent) = statistics.split_once("TX:").expect("what was sent stands behind TX:");
@@ -67,7 +68,8 @@ fn resident_kib(process: Pid) -> u64 {
     line.trim_end_matches("kB").trim().parse().unwrap()
 }
 
-/// Sends these frames over and over while `body` runs, at most 50 a millisecond; answers how many a second it were.
+/// Sends `frames` repeatedly, at most 50 per millisecond, while `body` runs. Returns the achieved rate per
+/// second.
 fn at_full_speed(wire: &Wire, frames: &[Vec<u8>], body: impl FnOnce()) -> f64 {
     let done = AtomicBool::new(false);
     let finally = SetOnDrop(&done);
@@ -117,7 +119,7 @@ fn flood_the_backup(protocol: Protocol) {
     });
 }
 
-/// Sends each kind of junk to `node` over and over while `body` runs.
+/// Sends every kind of invalid packet to `node` repeatedly while `body` runs.
 fn under_flood(pair: &Pair, node: u8, body: impl FnOnce()) {
     let wire = Wire::new(&pair.lab.bridge, "br0");
     let frames = junk(pair.protocol, node);
@@ -143,7 +145,7 @@ impl Drop for SetOnDrop<'_> {
     }
 }
 
-/// Packets for which the raw sockets of this node had no room.
+/// Returns the number of packets that this node's raw sockets have dropped.
 fn drops(node: &Node) -> u64 {
     let table = node.place().output("cat /proc/net/raw");
     let of = |line: &str| line.split_whitespace().last()?.parse::<u64>().ok();
@@ -154,7 +156,8 @@ fn drops(node: &Node) -> u64 {
 mod exclusive {
     use super::*;
 
-    /// Adverts that lose, of 256 routers, as fast as 50,000 a second: each would deserve an answer.
+    /// 256 routers send up to 50,000 lower-priority adverts per second, each of which would normally get a
+    /// response.
     #[test]
     fn a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master() {
         differs("a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master", || {
@@ -168,7 +171,7 @@ mod exclusive {
                     || pair.master.said("Entering") == 2 && pair.backup.said("Entering MASTER STATE") == 0;
                 pair.lab.holds(pair.master_down() * 2, "nobody changes state", unmoved);
                 let (sent, seconds) = (frames_sent(&pair) - sent, began.elapsed().as_secs_f64());
-                // An answer in 10 ms, and a few announcements.
+                // At most one response per 10 ms, plus a few announcements.
                 assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
                 wire.send(&winning_advert(1));
                 wire.send(&winning_advert(1));
@@ -182,7 +185,7 @@ mod exclusive {
         });
     }
 
-    /// More packets than can be read, so that there are always some: facts and orders have to come through all the same.
+    /// The socket never drains, but link events and signals must still be handled.
     #[test]
     fn a_flood_that_never_ends_hides_neither_a_lost_link_nor_a_stop() {
         let lab = Lab::new(1).with_second_link();

@@ -1,13 +1,14 @@
-//! What keepalived 2.4.3 itself cannot do: with SUBJECT=keepalived these tests must fail.
+//! Tests that keepalived 2.4.3 cannot pass. With `SUBJECT=keepalived` they are required to fail.
 //!
-//! keepalived 2.2.7 (Debian 12) is a good other node in every test. As the subject it differs from 2.4.3 in one: its
-//! `-t` ends by SIGTERM when a script would run as somebody else than root, so the check of the examples fails.
+//! keepalived 2.2.7 (Debian 12) works as the peer in every test. As the subject it has one more difference:
+//! its `-t` exits by SIGTERM when a script would run as a user other than root, so validating the examples
+//! fails.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::node::Program;
 
-/// Test and reason; see docs/differences.md for what vrrpd does instead.
+/// Each test with the reason why keepalived fails it. docs/differences.md describes what vrrpd does instead.
 const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     (
         "no_address_moves_because_a_process_that_knows_of_sessions_is_replaced",
@@ -324,7 +325,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet", "the others go as well"),
 ];
 
-/// Runs `test`, or, when keepalived is judged, proves that it still fails where the table says so.
+/// Runs `test`. If keepalived is the program under test, asserts instead that `test` fails, as
+/// [`KEEPALIVED_FAILS`] states.
 pub(crate) fn differs(name: &str, test: impl FnOnce()) {
     let (_, why) = KEEPALIVED_FAILS.iter().find(|(known, _)| *known == name).expect("listed in the table");
     if !Program::keepalived_is_judged() {

@@ -1,4 +1,4 @@
-//! A laboratory: nodes on one bridge, each in a namespace of its own.
+//! A test network: nodes on one bridge, each in its own network namespace.
 
 use std::net::UdpSocket;
 use std::sync::Arc;
@@ -12,10 +12,11 @@ use crate::node::Place;
 /// Time limit for new links to come up.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A bridge and the nodes on it; everything vanishes on drop, also after a panic.
+/// A bridge and its nodes. Everything is removed on drop, also after a panic.
 ///
-/// Node N (from 1) has `eth0` with MAC 02:00:00:00:00:0N, 10.0.0.N/24, 2001:db8::N/64 and the link-local address of its
-/// MAC. The bridge is 10.0.0.254 with MAC 02:00:00:00:00:fe: the place of the observer and of the intruder.
+/// Node N (from 1) has `eth0` with MAC 02:00:00:00:00:0N, 10.0.0.N/24, 2001:db8::N/64 and the link-local
+/// address of its MAC. The bridge is 10.0.0.254 with MAC 02:00:00:00:00:fe. Tests capture and inject packets
+/// there.
 pub(crate) struct Lab {
     pub(crate) bell: Bell,
     pub(crate) bridge: Arc<Namespace>,
@@ -42,12 +43,12 @@ impl Lab {
         lab
     }
 
-    /// Gives node `number`, whose `eth0` is gone, a new one with the same addresses.
+    /// Recreates the deleted `eth0` of node `number` with the same addresses.
     pub(crate) fn reconnect(&self, number: usize) {
         self.connect(number, self.places[number - 1].namespace());
     }
 
-    /// A second bridge `br1` with a port `backN` of each node: there node N has `eth1` with 10.1.0.N/24.
+    /// Adds a second bridge `br1`. Node N is connected to its port `backN` through `eth1` with 10.1.0.N/24.
     pub(crate) fn with_second_link(self) -> Self {
         self.bridge.ip("link add br1 type bridge forward_delay 0 stp_state 0 mcast_snooping 0");
         self.bridge.ip("link set br1 up");
@@ -91,14 +92,15 @@ impl Lab {
         node.ip("link set eth0 up");
     }
 
-    /// Asks the link, from the bridge, whose this address is; the link-layer address that answers, if somebody does.
+    /// Resolves `address` from the bridge by ARP or neighbour discovery. Returns the MAC address, or `None`
+    /// if no host replies.
     pub(crate) fn whose_is(&self, address: &str) -> Option<String> {
         self.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
         self.bridge.ip(&format!("neighbour flush to {address} dev br0"));
         let from = if address.contains(':') { "[::]:0" } else { "0.0.0.0:0" };
         let socket = self.bridge.inside(|| UdpSocket::bind(from)).unwrap();
         socket.send_to(b"?", (address, 9)).unwrap();
-        // The kernel asks three times, a second apart.
+        // The kernel sends three solicitations, one second apart.
         for _ in 0..50 {
             let entry = self.bridge.ask(&format!("neighbour show to {address} dev br0"));
             let mut words = entry.split_whitespace().skip_while(|word| *word != "lladdr");
@@ -113,17 +115,17 @@ impl Lab {
         panic!("the kernel does not know whether {address} is there");
     }
 
-    /// Where node `number` (from 1) runs.
+    /// Returns the host of node `number`, counted from 1.
     pub(crate) fn place(&self, number: usize) -> Place {
         self.places[number - 1].clone()
     }
 
-    /// Waits until `condition` holds and says how long that took; fails the test, saying `what`, after `limit`.
+    /// Waits until `condition` is true and returns the time that took. Panics with `what` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, what: &str, condition: impl FnMut() -> bool) -> Duration {
         self.bell.wait(limit, condition).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
     }
 
-    /// Watches for `span` that `condition` holds all the time; fails the test, saying `what`, when it does not.
+    /// Polls `condition` for `span`, and panics with `what` as soon as it is false.
     pub(crate) fn holds(&self, span: Duration, what: &str, mut condition: impl FnMut() -> bool) {
         let began = Instant::now();
         if self.bell.wait(span, || !condition()).is_some() {

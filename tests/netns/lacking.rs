@@ -1,16 +1,16 @@
-//! A kernel that lacks something: a seccomp filter gives its answer to a daemon that is started by this.
+//! Imitates a kernel without some feature, through a seccomp filter that fails the relevant system calls.
 
-/// Words to start a program by, which is refused what `rules` says, in Python's words: system calls, the values of some
-/// of their arguments, the error.
+/// Returns a command prefix that runs a program under the filter. `rules` is a Python list of tuples: system
+/// call, argument values by position, and errno name.
 pub(crate) fn lacking(rules: &str) -> [&str; 4] {
     ["python3", "-c", FILTER, rules]
 }
 
-/// The options that came with Linux 4.15 and 4.20.
+/// Rules that reject `IPV6_FREEBIND` (Linux 4.15) and `IPV6_MULTICAST_ALL` (Linux 4.20).
 pub(crate) const OLD_IPV6: &str =
     "[('setsockopt', {1: 41, 2: 78}, 'ENOPROTOOPT'), ('setsockopt', {1: 41, 2: 29}, 'ENOPROTOOPT')]";
 
-/// `socket(AF_NETLINK, ..., NETLINK_NETFILTER)`.
+/// Rules that reject `socket(AF_NETLINK, ..., NETLINK_NETFILTER)`.
 pub(crate) const NO_NFTABLES: &str = "[('socket', {0: 16, 2: 12}, 'EPROTONOSUPPORT')]";
 
 const FILTER: &str = r#"

@@ -1,4 +1,5 @@
-//! A better node that comes back under a lease gets the address in order, from a real etcd.
+//! Preemption with a lease from a real etcd: a returning higher-priority node gets the VIP through an orderly
+//! handover.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -25,7 +26,7 @@ fn a_better_node_that_is_back_has_the_address_again_after_a_moment() {
     assert!(none < Duration::from_secs(1), "{none:?}");
     let asks = "10.0.0.1 asks for the lease with the higher priority 150: leaving in order";
     second.assert_logged(asks, 1);
-    // The other one does not leave twice in a minute, and people hear for whom this one waits.
+    // Node 2 does not yield twice within a minute, and `why` on node 1 names the node that it waits for.
     first.signal(Signal::SIGTERM);
     cluster.until(1, Instant::now());
     first.start_again();

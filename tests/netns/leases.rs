@@ -1,4 +1,5 @@
-//! An address that is here only while an etcd of three members permits it. What each fault costs is in `promises`.
+//! A VIP that a node may hold only with a lease from a three-member etcd. `guarantees` measures the cost of
+//! each failure.
 
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -43,7 +44,7 @@ fn a_process_that_asks_the_store_and_hangs_is_replaced_before_the_address_goes()
 fn a_switchover_succeeds_while_the_first_server_of_the_store_is_off() {
     let cluster = Cluster::new();
     cluster.lab.place(STORE[0]).unplug();
-    // The master has found another one, and the two have a leader.
+    // Allow time for the master to switch endpoints and for the remaining members to elect a leader.
     cluster.stays(Duration::from_secs(4), 0);
     let began = Instant::now();
     let (status, said) = crate::asked::ask(&cluster.nodes[0], &["switchover", "web"]);
@@ -101,7 +102,8 @@ fn a_reload_that_brings_the_lease_to_a_master_keeps_its_worker() {
     assert_eq!(node.worker(), worker);
 }
 
-/// The node that runs the service has its name in a folder that can be made once: both see it, as they would see a disk.
+/// A resource agent that records its node in a shared directory, which stands in for a shared disk. The
+/// atomic `mkdir` detects a second start.
 const SERVICE: &str = r#"
 cd "$OCF_RESKEY_shared" || exit 1
 node=$OCF_RESKEY_node
@@ -136,7 +138,7 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
             hosts.iter().for_each(|host| cluster.lab.bridge.ip(&format!("link set port{host} {to}")))
         };
         cables("nomaster");
-        // A lease, and an election.
+        // Long enough for lease expiry and an election.
         cluster.lab.holds(Duration::from_secs(12), "no service runs on both", || runs() != [true; 2]);
         cables("master br0");
         cluster.lab.wait(LIMIT, "one serves", one_serves);
@@ -161,7 +163,7 @@ mod exclusive {
         let orders = data.path().join("again");
         std::fs::write(&orders, format!("address add {ADDRESS} dev eth0\n").repeat(500_000)).unwrap();
         let start = || {
-            // Somebody who is always faster than anybody looks.
+            // A real-time process that adds the VIP again before the daemon can verify its removal.
             let mut add = Command::new("chrt");
             add.args(["-f", "10", "ip", "-force", "-batch"]).arg(&orders);
             add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()

@@ -1,4 +1,4 @@
-//! SMTP alerts to a relay on the bridge.
+//! SMTP alerts, sent to a mock relay on the bridge.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -15,17 +15,17 @@ use crate::protocol::{HIGH, Protocol};
 const LIMIT: Duration = Duration::from_secs(8);
 const PORT: u16 = 2525;
 
-/// How the relay behaves.
+/// How the mock relay behaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Manner {
     Usual,
-    /// It takes connections and says nothing.
+    /// Accepts connections but never sends a greeting.
     Stalls,
-    /// It does not know `second@example.org`.
+    /// Rejects the recipient `second@example.org`.
     RefusesSecond,
 }
 
-/// What clients have said so far, a text a connection.
+/// A mock SMTP relay that records the client's side of each connection.
 #[derive(Clone, Default)]
 struct Relay(Arc<Mutex<Vec<String>>>);
 
@@ -74,7 +74,7 @@ impl Relay {
         }
     }
 
-    /// The mails that were said to the end, but for their dates.
+    /// Returns the dialogues that contain a complete mail, without their `Date` headers.
     fn mails(&self) -> Vec<String> {
         let texts = self.0.lock().unwrap().clone();
         let whole = texts.into_iter().filter(|text| text.contains("\r\n.\r\n"));
@@ -112,7 +112,8 @@ fn configuration(global: &str, lines: &[&str]) -> String {
     )
 }
 
-/// A whole dialogue as keepalived 2.4.3 was heard to speak it, but for the date.
+/// Returns the client's side of an SMTP dialogue as recorded from keepalived 2.4.3, without the `Date`
+/// header.
 fn dialogue(title: &str, body: &str) -> String {
     format!(
         "HELO node1.example.org\r\nMAIL FROM:<vrrp@example.org>\r\nRCPT TO:<ops@example.org>\r\n\
@@ -151,7 +152,7 @@ fn who_is_told_of_what_follows_the_nearest_setting() {
         ("smtp_alert\n smtp_alert_vrrp no", &[], &[]),
         ("smtp_alert no", &["smtp_alert"], &["BACKUP", "MASTER", "FAULT", "BACKUP", "MASTER"]),
         ("smtp_alert_vrrp", &["smtp_alert no"], &[]),
-        // After a FAULT that is not told, the state before it is no news.
+        // FAULT is not mailed, but the states after it are.
         ("smtp_alert_vrrp\n no_email_faults", &[], &["BACKUP", "MASTER", "BACKUP", "MASTER"]),
     ];
     for (global, lines, states) in cases {
@@ -205,7 +206,7 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
         let lab = Lab::new(1);
         let node = start(&lab, "smtp_alert", &[]);
         lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
-        // Only now there is somebody to take them.
+        // The relay starts only after the first delivery attempts have failed.
         let relay = Relay::start(&lab, Manner::Usual);
         lab.wait(LIMIT * 2, "both mails, in order", || {
             let subjects = relay.subjects();

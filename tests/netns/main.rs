@@ -1,15 +1,18 @@
-//! Real daemons in throw-away network namespaces, with keepalived as the other node in both roles.
+//! Real daemons in temporary network namespaces, with keepalived as the peer in both roles.
 //!
-//! `SUBJECT=vrrpd|keepalived` chooses what is judged (default: the vrrpd of this build), `PEER=vrrpd|PATH` what the
-//! other node runs (default: the keepalived that `KEEPALIVED=PATH` names, else the one on PATH). Needs root, iproute2,
-//! tcpdump and tshark; what is missing fails the test and is named. What keepalived itself cannot do stands in
-//! `known_differences.rs`.
+//! `SUBJECT=vrrpd|keepalived` selects the program under test (default: the vrrpd of this build).
+//! `PEER=vrrpd|PATH` selects the peer (default: `KEEPALIVED=PATH`, or else the keepalived on `PATH`). The
+//! tests need root, iproute2, tcpdump and tshark, and fail with a message if one is missing.
+//! `known_differences` lists the tests that keepalived cannot pass.
 //!
-//! The laboratory: `lab` (namespaces on a bridge), `node` (one daemon), `capture` (tcpdump, judged by tshark),
-//! `lacking` (kernels without something), `dump_readers` (what monitors make of dumps), `protocol` (the kinds of instance and their timing), `pair` (two nodes
-//! that have settled), `cluster` (two nodes with an etcd), `frozen` (a node in a virtual machine), `frames` (hostile bytes), `bench` (one node among packets of our own making, which `forged` writes),
-//! `routing_table` (what keepalived makes of routes and rules).
-//! The other modules are the scenarios.
+//! The first group of modules below is the harness, and the second contains the tests.
+//!
+//! To keep the tests free of races:
+//! - Wait for every effect separately. A log line, an advert and an address change do not arrive in a fixed
+//!   order.
+//! - Put a test into a module named `exclusive` if it occupies a CPU, changes thousands of addresses or
+//!   allows only milliseconds of jitter. `tests/run.sh` runs those one at a time. All namespaces share the
+//!   kernel's RTNL lock, so a test that holds it delays the address changes of every other test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stderr)]
 
 mod bell;

@@ -1,4 +1,4 @@
-//! `vrrpd maintenance`: a node that serves nothing, whatever happens to others and to itself.
+//! `vrrpd maintenance`: a node stays out of service whatever happens to its peers or to its own processes.
 
 use std::fs;
 use std::time::Duration;
@@ -80,7 +80,7 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
         assert_eq!(status, Some(1));
         assert!(said.contains("nobody took over") && said.contains("still MASTER"), "{said}");
         assert!(node.has(VIP));
-        // As a disk without room: nothing can be made there.
+        // A directory in place of the temporary file makes the write fail, as a full disk would.
         let file = node.directory().join("vrrp.pid.d/maintenance.new");
         fs::create_dir_all(file.join("full")).unwrap();
         let (status, said) = ask(&node, &["maintenance", "on", "web", "--force"]);

@@ -1,4 +1,4 @@
-//! Hundreds of checks that are due together.
+//! A thousand track scripts that are due at the same time.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::lab::Lab;
 use crate::node::Program;
 use crate::protocol::{HIGH, Protocol};
 
-/// No instance serves before each of its checks has answered.
+/// Time limit for becoming MASTER, which requires a first result from every script.
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// The scripts occupy all CPUs.
@@ -32,7 +32,7 @@ mod exclusive {
             .place(1)
             .start(Program::Subject, &text.replacen("vrrp_instance", &(checks + "vrrp_instance"), 1));
         lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
-        // A whole round of all of them.
+        // Long enough for every script to run again.
         lab.holds(Duration::from_secs(4), "it goes on", || node.has("10.0.0.100/24"));
         assert_eq!(node.said("timed out"), 0);
         let gap = capture.frames().longest_gap(1);

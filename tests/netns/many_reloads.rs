@@ -1,4 +1,4 @@
-//! Reloads by the hundred: none is noticed, and none leaves anything behind.
+//! Hundreds of reloads must neither disturb the peer nor leak resources.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -12,12 +12,13 @@ use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(10);
-/// Reloads whose traces are looked for when `RELOADS` says nothing else.
+/// Number of reloads in the leak test, unless the environment variable `RELOADS` overrides it.
 const RELOADS: usize = 150;
-/// After this many, whatever is kept between reloads is there.
+/// Number of warm-up reloads before the leak test takes its baseline.
 const FIRST: usize = 50;
 
-/// Everything that may stand in the kernel, in a file that is read again and again.
+/// Returns a configuration with every kind of kernel object: VMAC, firewall rules, addresses, routes and
+/// rules.
 fn full() -> String {
     let lines = [
         "use_vmac",
@@ -44,7 +45,7 @@ fn a_reload_of_an_unchanged_file_tells_the_kernel_nothing() {
     lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
     let rule = || node.place().ask("rule").contains("10.9.0.0/16");
     lab.wait(LIMIT, "its rule, which comes last", rule);
-    // What the kernel still has to say of the start.
+    // Let the remaining netlink notifications of the startup arrive.
     lab.holds(Duration::from_millis(500), "it serves", || node.has("10.0.0.100/24"));
     let (told, settings) = (node.place().times_told(""), node.place().settings());
     (1..=3).for_each(|number| reload(&lab, &node, number));
@@ -66,13 +67,13 @@ fn reloads_leave_neither_descriptors_nor_memory_behind() {
     let after = both.map(held);
     eprintln!("after {FIRST} and {all} reloads, descriptors and KiB of memory: {before:?}, {after:?}");
     for ((descriptors, memory), (descriptors_then, memory_then)) in before.into_iter().zip(after) {
-        // A check or a hook may run at one of the two moments.
+        // A track script or notify script may be running during one of the two measurements.
         assert!(descriptors_then <= descriptors + 3, "{before:?} {after:?}");
         assert!(memory_then <= memory + 1024, "{before:?} {after:?}");
     }
 }
 
-/// Open descriptors, and resident memory that is nobody else's in KiB.
+/// Returns the number of open descriptors and the anonymous resident memory in KiB.
 fn held(pid: Pid) -> (usize, u64) {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let anonymous = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
@@ -89,7 +90,7 @@ fn a_reload_is_over_at_once_however_seldom_the_worker_has_something_to_do() {
         let node = lab.place(1).start(Program::Subject, &seldom);
         lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
         let began = Instant::now();
-        // A file that was written just now is left alone for a moment.
+        // The first reload waits briefly, because the file was modified just now.
         reload(&lab, &node, 1);
         for number in 2..=5 {
             let asked = Instant::now();
@@ -105,7 +106,7 @@ fn a_storm_of_reloads_at_1_s_is_not_noticed_and_its_last_word_counts() {
     a_storm_of_reloads(Protocol::V2, Protocol::V2.interval());
 }
 
-/// One hundred a second; in the second half the file changes all the time.
+/// Sends 100 SIGHUPs per second. During the second half, the configuration changes before each one.
 fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     let text = |node, priority, last| {
         let text = protocol.configuration(node, priority, &[]);
@@ -156,7 +157,7 @@ fn a_reload_during_the_start_ends_nothing() {
     let lab = Lab::new(1);
     for _ in 0..5 {
         let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
-        // Before that the signal may come to a process that has not begun to run our code.
+        // An earlier signal could arrive before the daemon has installed its handlers.
         lab.wait(LIMIT, "its first line", || node.said("Starting") > 0);
         let mut hangups = 0;
         lab.wait(LIMIT, "it serves", || {

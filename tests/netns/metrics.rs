@@ -1,5 +1,5 @@
-//! What the network may read: metrics, as Prometheus itself reads them from two nodes, with what the dashboard and the alerts
-//! make of them, and a page for people.
+//! The HTTP listener: metrics as scraped by a real Prometheus, the example dashboard and alerts, and the HTML
+//! status page.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -27,7 +27,7 @@ fn configuration(number: u8, more: &str) -> String {
     )
 }
 
-/// What is answered to these bytes; head and body.
+/// Sends a raw HTTP request and returns the head and the body of the response.
 fn say(from: &Namespace, to: &str, request: &str) -> (String, String) {
     let answer = from.inside(|| {
         let mut stream = TcpStream::connect(to).unwrap();
@@ -45,7 +45,7 @@ fn get(from: &Namespace, to: &str, path: &str) -> (String, String) {
     say(from, to, &format!("GET {path} HTTP/1.1\r\nHost: {to}\r\n\r\n"))
 }
 
-/// Ended with the test.
+/// A running Prometheus server, which is killed on drop.
 struct Prometheus {
     child: Child,
     _folder: TempDir,
@@ -57,7 +57,7 @@ impl Drop for Prometheus {
     }
 }
 
-/// One that reads both nodes each second, in the place of the observer.
+/// Starts Prometheus in the bridge's namespace. It scrapes both nodes every second.
 fn prometheus(lab: &Lab) -> Prometheus {
     let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
     let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/prometheus-rules.yml");
@@ -80,7 +80,7 @@ fn prometheus(lab: &Lab) -> Prometheus {
     Prometheus { child, _folder: folder }
 }
 
-/// What Prometheus makes of an expression; `None` when it is wrong or has no result.
+/// Evaluates a PromQL expression. Returns `None` if it is invalid or has no result.
 fn result(lab: &Lab, expression: &str) -> Option<String> {
     let mut command = Command::new("promtool");
     command.args(["query", "instant", "http://127.0.0.1:9090", expression]);
@@ -89,7 +89,7 @@ fn result(lab: &Lab, expression: &str) -> Option<String> {
     (output.status.success() && !said.trim().is_empty()).then_some(said)
 }
 
-/// Every expression of the dashboard, for all nodes.
+/// Returns every PromQL expression of the Grafana dashboard, with its variables set to match all nodes.
 fn expressions() -> Vec<String> {
     let text = include_str!("../../examples/monitoring/grafana-dashboard.json");
     let dashboard: serde_json::Value = serde_json::from_str(text).unwrap();
@@ -124,7 +124,7 @@ fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
             result(&lab, "ALERTS{alertname=\"VrrpDaemonAway\",alertstate=\"pending\"}").is_some()
         });
         for expression in expressions() {
-            // Nobody was refused, and nothing is balanced.
+            // No packet was rejected, and there are no virtual servers.
             let silent = ["rejected_by_reason", "virtual_server", "real_server"];
             let is_silent = silent.iter().any(|part| expression.contains(part));
             assert_eq!(result(&lab, &expression).is_none(), is_silent, "{expression}");

@@ -1,4 +1,4 @@
-//! A place on the bridge, and one daemon that runs there.
+//! A host on the lab's bridge, and a daemon that runs on it.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::namespace::Namespace;
 /// Time limit for an event that is certain to happen, such as the exit of a killed process or the arrival of a log line.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Which of the two daemons of a test: the one that is judged, or the one that it must get on with.
+/// The role of a daemon in a test: the program under test, or the peer that it must interoperate with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Program {
     Subject,
@@ -29,7 +29,7 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// Whether keepalived itself is being judged.
+    /// Whether `SUBJECT` selects keepalived as the program under test.
     pub(crate) fn keepalived_is_judged() -> bool {
         match std::env::var("SUBJECT").as_deref() {
             Err(_) | Ok("vrrpd") => false,
@@ -48,12 +48,12 @@ impl Program {
         }
         let named = std::env::var_os("PEER").filter(|_| self == Self::Peer);
         let path = named.or_else(|| std::env::var_os("KEEPALIVED")).unwrap_or_else(|| "keepalived".into());
-        // A relative path is meant from where the tests were started: the top of the package.
+        // A relative path is relative to the working directory of the tests, which is the package root.
         fs::canonicalize(&path).map_or(path, PathBuf::into_os_string)
     }
 }
 
-/// A node's namespace with its interface, whether or not a daemon runs there.
+/// A node's network namespace and interface, whether or not a daemon runs there.
 #[derive(Clone)]
 pub(crate) struct Place {
     number: usize,
@@ -67,7 +67,7 @@ impl Place {
         Self { number, namespace, bridge, bell }
     }
 
-    /// Whether an interface here has this address, written as `10.0.0.100/24`.
+    /// Whether an interface of this host has `address`, given as `10.0.0.100/24`.
     pub(crate) fn has(&self, address: &str) -> bool {
         self.namespace.addresses().iter().any(|have| have == address)
     }
@@ -76,12 +76,12 @@ impl Place {
         &self.namespace
     }
 
-    /// What a command here says on its standard output.
+    /// Runs a command on this host and returns its standard output.
     pub(crate) fn output(&self, command: &str) -> String {
         self.namespace.output(command)
     }
 
-    /// The settings of all interfaces here, as `net/ipv4/conf/eth0/arp_ignore = 0`.
+    /// Returns the sysctl settings of all interfaces, as lines like `net/ipv4/conf/eth0/arp_ignore = 0`.
     pub(crate) fn settings(&self) -> BTreeSet<String> {
         self.namespace.inside(crate::namespace::settings)
     }
@@ -90,33 +90,33 @@ impl Place {
         self.namespace.ip(arguments);
     }
 
-    /// What `ip` says here.
+    /// Runs `ip` on this host and returns its output.
     pub(crate) fn ask(&self, arguments: &str) -> String {
         self.namespace.ask(arguments)
     }
 
-    /// A setting of this namespace, as `net/ipv4/conf/eth0/forwarding`.
+    /// Reads a sysctl setting of this host, such as `net/ipv4/conf/eth0/forwarding`.
     pub(crate) fn sysctl(&self, name: &str) -> String {
         let path = format!("/proc/sys/{name}");
         self.namespace.inside(|| fs::read_to_string(&path).unwrap().trim().to_owned())
     }
 
-    /// Looks until `condition` holds and says how long that took; `None` when `limit` passed first.
+    /// Polls until `condition` is true and returns the time that took, or `None` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, condition: impl FnMut() -> bool) -> Option<Duration> {
         self.bell.wait(limit, condition)
     }
 
-    /// How often the kernel told of something in these words.
+    /// Returns the number of `ip monitor` lines of this host that contain the given text.
     pub(crate) fn times_told(&self, words: &str) -> usize {
         self.namespace.address_log.count(|line| line.contains(words))
     }
 
-    /// Pulls the cable: the interface here loses its carrier.
+    /// Takes the bridge port down, so that `eth0` loses its carrier.
     pub(crate) fn unplug(&self) {
         self.bridge.ip(&format!("link set port{} down", self.number));
     }
 
-    /// The same for the second link.
+    /// Takes the port of the second bridge down, so that `eth1` loses its carrier.
     pub(crate) fn unplug_second(&self) {
         self.bridge.ip(&format!("link set back{} down", self.number));
     }
@@ -125,7 +125,7 @@ impl Place {
         self.bridge.ip(&format!("link set back{} up", self.number));
     }
 
-    /// What /proc says of a process that is here.
+    /// Returns the inode of the network namespace, as `/proc/PID/ns/net` shows it.
     pub(crate) fn inode(&self) -> u64 {
         self.namespace.inode()
     }
@@ -146,19 +146,19 @@ impl Place {
         self.bridge.ip(&format!("link set port{} up", self.number));
     }
 
-    /// How often the kernel has said that this address went away.
+    /// Returns how many removals of `address` the kernel has reported.
     pub(crate) fn times_removed(&self, address: &str) -> usize {
         self.namespace
             .address_log
             .count(|line| line.starts_with("Deleted") && line.contains(&format!(" {address} ")))
     }
 
-    /// Starts a daemon with this configuration and all its files in a directory of its own.
+    /// Starts a daemon with this configuration. All its files are in a new temporary directory.
     pub(crate) fn start(&self, program: Program, configuration: &str) -> Node {
         self.start_with(program, configuration, &[])
     }
 
-    /// Starts a copy of vrrpd that stands among its files as `vrrpd`, where another program can take its place.
+    /// Starts a copy of vrrpd from the daemon's directory, where an upgrade test can replace it.
     pub(crate) fn start_copy(&self, configuration: &str, options: &[&str]) -> Node {
         self.start_copy_of(Path::new(env!("CARGO_BIN_EXE_vrrpd")), configuration, options)
     }
@@ -167,7 +167,8 @@ impl Place {
     pub(crate) fn start_copy_of(&self, binary: &Path, configuration: &str, options: &[&str]) -> Node {
         let directory = run_directory(configuration);
         let copy = directory.path().join("vrrpd");
-        // By another process: a child of another test may hold what we write open, and could then not be executed.
+        // `cp` writes the copy. A child forked by another test could inherit our descriptor and cause
+        // `ETXTBSY`.
         let copied = Command::new("cp").arg(binary).arg(&copy).status().unwrap();
         assert!(copied.success());
         let like = self.command(Program::Subject, directory.path());
@@ -177,7 +178,7 @@ impl Place {
         self.follow(&self.namespace, Program::Subject, directory, command)
     }
 
-    /// The same with further options.
+    /// Like [`Self::start`], with extra command-line options.
     pub(crate) fn start_with(&self, program: Program, configuration: &str, options: &[&str]) -> Node {
         let directory = run_directory(configuration);
         let mut command = self.command(program, directory.path());
@@ -185,10 +186,10 @@ impl Place {
         self.follow(&self.namespace, program, directory, command)
     }
 
-    /// The same as a child of another program, which has these words: `unshare`, `setpriv`, `env`.
+    /// Like [`Self::start`], through a wrapper command such as `unshare`, `setpriv` or `env`.
     pub(crate) fn start_by(&self, by: &[&str], program: Program, configuration: &str) -> Node {
         let directory = run_directory(configuration);
-        // Its user may be another one.
+        // The wrapper may switch to another user.
         fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o777)).unwrap();
         let daemon = self.command(program, directory.path());
         let mut command = Command::new(by[0]);
@@ -197,7 +198,7 @@ impl Place {
         self.follow(&self.namespace, program, directory, command)
     }
 
-    /// The same from the bridge's namespace: the daemon has to find its way here.
+    /// Starts a daemon in the bridge's namespace, so that it has to enter this host's namespace itself.
     pub(crate) fn start_from_bridge(&self, program: Program, configuration: &str, options: &[&str]) -> Node {
         let directory = run_directory(configuration);
         let mut command = self.command(program, directory.path());
@@ -231,7 +232,7 @@ impl Place {
         command
     }
 
-    /// Runs a daemon that is expected to end by itself, with further options, and says how it ended and what it said.
+    /// Runs a daemon that is expected to exit by itself, and returns its exit status and log.
     pub(crate) fn run(
         &self,
         program: Program,
@@ -241,7 +242,7 @@ impl Place {
         self.run_with(program, configuration, |command| command.args(options))
     }
 
-    /// The same while another daemon runs here, which is left alone.
+    /// Like [`Self::run`], but leaves the other processes on this host running.
     pub(crate) fn run_beside(
         &self,
         program: Program,
@@ -252,7 +253,8 @@ impl Place {
         self.until_it_ends(self.command(program, directory.path()).args(options), || {})
     }
 
-    /// The same for one that goes to the background: how its caller sees it end.
+    /// Like [`Self::run`], without `--dont-fork`. Returns the exit status and output of the foreground
+    /// process.
     pub(crate) fn run_as_daemon(&self, program: Program, configuration: &str) -> (Option<i32>, String) {
         self.run_with(program, configuration, |command| {
             *command = in_background(command);
@@ -260,14 +262,16 @@ impl Place {
         })
     }
 
-    /// Starts a daemon that goes to the background; the first process of the node is the one that waits for that.
+    /// Starts a daemon without `--dont-fork`. The node's first process is the foreground process that waits
+    /// for the startup.
     pub(crate) fn start_by_caller(&self, program: Program, configuration: &str) -> Node {
         let directory = run_directory(configuration);
         let command = in_background(&self.command(program, directory.path()));
         self.follow(&self.namespace, program, directory, command)
     }
 
-    /// Starts a daemon in the background, and says what its caller hears.
+    /// Starts a daemon in the background and leaves it running. Returns the exit status and output of the
+    /// foreground process.
     pub(crate) fn start_daemon(
         &self,
         program: Program,
@@ -299,7 +303,7 @@ impl Place {
             panic!("still running after 10 s: {command:?}:\n{}", log.text());
         }
         tidy_up();
-        // Nobody is left who could write; what was written may still have to be read.
+        // All writers have exited, but the pipe may still contain output.
         follower.join().unwrap();
         (child.wait().unwrap().code(), log.text())
     }
@@ -311,21 +315,21 @@ fn has_exited(pid: Pid) -> bool {
     status.contains("State:\tZ") && status.contains("Threads:\t1\n")
 }
 
-/// The same command for a daemon that leaves its caller.
+/// Returns `command` without `-n` (`--dont-fork`).
 fn in_background(command: &Command) -> Command {
     let mut daemon = Command::new(command.get_program());
     daemon.args(command.get_args().filter(|arg| *arg != "-n")).env_remove("NOTIFY_SOCKET");
     daemon
 }
 
-/// Where a daemon has all its files: in memory, as they usually are.
+/// Creates the directory for a daemon's files and writes its configuration. It is on tmpfs, like `/run`.
 fn run_directory(configuration: &str) -> TempDir {
     let directory = TempDir::with_prefix_in("vrrpd-lab-", "/dev/shm").unwrap();
     fs::write(directory.path().join("daemon.conf"), configuration).unwrap();
     directory
 }
 
-/// A running daemon; killed with all its processes when dropped, its log shown when the test failed.
+/// A running daemon. On drop all its processes are killed, and its log is printed if the test has failed.
 pub(crate) struct Node {
     place: Place,
     directory: TempDir,
@@ -344,7 +348,7 @@ impl Node {
         self.place.has(address)
     }
 
-    /// How often the log said this.
+    /// Returns the number of log lines so far that contain the given text.
     pub(crate) fn said(&self, words: &str) -> usize {
         self.log.count(|line| line.contains(words))
     }
@@ -380,12 +384,12 @@ impl Node {
         self.log.text()
     }
 
-    /// The process that sends the adverts.
+    /// Returns the PID of the VRRP process.
     pub(crate) fn worker(&self) -> Option<Pid> {
         self.pid_in("vrrp.pid")
     }
 
-    /// The process that looks at real servers.
+    /// Returns the PID of the checker process.
     pub(crate) fn checker(&self) -> Option<Pid> {
         self.pid_in("checkers.pid")
     }
@@ -395,22 +399,22 @@ impl Node {
         text.trim().parse().ok().map(Pid::from_raw)
     }
 
-    /// The process that was started.
+    /// Returns the PID of the process that the test started.
     pub(crate) fn supervisor(&self) -> Pid {
         Pid::from_raw(self.child.borrow().id().cast_signed())
     }
 
-    /// Sends a signal to the daemon's first process, as `kill` and systemd do.
+    /// Sends a signal to the supervisor, as `kill` and systemd do.
     pub(crate) fn signal(&self, signal: Signal) {
         kill(Pid::from_raw(self.child.borrow().id().cast_signed()), signal).unwrap();
     }
 
-    /// kill -9 of everything at once.
+    /// Kills all processes of the node at once, and waits until they have exited.
     pub(crate) fn kill(&self) {
         self.place.kill_all();
     }
 
-    /// Starts it again where it was, with whatever the one before left.
+    /// Restarts the daemon with the files and kernel state that the previous one left.
     pub(crate) fn start_again(&self) {
         // The previous supervisor locks its pid file until it has exited. It is reaped only after the start.
         self.place.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
@@ -419,12 +423,12 @@ impl Node {
         let _status = self.child.replace(child).wait();
     }
 
-    /// Where its files are.
+    /// Returns the directory with the daemon's configuration and pid files.
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    /// SIGTERM; the status with which the daemon ended within `limit`.
+    /// Sends SIGTERM and returns the exit status. Panics if the daemon still runs after `limit`.
     pub(crate) fn stop(&self, limit: Duration) -> ExitStatus {
         self.signal(Signal::SIGTERM);
         let ended = self.place.bell.wait(limit, || self.exit_status().is_some());
@@ -432,17 +436,17 @@ impl Node {
         self.exit_status().unwrap()
     }
 
-    /// How the first process ended, if it did.
+    /// Returns the supervisor's exit status, or `None` while it runs.
     pub(crate) fn exit_status(&self) -> Option<ExitStatus> {
         self.child.borrow_mut().try_wait().unwrap()
     }
 
-    /// Puts the program of [`Place::start_copy`] aside,
+    /// Saves the binary of a node from [`Place::start_copy`] under the name `kept`.
     pub(crate) fn keep_program(&self) {
         fs::hard_link(self.directory().join("vrrpd"), self.directory().join("kept")).unwrap();
     }
 
-    /// and back in its place.
+    /// Restores the binary that [`Self::keep_program`] saved.
     pub(crate) fn put_program_back(&self) {
         fs::rename(self.directory().join("kept"), self.directory().join("vrrpd")).unwrap();
     }

@@ -1,4 +1,4 @@
-//! FIFOs: which lines they get and when, with a reader, without one, and with one that stalls.
+//! Notify FIFOs: which lines they receive and when, with a reader, without one, and with one that stalls.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
@@ -18,10 +18,10 @@ use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(6);
-/// What a test waits to see that nothing comes.
+/// How long a test waits to show that no further line arrives.
 const QUIET: Duration = Duration::from_millis(800);
 
-/// A folder for FIFOs and logs, open to all users.
+/// Creates a temporary directory for FIFOs and logs that all users can read.
 pub(crate) fn folder() -> TempDir {
     let folder = TempDir::new().unwrap();
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -34,7 +34,7 @@ pub(crate) fn configuration(global: &[String], lines: &[&str]) -> String {
     format!("global_defs {{\n    {}\n}}\n{instance}", global.join("\n    "))
 }
 
-/// A reader that gets what comes as it comes, and never waits.
+/// A non-blocking FIFO reader that accumulates everything it has read.
 pub(crate) struct Reader {
     file: File,
     text: String,
@@ -48,7 +48,7 @@ impl Reader {
 
     pub(crate) fn lines(&mut self) -> Vec<String> {
         let mut bytes = Vec::new();
-        // The end comes as "would block": the FIFO has a writer.
+        // The read ends with `WouldBlock`, because the FIFO still has a writer.
         let _ = self.file.read_to_end(&mut bytes);
         self.text.push_str(std::str::from_utf8(&bytes).unwrap());
         self.text.lines().map(str::to_owned).collect()
@@ -114,7 +114,8 @@ fn a_fifo_that_was_there_stays_and_a_file_is_no_fifo() {
     assert_eq!(fs::read_to_string(&file).unwrap(), "kept");
 }
 
-/// A script that writes what it reads into `log`, and how it begins.
+/// Writes a FIFO script that logs its arguments and every line it reads. Returns the paths of the script and
+/// its log.
 fn reader_script(folder: &Path) -> (PathBuf, PathBuf) {
     let log = folder.join("log");
     let text = format!(
@@ -225,7 +226,7 @@ fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
         let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
         lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
-        // Somebody else has filled it.
+        // Fill the FIFO from a second writer.
         let mut filler = File::options().write(true).custom_flags(libc::O_NONBLOCK).open(&fifo).unwrap();
         let junk = [&[b'x'; 99][..], b"\n"].concat();
         while filler.write(&junk).is_ok() {}

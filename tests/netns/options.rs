@@ -1,4 +1,4 @@
-//! Options of the command line that show in the kernel or in files.
+//! Command-line options whose effect is visible in the kernel or in files.
 
 use std::fs;
 use std::time::Duration;
@@ -22,7 +22,7 @@ fn what_is_not_to_be_released_stays_and_no_peer_is_told() {
     lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24") && route());
     assert!(node.stop(LIMIT).success());
     assert!(place.has("10.0.0.100/24") && route() && place.ask("link").contains("vm51"));
-    // The next one knows that it is its own.
+    // The next daemon recognizes the VMAC, the VIP and the route as its own.
     let next = place.start(Program::Subject, &text);
     lab.wait(LIMIT, "it serves again", || {
         next.said("Entering MASTER STATE") == 1 && next.has("10.0.0.100/24")
@@ -43,7 +43,7 @@ fn without_vrrp_nobody_serves() {
     assert!(node.stop(LIMIT).success());
 }
 
-/// Of keepalived only builds of a special kind can do it.
+/// keepalived supports log files only in special builds.
 #[test]
 fn both_processes_log_to_files() {
     if Program::keepalived_is_judged() {

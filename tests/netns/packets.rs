@@ -1,4 +1,4 @@
-//! What an option changes on the wire, and who is heard then.
+//! Options that change the adverts on the wire, and which peers accept them.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use crate::pair::{Pair, SubjectIs, wait_until_serving};
 use crate::protocol::{HIGH, LOW, Protocol};
 use crate::tap::Tap;
 
-/// The frames with adverts of node 1.
+/// Returns the frames with adverts from node 1.
 fn adverts(tap: &Tap) -> Vec<Vec<u8>> {
     tap.frames().into_iter().filter(|frame| frame[23] == 112 && frame[11] == 1).collect()
 }
 
-/// A node alone, with further lines, and the first advert that it sent.
+/// Starts a single node with extra instance lines and returns its first advert.
 fn first_advert(protocol: Protocol, lines: &[&str], change: impl Fn(String) -> String) -> Vec<u8> {
     let lab = Lab::new(1);
     let tap = Tap::new(&lab);
-    // A peer's link-layer address must be known for a packet to leave.
+    // A unicast advert is sent only if the peer's MAC address is known.
     lab.place(1).ip("neighbour replace 10.0.0.2 lladdr 02:00:00:00:00:02 dev eth0");
     let text = change(protocol.configuration(1, HIGH, lines));
     let _node = lab.place(1).start(Program::Subject, &text);
@@ -28,7 +28,7 @@ fn first_advert(protocol: Protocol, lines: &[&str], change: impl Fn(String) -> S
     adverts(&tap).swap_remove(0)
 }
 
-/// RFC 1071 over a pseudo-header with this destination, or over the message alone.
+/// Verifies the checksum (RFC 1071), with a pseudo-header for `destination` if one is given.
 fn is_right(frame: &[u8], destination: Option<[u8; 4]>) -> bool {
     let mut covered = Vec::new();
     if let Some(destination) = destination {
@@ -74,7 +74,8 @@ fn source_group_and_ttl_are_those_configured() {
     assert_eq!(first_advert(Protocol::V2Unicast, &[], same)[22], 255);
 }
 
-/// Two nodes with these lines; whether the worse one believes the better.
+/// Starts two nodes with these configurations. Returns whether node 2 accepts the adverts of node 1 and stays
+/// BACKUP.
 fn believes(subject: SubjectIs, protocol: Protocol, texts: [String; 2]) -> bool {
     let lab = Lab::new(2);
     let [one, two] = subject.programs();
@@ -177,14 +178,14 @@ fn an_instance_without_peers_that_must_have_some_is_in_fault() {
     let text = Protocol::V2Unicast.configuration(1, HIGH, &["unicast_fault_no_peer"]);
     let text = text.replace("        10.0.0.2\n", "");
     let node = lab.place(1).start(Program::Subject, &text);
-    // keepalived begins in FAULT without saying that it enters it.
+    // keepalived starts in FAULT without logging the transition.
     let serves_nothing = || !node.has("10.0.0.100/24") && node.said("Entering MASTER STATE") == 0;
     let limit = Protocol::V2Unicast.master_down(HIGH) + Duration::from_secs(3);
     lab.holds(limit, "it serves nothing", serves_nothing);
     assert!(node.exit_status().is_none(), "it runs");
 }
 
-/// Stops the process that sends, for as long as its peer needs to take over, and lets it go on.
+/// Stops the VRRP process of `node` until its peer has taken over, and then resumes it.
 fn put_to_sleep(pair: &Pair, node: &Node) {
     let worker = node.worker().expect("the vrrp pid file names a process");
     kill(worker, Signal::SIGSTOP).unwrap();

@@ -1,4 +1,4 @@
-//! Two nodes that have settled: node 1 serves the address, node 2 is its backup.
+//! Two nodes in a steady state: node 1 is MASTER and node 2 is BACKUP.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, LOW, Protocol};
 
-/// What the scheduler of a busy test machine may add to a time before it counts as late.
+/// How late an event may be, to allow for scheduling delays on a busy test machine.
 pub(crate) const SLACK: Duration = Duration::from_millis(700);
-/// What a capture's clock and a timer's rounding may take off a time before it counts as early.
+/// How early an event may be, to allow for timer rounding and the capture's clock.
 pub(crate) const EARLY: Duration = Duration::from_millis(2);
 
-/// Which of the two nodes runs the daemon that is judged.
+/// The role of the program under test in a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SubjectIs {
     Master,
@@ -20,7 +20,7 @@ pub(crate) enum SubjectIs {
 }
 
 impl SubjectIs {
-    /// The programs of node 1, which serves, and of node 2.
+    /// Returns the programs of node 1 (MASTER) and node 2 (BACKUP).
     pub(crate) fn programs(self) -> [Program; 2] {
         match self {
             Self::Master => [Program::Subject, Program::Peer],
@@ -42,7 +42,7 @@ impl Pair {
         Self::settled_with(protocol, subject, &[], &[])
     }
 
-    /// The same with further lines in the instances of the master and of the backup.
+    /// Starts a pair with extra instance lines for the master and for the backup.
     pub(crate) fn settled_with(
         protocol: Protocol,
         subject: SubjectIs,
@@ -53,7 +53,7 @@ impl Pair {
         Self::settled_as(protocol, subject, configurations)
     }
 
-    /// The same with whole configurations.
+    /// Starts a pair with complete configurations for the master and for the backup.
     pub(crate) fn settled_as(protocol: Protocol, subject: SubjectIs, [first, second]: [String; 2]) -> Self {
         let lab = Lab::new(2);
         let capture = Capture::start(&lab);
@@ -68,7 +68,7 @@ impl Pair {
         Self { master, backup, capture, protocol, lab }
     }
 
-    /// How long node 2 lets node 1 be silent.
+    /// Returns the master down interval of node 2.
     pub(crate) fn master_down(&self) -> Duration {
         self.protocol.master_down(LOW)
     }
@@ -82,7 +82,7 @@ impl Pair {
         self.lab.wait(self.master_down() + SLACK, "node 2 has the address", || self.backup.has(vip))
     }
 
-    /// Everything captured; fails when an advert is not valid.
+    /// Stops the capture and returns its frames. Panics if an advert is invalid.
     pub(crate) fn judged_frames(&self) -> Frames {
         let frames = self.capture.frames();
         frames.assert_valid(self.protocol);
@@ -90,14 +90,14 @@ impl Pair {
     }
 }
 
-/// Waits until `node` has the virtual address, as it must one master-down time after its start.
+/// Waits until a newly started `node` holds the VIP, which is due after one master down interval.
 pub(crate) fn wait_until_serving(lab: &Lab, node: &Node, protocol: Protocol) {
-    // A start takes its own time; it is not what is judged here.
+    // Startup time is not under test here.
     let limit = protocol.master_down(1) + Duration::from_secs(3);
     lab.wait(limit, "the first node has the address", || node.has(protocol.vip()));
 }
 
-/// Fails unless `took` is within `[due, due + SLACK]`.
+/// Asserts that `took` is between `due - EARLY` and `due + SLACK`.
 pub(crate) fn assert_due(took: Duration, due: Duration, what: &str) {
     assert!(took + EARLY >= due, "{what} came {took:?} after, too early: due {due:?}");
     assert!(took <= due + SLACK, "{what} came {took:?} after, too late: due {due:?}");

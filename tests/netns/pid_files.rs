@@ -1,4 +1,5 @@
-//! Pid files and the files that are named after them: when they exist, whose they are, and when they are removed.
+//! Pid files and the files named after them: when they exist, which daemon owns them, and when they are
+//! removed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

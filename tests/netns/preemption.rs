@@ -1,4 +1,4 @@
-//! A better node that starts later takes over, or with `nopreempt` does not.
+//! A higher-priority node that starts later preempts the master, unless it has `nopreempt`.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::node::Node;
 use crate::pair::{EARLY, SLACK, SubjectIs, wait_until_serving};
 use crate::protocol::{HIGH, LOW, Protocol};
 
-/// What a daemon's own start may take before its timers run.
+/// Allowance for a daemon's startup, before its timers run.
 const START: Duration = Duration::from_secs(2);
 
 macro_rules! in_both_roles {
@@ -70,7 +70,7 @@ fn wait_for_its_turn(protocol: Protocol, subject: SubjectIs) {
     lab.wait(due, "the better node has the address", || better.has(protocol.vip()));
 }
 
-/// Node 2 serves with the lower priority; then node 1 was started with the higher one.
+/// Starts the lower-priority node 2, waits until it is MASTER, and then starts the higher-priority node 1.
 fn worse_first(protocol: Protocol, subject: SubjectIs, lines: &[&str]) -> (Lab, Node, Node, Capture) {
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);

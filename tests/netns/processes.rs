@@ -1,4 +1,5 @@
-//! Where the daemon runs and how its processes are run.
+//! Process settings: network namespace, scheduling, limits, names, signal masks, and startup and shutdown
+//! scripts.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -16,7 +17,7 @@ use crate::protocol::Protocol;
 
 const LIMIT: Duration = Duration::from_secs(8);
 
-/// An owner, which serves at once, under these lines of the root level and of `global_defs`.
+/// Returns the configuration of an address owner, with extra top-level and `global_defs` lines.
 fn configuration(root: &str, global: &str) -> String {
     let instance = Protocol::V2.configuration(1, 255, &[]);
     format!("{root}\nglobal_defs {{\n    {global}\n}}\n{instance}")
@@ -26,21 +27,21 @@ fn proc(pid: Pid, file: &str) -> String {
     fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default()
 }
 
-/// The words after `key` in a file of /proc.
+/// Returns the value after `key` in a file under `/proc/PID`, with single spaces.
 fn of(pid: Pid, file: &str, key: &str) -> String {
     let text = proc(pid, file);
     let line = text.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
     line.trim_start_matches(':').split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Nice level, real-time priority and policy.
+/// Returns the nice value, real-time priority and scheduling policy of a process.
 fn scheduling(pid: Pid) -> [String; 3] {
     scheduling_in(&proc(pid, "stat"))
 }
 
 fn scheduling_in(text: &str) -> [String; 3] {
     let fields: Vec<&str> = text.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-    // Fields 19, 40 and 41 of proc_pid_stat(5); the first here is the third there.
+    // Fields 19, 40 and 41 of proc_pid_stat(5). Index 0 here is field 3 there.
     [16, 37, 38].map(|place| fields.get(place).copied().unwrap_or_default().to_owned())
 }
 
@@ -87,7 +88,7 @@ fn the_worker_runs_as_the_file_says() {
     assert_eq!(of(node.supervisor(), "status", "Umask"), "0027");
 }
 
-/// Without IPVS it waits for it, and runs so already.
+/// The checker process applies its settings even while it waits for IPVS.
 #[test]
 fn the_process_that_balances_runs_as_the_file_says() {
     let server = "virtual_server 10.0.0.200 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
@@ -120,7 +121,7 @@ fn the_process_that_balances_runs_as_the_file_says() {
     }
 }
 
-/// Those who watch keepalived count processes by their command line.
+/// Monitoring tools count keepalived's processes by their command line.
 #[test]
 fn both_processes_have_the_command_line_that_was_given() {
     let lab = Lab::new(1);
@@ -161,7 +162,7 @@ fn a_worker_that_was_late_rises() {
     let worker = served(&lab, &node);
     let stopped = || proc(worker, "stat").contains(") T ");
     let raised = || scheduling(worker)[1..] == ["1", "2"];
-    // keepalived does not rise at every lateness.
+    // keepalived does not raise its priority after every delay.
     let rises = |_| {
         kill(worker, Signal::SIGSTOP).unwrap();
         lab.wait(LIMIT, "it is stopped", stopped);
@@ -176,7 +177,7 @@ fn a_worker_that_was_late_rises() {
 fn the_daemon_enters_the_namespace_that_the_file_names() {
     let lab = Lab::new(1);
     let place = lab.place(1);
-    // Started from the bridge's namespace, where there is no eth0.
+    // The daemon starts in the bridge's namespace, which has no eth0.
     let text = configuration(&format!("net_namespace {}", place.namespace_name()), "");
     let node = place.start_from_bridge(Program::Subject, &text, &[]);
     let worker = served(&lab, &node);
@@ -217,7 +218,7 @@ fn a_reload_does_not_move_the_daemon() {
     assert_eq!(node.worker(), Some(worker));
 }
 
-/// bash keeps what it was given, and so does what it starts.
+/// The scripts use bash, which keeps the inherited signal mask and passes it to its children.
 #[test]
 fn no_script_is_deaf_to_signals() {
     let lab = Lab::new(1);
@@ -262,7 +263,7 @@ fn no_script_is_deaf_to_signals() {
     assert_eq!(names.map(mask), names.map(|_| "0000000000000000\n".to_owned()), "{names:?}");
 }
 
-/// Both run what a script prepared for them, and one that tidies up.
+/// The startup script runs before the VIP is added, and the shutdown script after it is removed.
 #[test]
 fn scripts_run_before_everything_and_after_it() {
     let lab = Lab::new(1);
@@ -298,7 +299,7 @@ fn a_startup_script_that_hangs_is_ended_and_the_daemon_starts() {
     let global =
         format!("script_user root\n    startup_script {}\n    startup_script_timeout 1", path.display());
     let node = lab.place(1).start(Program::Subject, &configuration("", &global));
-    // 1 s, 2 s between SIGTERM and SIGKILL, and a start.
+    // This takes the 1 s timeout, 2 s between SIGTERM and SIGKILL, and the startup.
     served(&lab, &node);
 }
 

@@ -1,7 +1,8 @@
-//! What docs/takeover.md promises of an address with a lease, fault by fault, as a table: for how long it is on two nodes and on
-//! none. Who asks is a third host, every 5 ms.
+//! Measures the guarantees in docs/takeover.md: for each failure, how long a leased VIP is on both nodes and
+//! on neither. A third host probes by ARP every 5 ms.
 //!
-//! `cargo test --test netns promises` shows the table; `FAULT=power` runs the rows whose names have that word.
+//! `cargo test --test netns guarantees` prints the table. `FAULT=power` runs only the rows whose names
+//! contain that word.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -17,7 +18,7 @@ use crate::cluster::{BUSY, Cluster, Times, configuration};
 use crate::conformance::words;
 use crate::frozen::a_frozen_machine;
 
-/// A row of the page by its name, and what lets that happen and says what it has come to.
+/// The name of a row in docs/takeover.md, and the function that injects the failure and measures its effect.
 type Fault = (&'static str, fn() -> Times);
 
 const FAULTS: &[Fault] = &[
@@ -42,7 +43,7 @@ const FAULTS: &[Fault] = &[
     ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
 ];
 
-/// They mostly wait.
+/// Number of rows that run concurrently. They mostly wait.
 const AT_A_TIME: usize = 4;
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -71,7 +72,7 @@ fn no_fault_costs_more_than_the_page_promises() {
     done.sort_by_key(|(nth, ..)| *nth);
     let (mut table, mut broken) = (format!("\n{:<62}{:>18}{:>18}\n", "s; promised", "on two", "on none"), 0);
     for (_, name, promised, came) in done {
-        // That nobody else has it is promised on a busy machine too.
+        // A guarantee of no split brain gets no allowance for a busy machine.
         let two = promised.two + if promised.two.is_zero() { Duration::ZERO } else { BUSY };
         let is_kept = came.as_ref().is_ok_and(|came| came.two <= two && came.none <= promised.none + BUSY);
         broken += usize::from(!is_kept);
@@ -83,12 +84,12 @@ fn no_fault_costs_more_than_the_page_promises() {
         };
         let _infallible = writeln!(table, "{name:<62}{said}{}", if is_kept { "" } else { "  BROKEN" });
     }
-    // Past the capture of the test harness: the table is there to be read when all is well, too.
+    // Bypass libtest's output capture, so that the table is also printed on success.
     std::io::stdout().write_all(table.as_bytes()).unwrap();
     assert_eq!(broken, 0, "promises are broken:\n{table}");
 }
 
-/// The table of the page: what happens, on two nodes, on none.
+/// Parses the table in docs/takeover.md: each failure with its maximum split brain and outage times.
 fn promises() -> Vec<(&'static str, Times)> {
     let page = include_str!("../../docs/takeover.md");
     let (_, table) =
@@ -111,7 +112,7 @@ fn power() -> Times {
     cluster.until(1, began)
 }
 
-/// What a machine without power has: nothing.
+/// Imitates a power failure on node 1: no processes and no addresses.
 fn cut_the_power(cluster: &Cluster) {
     cluster.nodes[0].kill();
     cluster.nodes[0].place().ip("address flush dev eth0");
@@ -137,7 +138,7 @@ fn without_cable() -> (Cluster, Instant) {
     (cluster, began)
 }
 
-/// The kernel takes the address away then.
+/// Kills or stops all processes of the master. The kernel removes the VIP when its lifetime expires.
 fn everything(ends: fn(&Cluster)) -> Times {
     let cluster = Cluster::new();
     let began = Instant::now();
@@ -184,7 +185,7 @@ fn member(leads: bool) -> Times {
     cluster.asker.since(began)
 }
 
-/// A new leader gives every lease its whole time again.
+/// A new etcd leader resets every lease to its full TTL.
 fn power_and_leader() -> Times {
     let cluster = Cluster::new();
     let leader = cluster.store.leader(&cluster.lab);

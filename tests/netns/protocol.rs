@@ -1,13 +1,13 @@
-//! The kinds of instance that the scenarios run with: their configuration and the times that follow from it.
+//! The protocol variants that the tests run with, their configurations and their timers.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// The priorities of node 1 and node 2 where a test says nothing else.
+/// Default priority of node 1. Node 2 has [`LOW`].
 pub(crate) const HIGH: u8 = 200;
 pub(crate) const LOW: u8 = 100;
 
-/// The key of `auth_hmac`.
+/// The key for `auth_hmac`.
 pub(crate) const HMAC_SECRET: &str = "0123456789abcdef0123456789abcdef";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,12 +36,12 @@ impl Protocol {
         }
     }
 
-    /// keepalived leaves the kernel's own to unicast over IPv6.
+    /// Returns the expected TTL or hop limit. keepalived uses the kernel's default for unicast over IPv6.
     pub(crate) fn hop_limit(self) -> u8 {
         if self == Self::V3Ipv6Unicast { 64 } else { 255 }
     }
 
-    /// The auth type on the wire; VRRPv3 has no such field.
+    /// Returns the value of the auth type field, which VRRPv3 does not have.
     pub(crate) fn auth_type(self) -> Option<u8> {
         match self {
             Self::V2 | Self::V2Unicast | Self::V2Hmac => Some(0),
@@ -52,7 +52,8 @@ impl Protocol {
         }
     }
 
-    /// Whether adverts end with a trailer, of which tshark knows nothing: over IPv4 the checksum does not cover it.
+    /// Whether adverts end with an HMAC trailer. tshark does not know the trailer, and over IPv4 the checksum
+    /// excludes it.
     pub(crate) fn has_trailer(self) -> bool {
         matches!(self, Self::V2Hmac | Self::V3Hmac | Self::V3HmacIpv6 | Self::V3HmacUnicast)
     }
@@ -66,17 +67,18 @@ impl Protocol {
         matches!(self, V2Unicast | V2AhUnicast | V3Unicast | V3Ipv6Unicast | V3HmacUnicast)
     }
 
-    /// Whether tshark can judge the checksum.
+    /// Whether tshark can verify the checksum.
     pub(crate) fn has_a_checksum_for_tshark(self) -> bool {
         !self.has_trailer() || self.is_ipv6()
     }
 
-    /// The shortest that VRRPv2 can say; for VRRPv3 long enough that a busy test machine does not miss three.
+    /// Returns the advert interval: the minimum for VRRPv2, and for VRRPv3 long enough that a busy machine
+    /// does not miss three.
     pub(crate) fn interval(self) -> Duration {
         Duration::from_millis(if self.version() == 2 { 1000 } else { 300 })
     }
 
-    /// RFC 3768 §6.1, RFC 9568 §6.1.
+    /// Returns the skew time (RFC 3768 §6.1, RFC 9568 §6.1).
     pub(crate) fn skew(self, priority: u8) -> Duration {
         let unit = if self.version() == 2 { Duration::from_secs(1) } else { self.interval() };
         unit * (256 - u32::from(priority)) / 256
@@ -86,7 +88,7 @@ impl Protocol {
         self.interval() * 3 + self.skew(priority)
     }
 
-    /// The virtual address that tests look for.
+    /// Returns the VIP with its prefix length.
     pub(crate) fn vip(self) -> &'static str {
         if self.is_ipv6() { "2001:db8::100/64" } else { "10.0.0.100/24" }
     }
@@ -95,7 +97,7 @@ impl Protocol {
         self.vip().split('/').next().unwrap_or_default()
     }
 
-    /// A whole configuration for node `node` of two, with further lines of the instance.
+    /// Returns a complete configuration for node 1 or 2, with extra instance lines.
     pub(crate) fn configuration(self, node: usize, priority: u8, lines: &[&str]) -> String {
         format!("{}\n{}", self.global_defs(), self.instance(node, priority, lines))
     }

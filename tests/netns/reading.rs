@@ -1,4 +1,4 @@
-//! While a configuration is read, which may take as long as name services do, the daemon answers and serves.
+//! The daemon stays responsive while reading a configuration is blocked on a DNS lookup.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -14,10 +14,10 @@ use crate::protocol::Protocol;
 
 const VIP: &str = "10.0.0.100/24";
 const LIMIT: Duration = Duration::from_secs(8);
-/// glibc waits for a name server for 10 s.
+/// Time limit for a reaction, well below the 10 s for which glibc waits for a name server.
 const AT_ONCE: Duration = Duration::from_secs(2);
 
-/// A name server that hears questions and answers none.
+/// A name server that receives queries and never replies.
 struct Silent {
     socket: UdpSocket,
     folder: TempDir,
@@ -32,7 +32,7 @@ impl Silent {
         Self { socket, folder }
     }
 
-    /// Starts a daemon that asks it.
+    /// Starts a daemon whose `resolv.conf` points to this name server.
     fn serve(&self, lab: &Lab, text: &str) -> Node {
         let file = self.folder.path().join("resolv.conf");
         let mount = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", file.display());
@@ -45,7 +45,7 @@ impl Silent {
     }
 }
 
-/// An owner, which serves at once; with a relay whose name has to be looked up.
+/// Returns the configuration of an address owner, optionally with an SMTP server whose name must be resolved.
 fn configuration(relay: bool) -> String {
     let relay = if relay { "smtp_server relay.example.org" } else { "" };
     format!("global_defs {{\n    {relay}\n}}\n{}", Protocol::V2.configuration(1, 255, &[]))
@@ -78,7 +78,7 @@ fn a_reload_that_waits_for_a_name_service_keeps_nobody_from_anything() {
         let worker = node.worker().unwrap();
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(AT_ONCE, "another worker runs", || node.worker().is_some_and(|now| now != worker));
-        // The next file does not wait for this one to be read.
+        // A new reload does not wait for the blocked one.
         node.rewrite(&configuration(false).replace("10.0.0.100", "10.0.0.101"));
         node.signal(Signal::SIGHUP);
         lab.wait(Duration::from_secs(5), "the next file is in force", || node.has("10.0.0.101/24"));

@@ -1,4 +1,4 @@
-//! What `docs/takeover.md` recommends, as it stands there: vrrpd beside the programs that know more than VRRP.
+//! The recipes of `docs/takeover.md`, run from the text of that page, some with a real Corosync or Patroni.
 
 mod cloud_mock;
 mod recipes_page;
@@ -18,17 +18,17 @@ use crate::namespace::Namespace;
 use crate::node::{Node, Program};
 
 const ADDRESS: &str = "10.0.0.100/24";
-/// An election at the usual interval, and the start of what stands beside the daemon.
+/// Time limit for an election at the default interval and for the startup of the other programs.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// The configuration under this heading of the page.
+/// Returns the first code block under this heading of the page.
 fn recipe(heading: &str) -> String {
     let page = include_str!("../../docs/takeover.md");
     let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     section.split("```\n").nth(1).unwrap().to_owned()
 }
 
-/// The node that serves, and the other one.
+/// Starts the recipe under `heading` on node 1, and with a lower priority on node 2.
 fn pair(lab: &Lab, heading: &str) -> [Node; 2] {
     let file = recipe(heading);
     let first = lab.place(1).start(Program::Subject, &file);
@@ -36,7 +36,7 @@ fn pair(lab: &Lab, heading: &str) -> [Node; 2] {
     [first, second]
 }
 
-/// A program beside the daemons; its namespace ends it.
+/// An auxiliary program such as Corosync or etcd. It is killed when its namespace is dropped.
 struct Beside {
     child: Child,
     log: Lines,
@@ -80,7 +80,7 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
         );
         let file = folder.path().join(format!("{number}.conf"));
         fs::write(&file, text).unwrap();
-        // Each believes that it is alone on its host: they would share a pid file.
+        // Each Corosync gets a private `/run`, because they would share a pid file otherwise.
         let run = format!("mount -t tmpfs run /run && exec corosync -f -c {}", file.display());
         let place = lab.place(number);
         voters.push(Beside::start(
@@ -95,7 +95,7 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
         first.has(ADDRESS) && !second.has(ADDRESS)
     });
 
-    // Its link stays up and leads nowhere.
+    // Disconnect node 1 without a loss of carrier.
     lab.bridge.ip("link set port1 nomaster");
     lab.wait(LIMIT, "node 2 serves", || {
         // Node 2 is read first, so that a takeover between the two reads does not look like a split brain.
@@ -112,7 +112,7 @@ fn the_address_stays_as_long_as_one_of_two_paths_holds() {
     let lab = Lab::new(2).with_second_link();
     let [first, second] = pair(&lab, "A second path");
     lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS) && !second.has(ADDRESS));
-    // More than three intervals: node 2 has noticed.
+    // Each path stays cut for more than three intervals, so node 2 detects the loss.
     let alone = || first.has(ADDRESS) && !second.has(ADDRESS);
     for (what, cut, mended) in [
         ("the first path is cut", "link set port1 nomaster", "link set port1 master br0"),
@@ -168,7 +168,7 @@ fn the_address_follows_the_leader_of_postgresql() {
     assert!(first.has(ADDRESS) != second.has(ADDRESS));
 }
 
-/// Patroni with a PostgreSQL of its own.
+/// Starts Patroni with its own PostgreSQL on a node.
 fn patroni(lab: &Lab, folder: &TempDir, number: usize) -> Beside {
     let user = User::from_name("postgres").unwrap().expect("the package postgresql is needed");
     let home = folder.path().join(format!("node{number}"));

@@ -1,5 +1,5 @@
-//! A master that has to go says so by whatever way is left, from the address that its peers know: they follow within the
-//! skew time. Stops stand in `failover`.
+//! A master that enters FAULT sends priority 0 by any remaining path, from the address that its peers know.
+//! The backup then takes over after the skew time. `failover` covers orderly stops.
 
 use crate::known_differences::differs;
 use crate::namespace::write_sysctl;
@@ -29,7 +29,7 @@ fn a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below() {
     });
 }
 
-/// The virtual one stays, as it does where it is of another subnet.
+/// Removes the node's own address. The VIP is promoted and stays, as it would if it were in another subnet.
 fn lose_the_address(place: &Place) {
     place.namespace().inside(|| write_sysctl("net/ipv4/conf/all/promote_secondaries", "1"));
     place.ip("address del 10.0.0.1/24 dev eth0");

@@ -1,4 +1,4 @@
-//! SIGHUP: what did not change goes on undisturbed, and a file that cannot be used changes nothing.
+//! SIGHUP: unchanged instances continue undisturbed, and an invalid configuration changes nothing.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, Protocol};
 
-/// Long enough for a reload and the adverts around it.
+/// Observation time that covers a reload and the adverts around it.
 const SPAN: Duration = Duration::from_millis(1500);
 
 #[test]
@@ -131,7 +131,7 @@ fn a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_ret
     });
 }
 
-/// SIGHUP to `node`; then node 1 serves on all the time, and the kernel was told nothing about its address.
+/// Reloads `node`, and asserts that no state changes and that the VIP is never removed from node 1.
 fn reload_quietly(pair: &Pair, node: &Node) {
     let asked = Instant::now();
     node.signal(Signal::SIGHUP);

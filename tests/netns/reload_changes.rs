@@ -1,4 +1,4 @@
-//! What a reload changes: who serves afterwards with which addresses, and what the hooks hear of it.
+//! Reloads that change instances: which VIPs are held afterwards, and which notify scripts run.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -12,10 +12,10 @@ use crate::lab::Lab;
 use crate::node::Program;
 
 const LIMIT: Duration = Duration::from_secs(10);
-/// Long enough for a hook that should not run.
+/// Observation time after each step, long enough for an unwanted notify script to run.
 const AFTER: Duration = Duration::from_millis(300);
 
-/// One instance of the file.
+/// One `vrrp_instance` of the configuration.
 #[derive(Clone, Copy)]
 struct Instance {
     name: &'static str,
@@ -40,8 +40,9 @@ const PASSES: &str = "track_script {\n pass\n}";
 const FAILS: &str = "track_script {\n fail\n}";
 const TWO: &[&str] = &["10.0.0.100/24", "10.0.0.102/24"];
 
-/// What a reload changes, the instances after it, the addresses that are held then, and what the hook hears, in no order:
-/// hooks of what ends and of what begins are started together.
+/// One reload: its description, the new instances, the last octets of the VIPs held afterwards, and the
+/// expected notifications. Those are sorted, because the scripts of removed and added instances start
+/// concurrently.
 type Step = (&'static str, &'static [Instance], &'static [u8], &'static [&'static str]);
 
 #[rustfmt::skip]

@@ -1,4 +1,4 @@
-//! What `global_defs` says of reloads: when they come, what is refused, and the files that they leave.
+//! The `global_defs` options for reloads: scheduling, validation, and the files that a reload writes.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::protocol::Protocol;
 const LIMIT: Duration = Duration::from_secs(8);
 const ADDED: &str = "10.0.0.101/24";
 
-/// An owner, which serves at once, under these lines of `global_defs`.
+/// Returns the configuration of an address owner with these `global_defs` lines.
 fn configuration(global: &str) -> String {
     format!("global_defs {{\n{global}\n}}\n{}", Protocol::V2.configuration(1, 255, &[]))
 }
@@ -32,7 +32,7 @@ fn serving(lab: &Lab, configuration: &str) -> Node {
     node
 }
 
-/// Names of the files in a folder.
+/// Returns the sorted file names in a directory.
 fn names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names: Vec<String> =

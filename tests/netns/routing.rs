@@ -12,12 +12,12 @@ use crate::protocol::{HIGH, Protocol};
 use crate::routing_table::{ROUTES, RULES};
 
 const PROTOCOL: Protocol = Protocol::V3;
-/// Until something that comes at once must have come.
+/// Time limit for an effect that should be immediate.
 const SOON: Duration = Duration::from_secs(2);
-/// Until something that must not come would have come.
+/// Observation time for an effect that must not occur.
 const SPAN: Duration = Duration::from_millis(700);
 
-/// A lab of one node with a second interface.
+/// Creates a lab with one node that has a second interface.
 fn lab() -> (Lab, Place) {
     let lab = Lab::new(1);
     let place = lab.place(1);
@@ -44,7 +44,7 @@ fn configuration(statics: &str, routes: &[&str], rules: &[&str]) -> String {
     format!("{statics}\n{}", PROTOCOL.configuration(1, HIGH, &lines))
 }
 
-/// A MASTER with these routes and rules.
+/// Starts a daemon and waits until it is MASTER.
 fn serving(lab: &Lab, place: &Place, configuration: &str) -> Node {
     let node = place.start(Program::Subject, configuration);
     wait_until_serving(lab, &node, PROTOCOL);
@@ -52,7 +52,7 @@ fn serving(lab: &Lab, place: &Place, configuration: &str) -> Node {
     node
 }
 
-/// Every route and rule of a daemon, one a line, as `ip -d` shows them.
+/// Returns all routes and rules that the kernel did not create itself, one per line in the format of `ip -d`.
 fn routing(place: &Place) -> Vec<String> {
     let shown =
         ["-o -d -4 route show table all", "-o -d -6 route show table all", "-d -4 rule", "-d -6 rule"];
@@ -84,7 +84,7 @@ fn every_line_makes_the_route_or_rule_that_keepalived_makes_of_it() {
         let surplus: Vec<_> = found.iter().filter(|line| !wanted.contains(&line.as_str())).collect();
         panic!("missing: {missing:#?}\nsurplus: {surplus:#?}");
     }
-    // It knows all of them again when it has to look.
+    // An address removal triggers a route check, which must recognize every route.
     place.ip("address add 203.0.113.1/32 dev lo");
     place.ip("address del 203.0.113.1/32 dev lo");
     lab.holds(Duration::from_millis(200), "none is taken for missing", || {
@@ -98,7 +98,7 @@ fn routes_and_rules_go_with_the_state() {
     // keepalived forgets IPv6 routes without a metric.
     let routes = ["10.1.0.0/16 via 192.0.2.9", "2001:db8:1::/48 dev eth1 metric 7"];
     let rules = ["from 10.0.0.0/8 table 5 preference 5", "from 2001:db8::/32 table 5 preference 6"];
-    // Of a run that ended badly: gone before its turn comes.
+    // Entries left by a crashed daemon must be removed before the instance becomes MASTER.
     place.ip("route add 10.1.0.0/16 via 192.0.2.9 proto 18");
     place.ip("rule add from 10.0.0.0/8 table 5 preference 5 protocol 18");
     let node = place.start(Program::Subject, &configuration("", &routes, &rules));
@@ -261,7 +261,7 @@ fn the_successor_of_a_killed_worker_adopts_routes_and_rules() {
     });
 }
 
-/// With a track group, without which keepalived does not look after static routes and rules.
+/// Static entries in a track group. keepalived restores static routes and rules only if they have one.
 const GROUPED: &str = "track_group G {
     group {
         VI_1
@@ -303,7 +303,7 @@ fn static_entries_stand_whatever_the_state_and_are_put_back() {
 fn members_of_a_track_group_need_the_interfaces_of_its_static_entries() {
     for kept in ["198.51.100.50/24", "10.1.0.0/16", "from 10.0.0.0/8"] {
         let (lab, place) = lab();
-        // Only this entry follows the group.
+        // Only this entry stays in the track group.
         let ungrouped = |line: &str| {
             if line.contains(kept) { line.to_owned() } else { line.replace(" track_group G", "") }
         };

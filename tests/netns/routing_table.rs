@@ -1,5 +1,5 @@
-//! Lines of `virtual_routes` and `virtual_rules`, each beside what `ip -d` showed of it when keepalived 2.4.3 had been
-//! given them all, with 192.0.2.1/24 on `eth0`, 198.51.100.1/24 on `eth1`.
+//! `virtual_routes` and `virtual_rules` lines, each with the output of `ip -d` after keepalived 2.4.3 had
+//! installed them all. The host had 192.0.2.1/24 on `eth0` and 198.51.100.1/24 on `eth1`.
 
 #[rustfmt::skip]
 pub(crate) const ROUTES: &[(&str, &str)] = &[

@@ -1,4 +1,4 @@
-//! A lease from a real etcd that shows a certificate, wants one, and has users.
+//! A lease from a real etcd with a server certificate, client certificates and user authentication.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,7 +14,7 @@ use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// One node with its store beside it.
+/// One vrrpd node, and a secured etcd on node 2.
 struct Secured {
     node: Node,
     store: Child,
@@ -51,7 +51,7 @@ impl Secured {
         ]);
         command.args(["--initial-advertise-peer-urls", "http://10.0.0.2:2380"]);
         command.args(["--cert-file", "server", "--key-file", "server.key"]);
-        // What a password costs is not looked at here, on a machine that has more to do.
+        // The cheapest password hashing, to spare the CPU.
         command.args(["--bcrypt-cost", "4"]);
         command.args(["--client-cert-auth", "--trusted-ca-file", "ca"]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -64,7 +64,7 @@ impl Secured {
             ("auth/user/grant", r#"{"user":"root","role":"root"}"#),
             ("auth/user/add", r#"{"name":"vrrpd","password":"secret"}"#),
             ("auth/role/add", r#"{"name":"vrrpd"}"#),
-            // What begins with `/vrrpd/`.
+            // The key range is the prefix `/vrrpd/`.
             (
                 "auth/role/grant",
                 r#"{"name":"vrrpd","perm":{"permType":"READWRITE","key":"L3ZycnBkLw==","range_end":"L3ZycnBkMA=="}}"#,
@@ -96,7 +96,8 @@ fn openssl(folder: &Path, words: &str) {
     assert!(status.expect("openssl is installed").success(), "{words}");
 }
 
-/// A certificate of `ca` that names no user: etcd refuses one that does to who comes by HTTP.
+/// Issues a certificate from `ca`. It has no common name, because etcd's HTTP gateway rejects client
+/// certificates with one.
 fn certify(folder: &Path, name: &str, whom: &str) {
     let what = format!("subjectAltName={whom}\nextendedKeyUsage=serverAuth,clientAuth\n");
     fs::write(folder.join("what"), what).unwrap();
@@ -106,7 +107,7 @@ fn certify(folder: &Path, name: &str, whom: &str) {
     fs::rename(folder.join(format!("{name}.new")), folder.join(format!("{name}.key"))).unwrap();
 }
 
-/// What the store answers to this.
+/// Sends a request to etcd and returns the response body.
 fn say(lab: &Lab, files: &Path, path: &str, words: &str, token: &str) -> String {
     let mut command = Command::new("curl");
     command.args(["--silent", "--cacert", "ca", "--cert", "node", "--key", "node.key", "--data", words]);
@@ -135,7 +136,7 @@ fn a_store_with_certificates_and_users_permits_who_has_both() {
     let Secured { lab, node, files, .. } = &secured;
     lab.wait(LIMIT, "it serves", || node.has(ADDRESS));
 
-    // Every token of the user is over then.
+    // Changing the password invalidates all of the user's tokens.
     let root = say(lab, files.path(), "auth/authenticate", r#"{"name":"root","password":"all"}"#, "");
     let token = root.split('"').skip_while(|word| *word != "token").nth(2).unwrap().to_owned();
     let same = r#"{"name":"vrrpd","password":"secret"}"#;

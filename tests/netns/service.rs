@@ -1,5 +1,5 @@
-//! The daemon as a service: what systemd hears, what the first process of a container leaves behind, which privileges
-//! are kept, how rarely anybody wakes up.
+//! The daemon as a system service: systemd notifications, running as PID 1, capabilities, idle wake-ups and
+//! pid files.
 
 use std::fs;
 use std::os::unix::net::UnixDatagram;
@@ -63,7 +63,7 @@ fn systemd_hears_of_every_step_and_that_the_worker_runs() {
         node.signal(Signal::SIGHUP);
         assert!(next("RELOADING=1").contains("MONOTONIC_USEC="));
         next("READY=1");
-        // A worker that hangs is not passed off as one that runs.
+        // A hung worker must be replaced, not reported as healthy.
         kill(worker, Signal::SIGSTOP).unwrap();
         lab.wait(LIMIT, "it is replaced", || node.worker() != Some(worker));
         next("READY=1");
@@ -77,7 +77,7 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
     let lab = Lab::new(1);
     let folder = TempDir::new().unwrap();
     let done = folder.path().join("done");
-    // What it starts in the background outlives it and ends a little later.
+    // The script's background job outlives it and exits shortly afterwards.
     let hook = executable(folder.path(), "hook", &format!("(sleep 0.2; touch {}) &", done.display()));
     let line = format!("notify_master {}", hook.display());
     let container = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
@@ -89,7 +89,7 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
     };
     lab.wait(LIMIT, "nobody is left unburied", || zombies() == 0);
 
-    // `docker stop` speaks to the first process.
+    // `docker stop` signals PID 1.
     let all = lab.place(1).namespace().processes();
     let is_first = |pid: &&Pid| status(**pid, "NSpid").split_whitespace().last() == Some("1");
     kill(*all.iter().find(is_first).unwrap(), Signal::SIGTERM).unwrap();
@@ -110,7 +110,7 @@ fn the_worker_keeps_the_privileges_that_its_configuration_needs() {
         assert_eq!(status(first, "CapEff"), NET_ADMIN_AND_RAW);
         assert_eq!(status(first, "CapPrm"), NET_ADMIN_AND_RAW);
 
-        // A check of another user may have to be killed: another worker can, and nobody notices the change.
+        // Killing another user's script needs `CAP_KILL`, so the worker is replaced without a failover.
         let check = "vrrp_script other {\n script /bin/true\n user nobody\n}\n";
         node.rewrite(&format!("{check}{}", owner(&["track_script {\n other\n}", "notify_master /bin/true"])));
         node.signal(Signal::SIGHUP);
@@ -149,7 +149,7 @@ fn an_idle_daemon_wakes_up_twice_a_second_at_most() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &owner(&[]));
     lab.wait(LIMIT, "it serves", || node.has(VIP));
-    // The start itself, and the first announcements.
+    // Let the startup and the delayed announcements pass.
     lab.holds(Duration::from_secs(7), "it serves", || node.has(VIP));
     let wake_ups = || [node.supervisor(), node.worker().unwrap()].map(switches).iter().sum::<u64>();
     let before = wake_ups();
@@ -158,7 +158,7 @@ fn an_idle_daemon_wakes_up_twice_a_second_at_most() {
     assert!(seen <= 2 * SPAN.as_secs(), "{seen} wake-ups in {SPAN:?}");
 }
 
-/// How often the threads of a process went to sleep.
+/// Returns the voluntary context switches of all threads of a process.
 fn switches(pid: Pid) -> u64 {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
     let of = |thread: fs::DirEntry| fs::read_to_string(thread.path().join("status")).unwrap_or_default();
@@ -184,7 +184,7 @@ fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
     assert!(node.has(VIP));
 }
 
-/// keepalived held no lock on its pid files for many years, and is what most nodes still have.
+/// Older keepalived versions, which most hosts still run, do not lock their pid files.
 #[test]
 fn a_keepalived_that_holds_no_lock_is_left_alone() {
     differs("a_keepalived_that_holds_no_lock_is_left_alone", || {
@@ -203,7 +203,7 @@ fn a_keepalived_that_holds_no_lock_is_left_alone() {
         other.wait().unwrap();
         assert_eq!(ended, Some(0), "{said}");
         assert!(said.contains("daemon is already running") && untouched, "{said}");
-        // What it leaves when it is killed keeps nobody from taking over.
+        // The stale pid file of a killed keepalived does not prevent a start.
         let node = lab.place(1).start_with(Program::Subject, &owner(&[]), &options);
         lab.wait(LIMIT, "it serves", || node.has(VIP));
     });

@@ -118,7 +118,7 @@ fn restart_and_cleanup_report_what_the_agent_did() {
     site.wait_until_running();
     assert!(site.command("status --check", 1).contains("gave up because service app failed"));
     site.command("service app cleanup", 0);
-    // At once: a cached status must not outlive a command.
+    // No waiting here: a command must invalidate the cached status.
     site.command("status --check", 0);
     let app = site.service("app");
     assert!(app["failure_count"] == 0 && app["last_failure"].is_null(), "{app}");

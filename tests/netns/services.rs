@@ -1,4 +1,4 @@
-//! Services that start before the address comes and stop when it goes, with a real agent.
+//! Services that start and stop in order around the VIP, with a real resource agent.
 
 use std::cell::Cell;
 use std::fs;
@@ -14,10 +14,10 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const ADDRESS: &str = "10.0.0.100/24";
-/// An election, and agents that hang.
+/// Time limit for an election and for the timeouts of hung agents.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// An agent with a folder for each node, where it writes down what it is asked.
+/// The test agent `agent.sh`, with a directory per node in which it logs its calls.
 pub(crate) struct Agents {
     folder: TempDir,
     agent: PathBuf,
@@ -55,7 +55,7 @@ impl Agents {
         )
     }
 
-    /// What the agent was asked on this node since the last call.
+    /// Returns the agent calls on this node since this method was last called.
     pub(crate) fn asked(&self, number: usize) -> String {
         let log = self.folder.path().join(format!("{number}/log"));
         let text = fs::read_to_string(&log).unwrap_or_default();
@@ -68,7 +68,7 @@ impl Agents {
         self.folder.path().join(format!("{number}/{service}.runs")).exists()
     }
 
-    /// The token with which a service was started.
+    /// Returns the fencing token with which a service was started.
     pub(crate) fn token(&self, number: usize, service: &str) -> Option<u64> {
         fs::read_to_string(self.folder.path().join(format!("{number}/{service}.runs")))
             .ok()?
@@ -77,7 +77,7 @@ impl Agents {
             .ok()
     }
 
-    /// Lets the agent hang or fail: `fs.hang-start`.
+    /// Creates a flag file such as `fs.hang-start`, which makes the agent hang or fail.
     fn tell(&self, number: usize, what: &str) {
         fs::write(self.folder.path().join(format!("{number}/{what}")), "").unwrap();
     }
@@ -86,7 +86,7 @@ impl Agents {
         fs::remove_file(self.folder.path().join(format!("{number}/{what}"))).unwrap();
     }
 
-    /// The node has the address, and everything that goes with it.
+    /// Whether the node holds the VIP and runs both services.
     pub(crate) fn serves(&self, node: &Node, number: usize) -> bool {
         node.has(ADDRESS) && self.runs(number, "fs") && self.runs(number, "app")
     }
@@ -123,7 +123,7 @@ fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over
     lab.wait(LIMIT, "node 1 has ended", || first.exit_status().is_some());
     assert_eq!(first.exit_status().unwrap().code(), Some(0));
 
-    // The better one is back: it takes the address from the other one, which stops its services then.
+    // Node 1 returns and preempts node 2, which stops its services after it has lost the VIP.
     first.start_again();
     lab.wait(LIMIT, "node 1 serves again", || agents.serves(&first, 1) && !agents.runs(2, "fs"));
     assert_eq!(agents.asked(2), "stop app without, stop fs without");
@@ -228,7 +228,7 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
     assert!(agents.serves(&node, 1));
 }
 
-/// Debian's `resource-agents`.
+/// Uses the agents of Debian's `resource-agents` package.
 #[test]
 fn agents_of_pacemaker_run_without_it_or_are_told_of() {
     let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());

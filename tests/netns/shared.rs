@@ -1,5 +1,5 @@
-//! Addresses, routes and rules that several instances bring, or an instance and a static entry: they stand for as long as
-//! anybody wants them.
+//! Addresses, routes and rules that several instances or static blocks share. They stay until their last user
+//! releases them.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const ROUTE: &str = "default via 10.1.0.9";
 const RULE: &str = "from 10.9.0.0/16 lookup 77";
 const ADDRESS: &str = "10.1.0.50/24";
 
-/// What the instances share, and the same in other words.
+/// The shared route, rule and address. [`SAME_IN_OTHER_WORDS`] is an equivalent spelling.
 const SHARED: [&str; 3] = [
     "virtual_routes {\n default via 10.1.0.9 dev eth1\n }",
     "virtual_rules {\n from 10.9.0.0/16 table 77 priority 1000\n }",
@@ -35,7 +35,7 @@ fn instance(number: u8, lines: &[&str]) -> String {
     )
 }
 
-/// The second one depends on `eth2`.
+/// Returns two instances that share the entries. The second tracks `eth2`.
 fn pair(words: [&str; 3]) -> String {
     let second = [words.as_slice(), &["track_interface {\n eth2\n }"]].concat();
     instance(101, &SHARED) + &instance(102, &second)
@@ -71,7 +71,7 @@ fn reload(lab: &Lab, node: &Node, configuration: &str) {
     lab.wait(LIMIT, "it reloads", || node.said("Reload complete") > before);
 }
 
-/// Nothing that is shared was ever away.
+/// Asserts that the shared entries exist and were never removed.
 fn was_never_away(place: &Place) {
     assert!(all_stand(place), "{}{}", place.ask("route"), place.ask("rule"));
     for gone in ["Deleted default", "Deleted 1000:"] {
@@ -88,11 +88,11 @@ fn what_two_instances_bring_goes_with_the_last_of_them() {
             let node = started(&lab, &place, &pair(words), &[101, 102]);
             place.ip("link set eth2 down");
             lab.wait(LIMIT, "the second is in FAULT", || !serves(&node, 102));
-            // It gives up its address last.
+            // The VIP is removed last, so the instance has released everything else by now.
             was_never_away(&place);
             place.ip("link set eth2 up");
             lab.wait(LIMIT, "it serves again", || serves(&node, 102));
-            // Now the other one, by a reload.
+            // Now a reload removes the first instance.
             reload(
                 &lab,
                 &node,
@@ -134,7 +134,7 @@ fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
         was_never_away(&place);
         place.ip("link set eth2 up");
         lab.wait(LIMIT, "it serves again", || serves(&node, 102));
-        // The instance still wants them.
+        // The reload removes the static blocks, but the instance still uses the entries.
         reload(&lab, &node, &second);
         was_never_away(&place);
     });

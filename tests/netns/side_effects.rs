@@ -1,4 +1,5 @@
-//! What the kernel removes together with something else, mostly without a word: it is put back, and nobody leaves MASTER.
+//! Addresses and routes that the kernel removes along with another address, mostly without a notification.
+//! They are restored without leaving MASTER.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ fn has_route(place: &Place, route: &str) -> bool {
     ["-4 route show proto 18", "-6 route show proto 18"].iter().any(|show| place.ask(show).contains(route))
 }
 
-/// A reload that exchanges the only address of an interface, with a route by it or with it as the source.
+/// A reload replaces the only address of an interface, which a route needs for its gateway or as its source.
 #[test]
 fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
     for (route, shown) in [
@@ -57,7 +58,7 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
     }
 }
 
-/// A lease that brings another address, one way or the other.
+/// Imitates a DHCP client that replaces the address, in both orders of removal and addition.
 #[test]
 fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
     differs("routes_come_back_when_the_host_exchanges_the_address_of_a_link", || {
@@ -69,7 +70,7 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
         let all = ["10.7.0.0/16 via", "10.8.0.0/16 dev", "10.9.0.0/16 via"];
         let stand = || all.iter().all(|route| has_route(&place, route));
         lab.wait(LIMIT, "all routes", stand);
-        // The kernel drops them with the last address, and tells nobody.
+        // The kernel drops the routes with the last address and sends no notification.
         place.ip("address del 10.1.0.1/24 dev eth1");
         assert!(!has_route(&place, "10.9.0.0/16 via"));
         place.ip("address add 10.1.0.2/24 dev eth1");
@@ -86,7 +87,7 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
     });
 }
 
-/// The kernel removes the others of a subnet with its first address.
+/// The kernel removes the secondary addresses of a subnet along with its primary address.
 #[test]
 fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover() {
     differs("a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover", || {
@@ -104,7 +105,7 @@ fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a
     });
 }
 
-/// As in many containers, where `promote_secondaries` cannot be switched on.
+/// In many containers `/proc/sys` is read-only, so `promote_secondaries` cannot be enabled.
 #[test]
 fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet() {
     const READ_ONLY: &str =
@@ -121,7 +122,7 @@ fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet(
         let node = place.start_by(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
         wait_until_serving(&lab, &node, PROTOCOL);
         lab.wait(LIMIT, "both", || node.has("10.9.0.1/24") && node.has("10.9.0.2/24"));
-        // The host's own.
+        // An address and a route that the daemon does not manage.
         place.ip("address add 10.9.0.3/24 dev eth1");
         place.ip("route add 10.77.0.0/16 via 10.9.0.9 src 10.9.0.3");
         node.rewrite(&text(""));

@@ -1,4 +1,4 @@
-//! Signals at moments that nobody chose: from the first instruction of a process to its last.
+//! Signals at arbitrary moments, from the first instruction of a process to its last.
 
 use std::fs;
 use std::thread;
@@ -17,18 +17,18 @@ use crate::protocol::Protocol;
 
 const LIMIT: Duration = Duration::from_secs(10);
 const VIP: &str = "10.0.0.100/24";
-/// What operators and their tools send.
+/// Signals that operators and tools send routinely, and that must not terminate a process.
 const HARMLESS: [Signal; 3] = [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2];
 
-/// An owner, which serves at once, as the leader of a process group: so its processes can be signalled all together, as
-/// `killall` does it by their name.
+/// Starts an address owner as a process group leader, so that all its processes can be signalled at once, as
+/// by `killall`.
 fn leader(lab: &Lab) -> Node {
     let node = lab.place(1).start_by(&["setsid"], Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
     wait_for_first_instructions(&node);
     node
 }
 
-/// No program can answer a signal before it has run: until then it either holds SIGHUP back or catches it.
+/// Waits until the supervisor blocks or catches SIGHUP. No program can survive the signal before that.
 fn wait_for_first_instructions(node: &Node) {
     let began = Instant::now();
     let is_deaf = || {
@@ -90,7 +90,8 @@ fn who_ends_the_command_that_starts_a_daemon_gets_none() {
         let lab = Lab::new(1);
         let mut ended = 0;
         let usual = Protocol::V2.configuration(1, 255, &[]);
-        // On a busy machine the caller may be faster than every signal; one that has much to read is not.
+        // On a busy machine the startup may finish before every signal. A long configuration file prevents
+        // that.
         let slow = "# nothing\n".repeat(200_000) + &usual;
         for (tried, step) in (0..20).chain(std::iter::repeat_n(0, 20)).enumerate() {
             if tried >= 20 && ended > 0 {
@@ -101,7 +102,7 @@ fn who_ends_the_command_that_starts_a_daemon_gets_none() {
             wait_for_first_instructions(&node);
             let moment = Duration::from_micros(step * step * 50);
             thread::sleep(moment);
-            // Shells let what they start in the background ignore SIGINT, these tests too.
+            // SIGINT cannot be used: a shell's background jobs, which may include these tests, ignore it.
             node.signal(Signal::SIGTERM);
             lab.wait(LIMIT, "its caller ends", || node.exit_status().is_some());
             if node.exit_status().unwrap().success() {
@@ -142,7 +143,7 @@ fn signals_during_a_stop_change_nothing_of_it() {
     assert_eq!(node.place().namespace().processes(), Vec::<Pid>::new());
 }
 
-/// What a reload waits for: a file that somebody goes on writing, or a script that ignores SIGTERM.
+/// Starts a daemon whose reloads are slow, because its FIFO script ignores SIGTERM.
 fn reloading(lab: &Lab, folder: &TempDir) -> Node {
     let reader =
         executable(folder.path(), "reads", "trap '' TERM; echo >> ${0}_begun; while :; do sleep 0.1; done");
@@ -162,7 +163,7 @@ fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
     differs("a_worker_that_dies_while_a_reload_waits_is_replaced_at_once", || {
         let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
         let node = reloading(&lab, &folder);
-        // As if it had been left alone for long.
+        // An old modification time makes the reload start without waiting for the file to settle.
         let written = SystemTime::now() - Duration::from_secs(60);
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
         file.set_modified(written).unwrap();
@@ -214,7 +215,7 @@ mod exclusive {
             let group = node.supervisor();
             thread::scope(|scope| {
                 let (over, hear) = std::sync::mpsc::channel::<()>();
-                // Some thousands a second: over five starts no moment is spared.
+                // Thousands of signals per second, so that five worker starts are hit at every stage.
                 let storm = scope.spawn(move || {
                     let mut sent = 0;
                     while hear.try_recv() == Err(std::sync::mpsc::TryRecvError::Empty) {
@@ -224,7 +225,7 @@ mod exclusive {
                     }
                     sent
                 });
-                // Each successor is as young once.
+                // Each replacement worker goes through its startup under the storm too.
                 for workers in 1..=5 {
                     lab.wait(LIMIT, "a worker runs", || {
                         node.said("Startup complete") == workers && node.has(VIP)

@@ -1,4 +1,4 @@
-//! SNMP, with net-snmp's agent as the master and its tools as the managers, and beside keepalived.
+//! SNMP with net-snmp's master agent and tools, partly compared with keepalived.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,7 +20,7 @@ const KEEPALIVED: &str = ".1.3.6.1.4.1.9586.100.5";
 /// Where the master agent accepts subagents in addition to its Unix socket.
 const NETWORK_SOCKETS: &str = "tcp:127.0.0.1:705,tcp6:[::1]:1705,udp:127.0.0.1:2705";
 
-/// Where an agent and a manager meet; it ends with the test.
+/// net-snmp's master agent and trap receiver on one host. Both are killed on drop.
 struct Managed<'l> {
     place: &'l Place,
     folder: tempfile::TempDir,
@@ -38,7 +38,7 @@ impl<'l> Managed<'l> {
         }
     }
 
-    /// With an agent, and somebody who listens for traps.
+    /// Starts the master agent and the trap receiver, and waits until both listen.
     fn listening(lab: &Lab, place: &'l Place) -> Self {
         let mut managed = Self::new(place);
         managed.start_agent();
@@ -57,7 +57,8 @@ impl<'l> Managed<'l> {
         self.path("agentx").display().to_string()
     }
 
-    /// One of net-snmp's programs, which looks for no files of its own.
+    /// Returns a command for a net-snmp program that loads no MIBs and keeps its state in the temporary
+    /// directory.
     fn command(&self, program: &str, arguments: &str) -> Command {
         let mut command = Command::new(program);
         command.env("MIBS", "").env("SNMP_PERSISTENT_DIR", self.path("state"));
@@ -104,7 +105,7 @@ impl<'l> Managed<'l> {
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
     }
 
-    /// Everything below a name, without that.
+    /// Walks the subtree `below`. Returns the values by OID, without that prefix.
     fn walk(&self, below: &str) -> BTreeMap<String, String> {
         let said = self.ask("snmpbulkwalk", below);
         let pairs = said.lines().filter_map(|line| line.strip_prefix(below)?.split_once(" = "));
@@ -182,7 +183,7 @@ fn managers_are_told_of_each_change_in_the_words_of_keepalived() {
     node.signal(Signal::SIGTERM);
 }
 
-/// Something of each table.
+/// Returns a configuration with at least one row in every table.
 fn everything(socket: &str) -> String {
     format!(
         "global_defs {{\nrouter_id node1\nscript_user root\nenable_snmp_vrrp\nenable_snmp_rfcv2\nenable_snmp_rfcv3\n\
@@ -201,7 +202,7 @@ fn everything(socket: &str) -> String {
     )
 }
 
-/// Where keepalived differs on purpose, or by its age.
+/// OID prefixes whose values may differ from keepalived's, by design or because of its version.
 const OTHERWISE: &[(&str, &str)] = &[
     (".1.1.0", "the version"),
     (".1.3.", "without a mail server it shows an address of zeros"),
@@ -238,7 +239,7 @@ fn managers_find_what_keepalived_shows() {
     assert_eq!(lines(ours, theirs), lines(theirs, ours), "ours, theirs");
 }
 
-/// Packets that a router sends which has something else in mind, one of each kind.
+/// Returns one advert for each kind of protocol or authentication error.
 fn mistaken() -> Vec<Forged> {
     let made = |protocol, vrid, change: fn(&mut Forged)| {
         let mut packet = Forged::new(protocol, [10, 0, 0, 9].into(), 100);
@@ -257,7 +258,8 @@ fn mistaken() -> Vec<Forged> {
     ]
 }
 
-/// What keepalived 2.2.7 tells of them, the interface being `N`; 2.4.3 has these MIBs only if it was built so.
+/// The trap values that keepalived 2.2.7 sends for those adverts, with `N` as the interface index. Version
+/// 2.4.3 has these MIBs only as a build option.
 const TOLD: [&str; 10] = [
     ".1.3.6.1.2.1.68.1.5.N.51 = IpAddress: 10.0.0.9",
     ".1.3.6.1.2.1.68.1.6.N.51 = INTEGER: 3",
@@ -289,7 +291,7 @@ fn managers_hear_of_wrong_packets_as_from_keepalived() {
         instance("three", 52, "version 3"),
     );
     let _node = place.start(Program::Subject, &configuration);
-    // One of each new master, by the newer MIB.
+    // The VRRPv3 MIB sends one trap for each new master.
     let masters = || managed.traps().matches(".1.3.6.1.2.1.207.0.1").count();
     lab.wait(LIMIT, "managers know the masters", || masters() == 2);
     let wire = Wire::new(&lab.bridge, "br0");

@@ -1,4 +1,4 @@
-//! How a daemon ends that cannot start, and what `-t` answers.
+//! Exit statuses of a daemon that cannot start, and of the configuration test `-t`.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Orders to a running daemon, by whoever may steer it: `reload`, `announce`.
+//! The subcommands `reload` and `announce`, and which users may run them.
 
 use std::process::Command;
 use std::time::Duration;
@@ -17,7 +17,8 @@ fn configuration(priority: u8, more: &str) -> String {
     )
 }
 
-/// What the daemon of this node says to a user who is not root, and is in this group.
+/// Runs a subcommand as an unprivileged user with one supplementary group. Returns its exit status and
+/// output.
 fn ask_as(node: &Node, user: u32, group: u32, words: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new("setpriv");
     command.args([&format!("--reuid={user}"), "--regid=65534", &format!("--groups={group}")]);
@@ -55,7 +56,7 @@ fn only_root_and_the_group_of_the_file_may_steer() {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100, "@vrrpd control_group daemon\n"));
         lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
-        // Others have to get there.
+        // Other users must be able to reach the socket.
         let open = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         std::fs::set_permissions(node.directory(), open).unwrap();
         let (status, said) = ask_as(&node, 65_534, 65_534, &["announce", "web"]);
@@ -65,7 +66,7 @@ fn only_root_and_the_group_of_the_file_may_steer() {
         let (status, said) = ask_as(&node, 65_534, 1, &["announce", "web"]);
         assert_eq!(status, Some(0), "{said}");
         assert_eq!(ask(&node, &["announce", "--all"]).0, Some(1), "less than a second later");
-        // The log is written after the answer.
+        // The log line is written after the response.
         lab.wait(LIMIT, "it says who asked", || node.said("asked for by nobody (uid 65534)") == 1);
         let (status, said) = ask(&node, &["announce", "wbe"]);
         assert_eq!(status, Some(2));

@@ -1,4 +1,4 @@
-//! `vrrpd switchover` beside keepalived: the address goes to the other node and comes back while somebody asks for it.
+//! `vrrpd switchover` with a keepalived peer: the VIP moves there and back while a client pings it.
 
 mod with_services;
 
@@ -16,10 +16,10 @@ use crate::protocol::{HIGH, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// How often the address did not answer while `work` was done, asked once a millisecond as long as it does.
+/// Pings the VIP every millisecond while `work` runs, and returns the number of lost pings.
 fn unanswered(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
-    // Else the first questions wait until somebody says where the address is.
+    // Resolve the address first, or the first pings would wait for that.
     assert!(lab.whose_is(protocol.bare_vip()).is_some());
     let mut ping = Command::new("ping");
     ping.args(["-q", "-i", "0.001", protocol.bare_vip()]).stdout(Stdio::piped());
@@ -35,7 +35,7 @@ fn unanswered(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     sent - received
 }
 
-/// Node 1 is the one that is judged and serves.
+/// Starts a pair with the program under test as the master, and these instance lines on both nodes.
 fn pair(protocol: Protocol, lines: &[&str]) -> Pair {
     Pair::settled_with(protocol, SubjectIs::Master, lines, lines)
 }
@@ -57,7 +57,7 @@ fn there_and_back(protocol: Protocol) {
         assert_eq!((status, said.as_str()), (Some(0), "this node serves VI_1\n"));
         pair.lab.wait(LIMIT, "node 1 serves alone", || pair.master.has(vip) && !pair.backup.has(vip));
     });
-    // Hosts learn where it is now from one packet to the next.
+    // Only the few pings are lost that were sent before the client learnt the new MAC address.
     assert!(lost < 50, "{lost} questions without an answer");
     let lowest = pair.judged_frames().of(1).filter(|advert| advert.priority == 1).count();
     assert!(lowest >= 2, "{lowest} adverts with the lowest priority");

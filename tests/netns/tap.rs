@@ -1,4 +1,4 @@
-//! Whole frames as they pass a bridge, while a test runs.
+//! Raw frames on a bridge, readable while a test runs.
 
 use std::cell::RefCell;
 use std::io::IoSliceMut;
@@ -17,13 +17,13 @@ use crate::wire::link_address;
 /// Size of the socket's receive buffer. Frames stay there until a test looks at them, and the default holds about 200.
 const RECEIVE_BUFFER: usize = 8 << 20;
 
-/// Keeps every frame that the bridge takes in or sends.
+/// A packet socket that records every frame that the bridge receives or sends.
 pub(crate) struct Tap {
     socket: OwnedFd,
     frames: RefCell<Vec<Seen>>,
 }
 
-/// A frame, and when the kernel saw it, since the epoch.
+/// A captured frame with its kernel timestamp, since the Unix epoch.
 #[derive(Clone, Debug)]
 pub(crate) struct Seen {
     pub(crate) at: Duration,
@@ -36,7 +36,7 @@ impl Tap {
     }
 
     pub(crate) fn on(lab: &Lab, bridge: &str) -> Self {
-        // Else only what is meant for the bridge itself would be seen.
+        // Without promiscuous mode, the bridge device would see only frames addressed to itself.
         lab.bridge.ip(&format!("link set {bridge} promisc on"));
         let socket = lab.bridge.inside(|| {
             let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
@@ -53,13 +53,13 @@ impl Tap {
         tap
     }
 
-    /// The IPv4 frames so far, in order.
+    /// Returns the IPv4 frames captured so far, in order.
     pub(crate) fn frames(&self) -> Vec<Vec<u8>> {
         let is_ipv4 = |frame: &Seen| frame.bytes.len() > 42 && frame.bytes[12..14] == [8, 0];
         self.seen(is_ipv4).into_iter().map(|frame| frame.bytes).collect()
     }
 
-    /// Those of all frames so far that are `wanted`, in order.
+    /// Returns the frames captured so far that `wanted` accepts, in order.
     pub(crate) fn seen(&self, wanted: impl Fn(&Seen) -> bool) -> Vec<Seen> {
         self.read();
         self.frames.borrow().iter().filter(|frame| wanted(frame)).cloned().collect()

@@ -1,4 +1,5 @@
-//! What hangs on a BFD session: a fault, a priority, a sync group. Node 3 is a router that node 1 watches.
+//! `track_bfd`: a session that goes down causes FAULT or a lower priority, also for a sync group. Node 3 is
+//! the BFD neighbor of node 1.
 
 use std::time::Duration;
 
@@ -11,9 +12,9 @@ use crate::node::{Node, Program};
 use crate::protocol::{HIGH, LOW, Protocol};
 
 const VIP: &str = "10.0.0.100/24";
-/// Time for a session to come up and for a master to come back.
+/// Time limit for a session to come up and for node 1 to become MASTER again.
 const LIMIT: Duration = Duration::from_secs(15);
-/// Five packets at 200 ms, an election, and what a busy test machine may add.
+/// Time limit for the detection time (five packets at 200 ms) and an election on a busy machine.
 const DETECTION: Duration = Duration::from_secs(8);
 
 fn session(name: &str, other: u8) -> String {
@@ -28,7 +29,7 @@ struct Watching {
 }
 
 impl Watching {
-    /// Node 1 serves as long as its configuration likes what it sees of the router, else node 2.
+    /// Starts the BFD neighbor, node 1 with the configuration `ours` as MASTER, and node 2 as its backup.
     fn settled(ours: &str) -> Self {
         let lab = Lab::new(3);
         let router = lab.place(3).start(Program::Peer, &session("to1", 1));
@@ -39,7 +40,7 @@ impl Watching {
         Self { ours, other, router, lab }
     }
 
-    /// The router dies: the address moves, and comes back with it.
+    /// Kills and restarts the BFD neighbor, and asserts that the VIP moves to node 2 and back.
     fn follows_the_router(&self) {
         self.router.kill();
         self.lab.wait(DETECTION, "node 2 serves", || self.other.has(VIP) && !self.ours.has(VIP));

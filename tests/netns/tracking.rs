@@ -1,4 +1,5 @@
-//! Numbers in files, processes and delayed links, as they move an election between real daemons.
+//! Tracked files, tracked processes and delayed link changes, and their effect on an election between real
+//! daemons.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +15,7 @@ use crate::protocol::{HIGH, LOW, Protocol};
 const VIP: &str = "10.0.0.100/24";
 const LIMIT: Duration = Duration::from_secs(8);
 
-/// A v3 pair whose node 1 has these blocks, and these lines in its instance.
+/// Starts a VRRPv3 pair in which node 1 has extra top-level blocks and instance lines.
 fn pair(subject: SubjectIs, blocks: &str, lines: &[&str]) -> Pair {
     let first = Protocol::V3.configuration(1, HIGH, lines);
     let first = first.replacen("vrrp_instance", &format!("{blocks}\nvrrp_instance"), 1);
@@ -95,7 +96,7 @@ fn a_process_that_ends_moves_the_address_in_a_namespace_too() {
 
 #[test]
 fn a_link_that_is_down_for_less_than_its_delay_is_not_down() {
-    // Two intervals are 0.6 s: the longest that a delay may be here.
+    // The delay may be at most two advert intervals, which is 0.6 s here.
     let block = "interface_up_down_delays {\n eth0 0.5\n}";
     let pair = pair(SubjectIs::Master, block, &[]);
     let faults = pair.master.said("Entering FAULT STATE");

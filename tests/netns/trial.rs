@@ -1,4 +1,5 @@
-//! A failover that was simulated, and the same one on a network: both must tell the same story.
+//! Compares `vrrpd --simulate` with real daemons: a failover must have the same states and the same timing in
+//! both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,7 +19,8 @@ use crate::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// States of each node in their order, and how long the second one has waited for the first.
+/// Simulates a crash of the first node. Returns the state sequence of each node and the second node's
+/// takeover delay.
 fn simulated(texts: &[String; 2]) -> ([Vec<String>; 2], Duration) {
     let folder = TempDir::new().unwrap();
     let files = ["a", "b"].map(|name| folder.path().join(format!("{name}.conf")));
@@ -57,7 +59,7 @@ fn a_failover_happens_as_it_was_simulated() {
         wait_until_serving(&lab, &first, protocol);
         let capture = Capture::start(&lab);
         lab.wait(LIMIT, "the second one follows", || second.said("Entering BACKUP STATE") > 0);
-        // An advert must have been seen before the last one can be known.
+        // The capture must contain an advert of node 1, to measure the takeover from it.
         lab.holds(protocol.interval() * 3, "the first one serves", || first.has(protocol.vip()));
         first.kill();
         lab.wait(LIMIT, "the second one serves", || second.has(protocol.vip()));
@@ -70,23 +72,24 @@ fn a_failover_happens_as_it_was_simulated() {
     }
 }
 
-/// What the kernel may add to a takeover as it was simulated, and how often a busy machine may add more.
+/// How much later than simulated a real takeover may be. One of [`TRIES`] attempts must achieve this on a
+/// busy machine.
 const EXACT: Duration = Duration::from_millis(5);
 const TRIES: usize = 6;
 
-/// States of each instance of each node, in their order.
+/// The sequence of states for each node number and instance name.
 type Course = BTreeMap<(usize, String), Vec<String>>;
 
-/// What the simulation says.
+/// The simulation's prediction for a failover.
 struct Foretold {
-    /// Until node 1 dies.
+    /// The states up to the crash of node 1.
     before: Course,
     whole: Course,
-    /// How long each virtual router that node 1 served is without a master, by its number.
+    /// By VRID, how long each virtual router that node 1 held has no master.
     waits: BTreeMap<u8, Duration>,
 }
 
-/// The pairs in `examples/`: the files of both nodes, and the options that they need here.
+/// This and the following tests run the pairs in `examples/`.
 #[test]
 fn the_pair_with_a_password_fails_over_as_simulated() {
     as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);
@@ -114,15 +117,16 @@ fn the_pair_with_scripts_fails_over_as_simulated() {
 
 #[test]
 fn the_directors_fail_over_as_simulated() {
-    // Their addresses do the same whether this kernel can balance or not.
+    // The VIPs behave the same whether or not this kernel has IPVS.
     as_simulated(["directors-nat.conf"; 2], &["--vrrp"]);
     as_simulated(["directors-dr.conf"; 2], &["--vrrp"]);
 }
 
-/// Node 2 comes when node 1 serves, and node 1 dies when node 2 follows.
+/// Starts node 1, then node 2, and kills node 1 once node 2 is BACKUP. Compares the outcome with the
+/// simulation.
 fn as_simulated(names: [&str; 2], options: &[&str]) {
     let folder = TempDir::new().unwrap();
-    // Whether nginx runs on this machine is another matter.
+    // The result must not depend on whether nginx runs on this machine.
     let texts = names
         .map(|name| localised_example(name, folder.path()).replace("/usr/bin/pgrep -x nginx", "/bin/true"));
     let Foretold { before, whole, waits } = foretold(&texts, folder.path());
@@ -150,7 +154,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         let second = start(2);
         let settled = || is_at(&first, 1, &before) && is_at(&second, 2, &before);
         lab.wait(LIMIT, "node 2 follows", settled);
-        // An advert must have been seen before the last one can be known.
+        // The capture must contain an advert of node 1, to measure the takeover from it.
         lab.holds(Duration::from_millis(2_500), "nothing happens", settled);
         first.kill();
         lab.wait(LIMIT, "node 2 serves", || is_at(&second, 2, &whole));
@@ -160,7 +164,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
             let foretold = foretold.map(|((_, name), states)| (name.clone(), states.clone())).collect();
             assert_eq!(course_of(node), foretold, "node {number} of {names:?}");
         }
-        // The second link of the directors has no observer.
+        // The directors' second link is not captured, so its VRID has no adverts here.
         let late = waits.iter().filter_map(|(vrid, wait)| {
             let last = frames.of_router(*vrid, 1).next_back()?.at;
             let taken = frames.of_router(*vrid, 2).find(|advert| advert.at > last)?.at - last;
@@ -212,13 +216,13 @@ fn foretold(texts: &[String; 2], folder: &Path) -> Foretold {
         let why = change["reason"].as_str()?.strip_suffix(" s")?.rsplit_once("no advert of ")?.1;
         why.rsplit(' ').next()?.parse::<f64>().ok()
     };
-    // A group takes over with the first of its members.
+    // A sync group takes over when the timer of its first member expires.
     let waited = report["changes"].as_array().unwrap().iter().rev().find_map(waited).expect("a takeover");
     let waits = routers.into_iter().map(|vrid| (vrid, Duration::from_secs_f64(waited))).collect();
     Foretold { before, whole, waits }
 }
 
-/// What a node says of its instances.
+/// Returns the sequence of states of each instance, from the node's log.
 fn course_of(node: &Node) -> BTreeMap<String, Vec<String>> {
     let mut course: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in node.log().lines() {

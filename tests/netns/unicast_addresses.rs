@@ -1,4 +1,5 @@
-//! Unicast without `unicast_src_ip`: peers know each other by addresses that adverts do not leave from.
+//! Unicast without `unicast_src_ip`, where peers are configured with addresses that their adverts do not come
+//! from.
 
 use std::time::Duration;
 
@@ -7,10 +8,10 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(6);
-/// Two down times of a master that adverts every 300 ms.
+/// Two master down intervals at an advert interval of 300 ms.
 const LONG: Duration = Duration::from_millis(2_400);
 
-/// Node 1 is to serve, and knows node 2 by `peer`.
+/// Returns the configuration of a unicast instance with one peer.
 fn configuration(priority: u8, peer: &str, vip: &str, lines: &str) -> String {
     format!(
         "vrrp_instance VI_1 {{\n interface eth0\n virtual_router_id 51\n version 3\n advert_int 0.3\n \

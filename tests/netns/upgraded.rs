@@ -1,4 +1,4 @@
-//! `vrrpd upgrade`: another version takes over in the same process, and nobody notices.
+//! `vrrpd upgrade`: a new binary takes over in the same process, without a failover.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -16,17 +16,17 @@ use crate::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(10);
 const VERSION: &str = concat!("vrrpd v", env!("CARGO_PKG_VERSION"));
-/// As long as that.
+/// The version of the patched binary. It must have the same length as [`VERSION`].
 const NEXT: &str = "vrrpd v0.1.9";
 
-/// Puts a program in the place of the one that runs, as packages do it: under its name, in one step.
+/// Replaces the node's binary with the output of a shell command, by an atomic rename as package managers do.
 fn install(node: &Node, made_by: &str) {
     let script = format!("{made_by} > new && chmod 755 new && mv new vrrpd");
     let made = Command::new("sh").args(["-c", &script]).current_dir(node.directory()).status().unwrap();
     assert!(made.success());
 }
 
-/// The same program, which calls itself by the next version everywhere.
+/// Installs the same binary with its version string patched to [`NEXT`].
 fn install_next(node: &Node) {
     let (now, next) = (env!("CARGO_PKG_VERSION").replace('.', "\\."), NEXT.trim_start_matches("vrrpd v"));
     install(node, &format!("LC_ALL=C sed 's/{now}/{next}/g' vrrpd"));
@@ -63,9 +63,10 @@ fn another_version_takes_over_and_the_peer_notices_nothing() {
     lab.wait(LIMIT, "node 2 serves", || backup.has("10.0.0.100/24"));
 }
 
-/// What stands for a program that a package has installed, and what is said of it.
+/// Shell commands that print an unusable binary, each with the error that `upgrade` must report.
 const UNUSABLE: [(&str, &str); 5] = [
-    // One from before there was `upgrade`. The optimiser compares eight letters at a time.
+    // A version without `upgrade`. Only eight bytes are patched, because the optimiser splits the string
+    // comparison.
     (
         "LC_ALL=C sed 's/__upgrad/__upgrbd/g' vrrpd",
         "is no vrrpd that can take over (exit status: 0): vrrpd v",
@@ -107,22 +108,24 @@ fn a_program_that_cannot_take_over_changes_nothing() {
     assert_eq!(node.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
 }
 
-/// A program that says that it can take over, and cannot: this is what it does when it has.
+/// Shell fragments for a binary that passes the preflight but fails to take over: one for the preflight, one
+/// for the takeover.
 const FAILING: [(&str, &str); 2] = [
-    // What it has read of the configuration is damaged.
+    // The preflight's parsed configuration is truncated.
     ("\"$real\" \"$@\" > said; head -c -10 said; exit", ":"),
-    // Somebody kills its worker before that serves.
+    // The new worker is killed before it is ready.
     (
         "exec \"$real\" \"$@\"",
         "(until read -r new < vrrp.pid && [ $new != $old ]; do :; done; kill -9 $new) < /dev/null > /dev/null 2>&1 &",
     ),
 ];
 
-/// A program that says that it can take over, and ends when it has: this is how.
+/// Shell fragments for a binary that passes the preflight and dies during the takeover, each with a
+/// description.
 const DYING: [(&str, &str); 3] = [
     ("exit 1", "at once"),
     ("kill -9 $$", "killed"),
-    // Its worker may have begun.
+    // The new worker may already have started.
     (
         "(until read -r new < vrrp.pid && [ $new != $old ]; do :; done; kill -9 $$) < /dev/null > /dev/null 2>&1 &",
         "with a worker of its own",
@@ -216,7 +219,7 @@ fn hooks_fifos_orders_and_what_stands_in_the_kernel_survive_an_upgrade() {
     assert!(said.contains("BACKUP -> MASTER"), "what was before is known: {said}");
     assert_eq!([text(&hooked), text(&read)], before, "no hook ran");
 
-    // Who leaves the configuration takes leave of its peers.
+    // An instance that the upgrade removes from the configuration sends priority 0.
     assert_eq!(ask(&node, &["maintenance", "off", "three"]).0, Some(0));
     lab.wait(LIMIT, "it serves again", || node.has("10.0.0.103/24"));
     node.rewrite(&(head + &both));
@@ -299,7 +302,7 @@ mod exclusive {
             node.put_program_back();
             lab.wait(LIMIT, "the process that was started is dead", || node.exit_status().is_some());
             assert_eq!(ask(&node, &["status", "--check"]).0, Some(0), "{how}");
-            // The next one takes over in the process that serves now.
+            // A further upgrade takes place in the process that the rollback left running.
             assert_eq!(ask(&node, &["upgrade"]).0, Some(0), "{how}");
             assert_eq!(
                 node.place().times_removed("10.0.0.100/24"),

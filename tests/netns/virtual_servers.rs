@@ -1,4 +1,4 @@
-//! Virtual servers on a host whose kernel has no IPVS; with it they are tried in the guest.
+//! Virtual servers on a kernel without IPVS. The guest tests cover kernels that have it.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
     let lab = Lab::new(1);
     let text = instance("BALANCES", 51, "10.0.0.100/24") + &instance("OTHER", 52, "10.0.0.101/24") + BALANCED;
     let node = lab.place(1).start(Program::Subject, &text);
-    // A kernel that has IPVS after all balances; the guest has scenarios for that.
+    // If this kernel does have IPVS, the virtual server works. The guest tests cover that case.
     let balances = || std::path::Path::new("/proc/net/ip_vs").exists();
     lab.wait(LIMIT, "it says why not", || balances() || node.said("virtual servers cannot be served") > 0);
     lab.wait(LIMIT, "the other address is served, and this one only by who balances", || {
@@ -44,7 +44,7 @@ fn who_waits_for_a_table_that_nobody_fills_says_so_and_does_not_serve() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
     lab.wait(LIMIT, "it runs", || node.said("Startup complete") == 1 && node.checker().is_some());
-    // The next one waits for the end of this one before it touches the table.
+    // The next checker process waits for this one to exit before it changes the IPVS table.
     let first = node.checker().unwrap();
     kill(first, Signal::SIGSTOP).unwrap();
     [node.supervisor(), node.worker().unwrap()]

@@ -1,5 +1,5 @@
-//! `use_vmac`: the virtual MAC address belongs to whoever serves, the VMAC comes and goes with the daemon, and nothing
-//! else on the host is changed for good.
+//! `use_vmac`: the virtual MAC address moves with the master, the VMAC lives as long as the daemon, and no
+//! host setting is changed permanently.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -88,7 +88,7 @@ fn settings_that_a_vmac_needs_are_put_back_when_others_change_them_and_that_is_s
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
         wait_until_serving(&lab, &node, Protocol::V3);
         let set = |name: &str, value: &str| place.namespace().inside(|| write_sysctl(name, value));
-        // As udev does for a new interface, and `sysctl --system` for all of them.
+        // udev does this for a new interface, and `sysctl --system` for all interfaces.
         set("net/ipv4/conf/vrrp.51/rp_filter", "1");
         set("net/ipv4/conf/all/rp_filter", "2");
         set("net/ipv4/conf/eth0/arp_ignore", "0");
@@ -246,7 +246,7 @@ fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
         let frames = pair.judged_frames();
         let sent: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == "10.0.0.100").collect();
         let alone = sent.windows(2).filter(|two| two[1].at - two[0].at > Duration::from_millis(800)).count();
-        // One burst at once, one after garp_master_delay, then one a second.
+        // One burst immediately, one after `garp_master_delay`, and then one per second.
         assert!(alone >= 3, "{sent:#?}");
         assert!(sent.iter().all(|sent| sent.mac == "00:00:5e:00:01:33"), "{sent:#?}");
     });
@@ -270,31 +270,31 @@ fn the_virtual_mac_moves(protocol: Protocol, subject: SubjectIs) {
     assert_told(&frames, protocol);
 }
 
-/// RFC 9568 §7.3.
+/// Returns the virtual router MAC address (RFC 9568 §7.3).
 fn virtual_mac(protocol: Protocol) -> &'static str {
     if protocol == Protocol::V3Ipv6 { "00:00:5e:00:02:33" } else { "00:00:5e:00:01:33" }
 }
 
-/// The virtual address is announced with the virtual MAC address alone, and that is what who asks is told.
+/// Asserts that announcements and ARP replies associate the VIP only with the virtual MAC address.
 fn assert_told(frames: &Frames, protocol: Protocol) {
     let (mac, vip) = (virtual_mac(protocol), protocol.bare_vip());
     let announced: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == vip).collect();
     assert!(!announced.is_empty(), "{frames:#?}");
     assert!(announced.iter().all(|sent| sent.mac == mac), "{announced:#?}");
     let told: Vec<_> = frames.answers.iter().filter(|(_, address)| address == vip).collect();
-    // Over IPv6 an answer is a neighbour advertisement as well, and was looked at above.
+    // Over IPv6 a reply is also a neighbour advertisement, so it was checked above.
     assert!(protocol == Protocol::V3Ipv6 || !told.is_empty(), "{frames:#?}");
     assert!(told.iter().all(|(hardware, _)| hardware == mac), "{told:#?}");
 }
 
-/// The port behind which the switch has learnt that address.
+/// Returns the bridge port on which `mac` was learnt.
 fn port_of(pair: &Pair, mac: &str) -> Option<String> {
     let table = pair.lab.bridge.output("bridge fdb show br br0");
     let line = table.lines().find(|line| line.starts_with(mac))?;
     line.split_whitespace().nth(2).map(str::to_owned)
 }
 
-/// Names of the interfaces there are.
+/// Returns the names of all interfaces of a host.
 fn links(place: &Place) -> BTreeSet<String> {
     let lines = place.output("ip -o link");
     let name = |line: &str| line.split(": ").nth(1)?.split('@').next().map(str::to_owned);

@@ -1,5 +1,5 @@
-//! What the kernel says by itself never leaves with a virtual MAC address: switches would send the traffic of a master
-//! to whoever said it.
+//! Packets that the kernel generates itself must not have a virtual MAC address as their source. Switches
+//! would redirect the master's traffic to the sender.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 const PARENT: &[u8] = &[0x02, 0, 0, 0, 0, 1];
 const VIRTUAL: &[u8] = &[0x00, 0x00, 0x5e, 0x00];
 
-/// What a frame says that is not for a virtual router to say.
+/// Classifies a frame that must not come from a virtual MAC address. Returns `None` for any other frame.
 fn said(frame: &[u8]) -> Option<&'static str> {
     const IGMP: u8 = 2;
     const HOP_BY_HOP: u8 = 0;
@@ -30,7 +30,7 @@ fn said(frame: &[u8]) -> Option<&'static str> {
         }
         ([0x86, 0xdd], ip) if ip.get(6) == Some(&ICMPV6) => match ip.get(40) {
             Some(133) => Some("router solicitation"),
-            // From fe80::ff:fe00:1, the parent's.
+            // The source is fe80::ff:fe00:1, the parent interface's address.
             Some(136) if ip.get(8..24)?.ends_with(&[0xff, 0xfe, 0, 0, 1]) => {
                 Some("neighbour advertisement of the parent")
             }
@@ -70,7 +70,8 @@ fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
     assert!(!all_said_by(&tap, VIRTUAL).contains(&answer));
 }
 
-/// It would tie the parent's own address to the virtual MAC address, at which another router answers after a failover.
+/// Such a solicitation would associate the parent's address with the virtual MAC address, which moves in a
+/// failover.
 #[test]
 fn a_vmac_asks_no_neighbour_from_the_address_of_its_parent() {
     differs("a_vmac_asks_no_neighbour_from_the_address_of_its_parent", || {
@@ -81,7 +82,7 @@ fn a_vmac_asks_no_neighbour_from_the_address_of_its_parent() {
         wait_until_serving(&lab, &node, Protocol::V3Ipv6);
         place.namespace().inside(|| write_sysctl("net/ipv6/neigh/vrrp.51/delay_first_probe_time", "1"));
         lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
-        // The answer leaves by the VMAC when its parent has no way there.
+        // The reply leaves through the VMAC once the parent has no route to the sender.
         place.ip("address del 2001:db8::1/64 dev eth0");
         let neighbour = || place.ask("-6 neighbour show dev vrrp.51");
         lab.bridge.output("ping -c 1 -W 1 2001:db8::100");
@@ -100,7 +101,8 @@ fn reports_leave_by_the_parent(protocol: Protocol, report: &str) {
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &["use_vmac"]));
     wait_until_serving(&lab, &node, protocol);
     lab.wait(LIMIT, "the parent reports", || all_said_by(&tap, PARENT)[before..].contains(&report));
-    // The rules outlive a worker. keepalived does not always end at SIGTERM after such a death.
+    // The firewall rules must survive a worker crash. keepalived is skipped, because it may ignore SIGTERM
+    // after one.
     if !Program::keepalived_is_judged() {
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();

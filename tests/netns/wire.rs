@@ -1,4 +1,4 @@
-//! Whole Ethernet frames, sent as they are.
+//! Sends raw Ethernet frames.
 
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
@@ -10,7 +10,7 @@ use nix::sys::socket::{
 
 use crate::namespace::Namespace;
 
-/// Sends frames out of one interface.
+/// A packet socket that sends frames on one interface.
 pub(crate) struct Wire(OwnedFd);
 
 impl Wire {

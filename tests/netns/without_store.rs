@@ -1,4 +1,4 @@
-//! Addresses that stay, or come, while a real etcd is away: `on_store_loss keep` and `vrrp`.
+//! `on_store_loss keep` and `vrrp`: VIPs that stay or fail over while a real etcd is unavailable.
 
 use std::time::{Duration, Instant};
 
@@ -24,13 +24,13 @@ fn with_keep_a_master_serves_on_without_the_store_and_no_backup_begins() {
     let times = cluster.asker.since(began);
     assert!(times.are_nothing(), "{times:?}");
 
-    // The lifetimes of addresses are the worker's, so they end with it.
+    // The worker renews the address lifetimes, so they expire when it is stopped.
     cluster.store.signal(0..3, Signal::SIGSTOP);
     cluster.lab.holds(Duration::from_secs(8), "node 1 serves on", || cluster.serves() == [true, false]);
     cluster.signal_all(Signal::SIGSTOP);
     let gone =
         cluster.lab.wait(LIMIT, "the kernel removes it", || !cluster.nodes[0].has(crate::cluster::ADDRESS));
-    // Their end is 8 s ahead, and the kernel takes up to a second longer.
+    // The lifetime is 8 s, and the kernel takes up to a second longer.
     assert!(gone < Duration::from_millis(9_500), "{gone:?}");
     cluster.lab.holds(Duration::from_secs(8), "nobody serves", || cluster.serves() == [false, false]);
     cluster.store.signal(0..3, Signal::SIGCONT);

@@ -1,4 +1,4 @@
-//! A crash of the process that sends the adverts is not a failover.
+//! A crash of the VRRP process must not cause a failover.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -41,7 +41,7 @@ fn the_successor_of_a_worker_that_was_told_to_stop_begins_anew() {
     kill(worker, Signal::SIGTERM).unwrap();
     let begins = || pair.master.said("Entering BACKUP STATE (init)") == 2;
     pair.lab.wait(Duration::from_secs(3), "another worker is BACKUP", begins);
-    // The hooks of the stop have run, so those of a new mastership must.
+    // The STOP notify scripts have run, so the new worker must go through a full transition to MASTER.
     let again = || pair.master.said("Entering MASTER STATE") == 2 && pair.master.has("10.0.0.100/24");
     pair.lab.wait(pair.master_down() * 2, "it runs for the address again", again);
 }

@@ -1,14 +1,14 @@
-//! The configurations that both programs run.
+//! The configurations that both vrrpd and keepalived run.
 
 use std::fmt;
 
-/// What happens while it runs, after its second advert.
+/// The event that a case triggers after the daemon's second advert.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Then {
     Nothing,
-    /// An advert of this priority comes from 10.0.0.2.
+    /// An advert with this priority arrives from 10.0.0.2.
     Hear(u8),
-    /// Somebody runs `ip` with these words.
+    /// `ip` runs with these arguments.
     Ip(&'static str),
     Reload(String),
 }
@@ -28,7 +28,7 @@ impl fmt::Display for Case {
 const V6: &str = "virtual_ipaddress {\nfe80::100\n2001:db8::100/64\n}";
 const PEERS: &str = "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.254\n}";
 
-/// Lines of an instance. Where they say nothing else it has priority 255, VRID 51 on `eth0`, and 10.0.0.100/24.
+/// Instance lines. The defaults are priority 255, VRID 51 on `eth0`, and the VIP 10.0.0.100/24.
 const INSTANCES: &[&str] = &[
     "",
     "priority 254",
@@ -72,7 +72,7 @@ const INSTANCES: &[&str] = &[
     "use_vmac\nuse_vmac_addr\nvirtual_ipaddress {\n10.0.0.100/24\n10.1.0.100/24 dev eth1\n}",
     "use_vmac\nvmac_xmit_base\n@PEERS",
     "use_vmac\nauthentication {\nauth_type AH\nauth_pass k8s\n}",
-    // Options of addresses.
+    // Address options.
     "virtual_ipaddress {\n10.0.0.100/24 dev eth0 label eth0:vip\n10.0.0.101/24 brd 10.0.0.255 scope global\n\
      10.0.0.102/32 scope link\n10.0.0.103/24 brd +\n10.0.0.104/24 brd -\n10.0.0.105/32 peer 10.0.0.200\n\
      10.0.0.106/24 preferred_lft 0\n10.0.0.107/24 noprefixroute\n10.0.0.108/24 no_track\n10.0.0.109 dev lo scope host\n}",
@@ -84,7 +84,7 @@ const INSTANCES: &[&str] = &[
     "garp_master_delay 1\ngarp_master_repeat 2\ngarp_master_refresh 2\ngarp_master_refresh_repeat 3",
     "garp_interval 0.2\ngna_interval 0.2",
     "garp_extra_if all 1\nvirtual_ipaddress {\n10.0.0.100/24\n10.1.0.100/24 dev eth1\n}",
-    // What else serves with it.
+    // Routes, rules, accept mode and tracking.
     "virtual_routes {\n192.168.100.0/24 via 10.0.0.254 dev eth0\n192.168.101.0/24 dev eth0 scope link src 10.0.0.100\n\
      192.168.102.0/24 via 10.0.0.254 dev eth0 metric 7 table 100\nblackhole 192.168.103.0/24\n\
      192.168.105.0/24 via 10.0.0.254 dev eth0 mtu 1400 advmss 1300 onlink\n}",
@@ -100,7 +100,7 @@ const INSTANCES: &[&str] = &[
     "lower_prio_no_advert\nhigher_prio_send_advert",
 ];
 
-/// Lines of `global_defs` beside such an instance.
+/// `global_defs` lines that are combined with the default instance.
 const GLOBALS: &[&str] = &[
     "vrrp_version 3",
     "vrrp_strict",
@@ -117,7 +117,7 @@ const GLOBALS: &[&str] = &[
     "dynamic_interfaces",
 ];
 
-/// What stands beside such an instance at the root level.
+/// Top-level blocks that are combined with the default instance.
 const BESIDE: &[&str] = &[
     "static_ipaddress {\n10.0.0.150/24 dev eth0\n2001:db8::150/64 dev eth0\n}\n\
      static_routes {\n192.168.200.0/24 via 10.0.0.254 dev eth0\n}\nstatic_rules {\nfrom 10.0.0.150 table 200\n}",
@@ -129,7 +129,7 @@ const BESIDE: &[&str] = &[
      vrrp_instance W {\ninterface eth1\nvirtual_router_id 52\npriority 255\nvirtual_ipaddress {\n10.1.0.100/24\n}\n}",
 ];
 
-/// Lines of an instance, and what happens to it.
+/// Instance lines, each with an event.
 const EVENTS: &[(&str, Then)] = &[
     ("priority 100", Then::Hear(50)),
     ("priority 100\ngarp_master_delay 0", Then::Hear(100)),
@@ -145,7 +145,7 @@ const EVENTS: &[(&str, Then)] = &[
     ("", Then::Ip("address add 10.0.0.150/24 dev eth0")),
 ];
 
-/// Lines of an instance before and after a reload.
+/// Instance lines before and after a reload.
 const RELOADS: &[(&str, &str)] = &[
     ("", "virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101/24\n}"),
     ("garp_master_delay 1\nvirtual_ipaddress {\n10.0.0.100/24\n192.168.7.1/24\n}", "garp_master_delay 1"),

@@ -1,6 +1,6 @@
-//! The same configuration in vrrpd and in keepalived: what each leaves in the kernel, says on the wire, and dumps.
+//! Runs the same configurations in vrrpd and keepalived, and compares their kernel state, packets and dumps.
 //!
-//! `cases` is the table, `spoken` what counts of the packets. What differs on purpose stands in [`KNOWN`].
+//! Intended differences are listed in [`KNOWN`].
 
 mod cases;
 mod spoken;
@@ -23,13 +23,14 @@ use crate::protocol::Protocol;
 use crate::tap::Tap;
 use crate::wire::Wire;
 
-/// Pairs of daemons at a time: they mostly wait.
+/// Number of daemon pairs that run concurrently. They mostly wait.
 const PAIRS: usize = 16;
-/// From the first advert on: the second burst of announcements comes after 5 s.
+/// Observation time from the first advert. It covers the second burst of announcements, which follows after 5
+/// s.
 const WATCHED: Duration = Duration::from_millis(5_500);
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Parts of lines that differ, with the reason; most of them stand in docs/differences.md.
+/// Substrings of lines that may differ, with the reason. Most are described in docs/differences.md.
 const KNOWN: &[(&str, &str)] = &[
     ("/arp_announce", "keepalived lets the parent of a VMAC speak in the name of the virtual address"),
     ("left: net/ipv4/conf/eth0/arp_", "keepalived does not put the settings of a parent back"),
@@ -43,7 +44,7 @@ const KNOWN: &[(&str, &str)] = &[
 #[test]
 fn configurations_do_what_they_do_in_keepalived() {
     let cases = cases::all();
-    // What differs on a busy machine must not differ with less company.
+    // Load distorts the timing, so cases that differ are repeated with less concurrency.
     let again = differing(&cases, PAIRS);
     let again: Vec<Case> =
         cases.iter().filter(|case| again.iter().any(|(of, _)| of == *case)).cloned().collect();
@@ -53,7 +54,7 @@ fn configurations_do_what_they_do_in_keepalived() {
     assert!(wrong.is_empty(), "{} of {} differ\n{}", wrong.len(), cases.len(), told.join("\n"));
 }
 
-/// Those that are not the same, with the lines that only one of the two programs has.
+/// Returns the cases that differ, each with the lines that only one of the two programs produced.
 fn differing(cases: &[Case], pairs: usize) -> Vec<(Case, Vec<String>)> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     thread::scope(|scope| {
@@ -85,7 +86,7 @@ fn differences(case: &Case) -> Vec<String> {
     [only("subject", &ours, &theirs), only("peer", &theirs, &ours)].concat()
 }
 
-/// Everything that can be compared, a line for each fact.
+/// Runs one case with one program and returns everything comparable, one line per fact.
 fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     let lab = Lab::new(1).with_second_link();
     let place = lab.place(1);
@@ -123,7 +124,8 @@ fn dumped(node: &Node) -> Vec<Value> {
     serde_json::from_str(&node.dumps(JSON, "keepalived.json")).unwrap()
 }
 
-/// Links, addresses, routes, rules and settings, without what is never the same twice.
+/// Returns the links, addresses, routes, rules and sysctl settings, without values that change from run to
+/// run.
 fn state(place: &Place) -> BTreeSet<String> {
     let mut all = place.settings();
     for command in [
@@ -141,11 +143,11 @@ fn state(place: &Place) -> BTreeSet<String> {
 
 fn plain(line: &str) -> String {
     let mut words: Vec<&str> = line.split_whitespace().collect();
-    // The name of the lab's bridge namespace, which has a number of its own.
+    // The name of the bridge's namespace is unique to each lab.
     if let Some(place) = words.iter().position(|word| *word == "link-netns") {
         words.truncate(place);
     }
-    // The number of an interface says when it was made.
+    // An interface index depends on the order of creation.
     words.retain(|word| word.strip_suffix(':').is_none_or(|number| number.parse::<u32>().is_err()));
     words.join(" ")
 }

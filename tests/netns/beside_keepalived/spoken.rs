@@ -1,5 +1,5 @@
-//! What a daemon says on a link, in lines that are the same for the same behaviour: each kind of advert once, and the
-//! bursts of announcements with the half second in which they came.
+//! Summarizes a daemon's packets as comparable lines: each distinct advert once, and each burst of
+//! announcements with its time rounded to half a second.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use crate::tap::{Seen, Tap};
 
 const AH: u8 = 51;
 const ICMPV6: u8 = 58;
-/// Announcements closer than this are one burst.
+/// Announcements that are closer together than this belong to one burst.
 const BURST: Duration = Duration::from_millis(60);
 
-/// How many adverts there were.
+/// Returns the number of adverts captured so far.
 pub(super) fn adverts(tap: &Tap) -> usize {
     tap.seen(is_advert).len()
 }
 
-/// From the first advert to the last one.
+/// Returns the time between the first and the last captured advert.
 pub(super) fn span(tap: &Tap) -> Duration {
     let adverts = tap.seen(is_advert);
     adverts.first().zip(adverts.last()).map_or(Duration::ZERO, |(first, last)| last.at - first.at)
@@ -40,7 +40,7 @@ pub(super) fn lines(tap: &Tap) -> Vec<String> {
     lines
 }
 
-/// The usual time between adverts like the first one; of a few it says nothing.
+/// Describes the median interval between adverts equal to the first. Returns `None` if there are too few.
 fn pace(adverts: &[Seen]) -> Option<String> {
     let first = lasting(&adverts.first()?.bytes);
     let alike: Vec<&Seen> = adverts.iter().filter(|advert| lasting(&advert.bytes) == first).collect();
@@ -51,10 +51,10 @@ fn pace(adverts: &[Seen]) -> Option<String> {
 }
 
 struct Burst {
-    /// The half second since the first advert.
+    /// Seconds since the first advert, rounded to a half.
     after: f64,
     last: Duration,
-    /// Frames and how often each came, in the order in which they came first: instances take turns.
+    /// Each distinct frame with its count, in order of first appearance, because instances interleave.
     frames: Vec<(String, u32)>,
 }
 
@@ -72,7 +72,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Without what counts up, and what is computed from it.
+/// Returns `frame` with its counters, and the checksums that depend on them, set to zero.
 fn lasting(frame: &[u8]) -> Vec<u8> {
     let mut frame = frame.to_vec();
     if frame[12..14] == [8, 0] {
@@ -96,7 +96,7 @@ fn protocol(frame: &[u8]) -> Option<u8> {
     }
 }
 
-/// The bridge is not the daemon.
+/// Whether the daemon sent the frame. The bridge's MAC address ends in 0xfe.
 fn is_ours(frame: &[u8]) -> bool {
     frame.get(11).is_some_and(|last| *last != 0xfe)
 }
@@ -105,8 +105,9 @@ fn is_advert(seen: &Seen) -> bool {
     is_ours(&seen.bytes) && matches!(protocol(&seen.bytes), Some(VRRP | AH))
 }
 
-/// Gratuitous ARP, and neighbour advertisements to all nodes; but for the node's own link-local address, made of its MAC
-/// address, which keepalived leaves tied to the virtual one when it stops to serve.
+/// Whether a frame is a gratuitous ARP or a neighbour advertisement to all nodes. Excludes the node's own
+/// EUI-64 link-local address, which keepalived leaves associated with the virtual MAC address after it leaves
+/// MASTER.
 fn is_announcement(Seen { bytes, .. }: &Seen) -> bool {
     let arp = bytes.len() >= 42 && bytes[12..14] == [8, 6] && bytes[28..32] == bytes[38..42];
     let na = bytes.len() >= 78 && protocol(bytes) == Some(ICMPV6) && bytes[54] == 136 && bytes[0] == 0x33;

@@ -1,8 +1,8 @@
-//! The published list of 22 tests of VRRP's operation, on the wire, as a table.
+//! The published list of 22 VRRP operation tests, run on a real link and printed as a table.
 //!
-//! Each title runs for VRRPv2, VRRPv3 and VRRPv3 over IPv6, in a laboratory of its own. The router that is judged runs
-//! with `use_vmac`, since without it a virtual router has no virtual MAC address. The others on its link are packets of
-//! our own making, or real daemons where a title asks how routers get on.
+//! Each test runs for VRRPv2, VRRPv3 and VRRPv3 over IPv6, in its own lab. The router under test runs with
+//! `use_vmac`, because it has no virtual MAC address otherwise. Its peers are forged packets, or real daemons
+//! in the interoperation tests.
 
 mod operation;
 mod parameters;
@@ -21,7 +21,7 @@ use crate::protocol::Protocol;
 
 type Test = fn(Protocol);
 
-/// Number and title, and what shows it. It panics when the router does not keep the rule.
+/// Number, title and function of each test. The function panics if the router violates the rule.
 const TITLES: &[(&str, &str, Test)] = &[
     ("1.1", "basic interoperation", operation::two_routers),
     ("1.2", "with three routers", operation::three_routers),
@@ -50,21 +50,21 @@ const TITLES: &[(&str, &str, Test)] = &[
 const COLUMNS: &[(&str, Protocol)] =
     &[("v2 IPv4", Protocol::V2), ("v3 IPv4", Protocol::V3), ("v3 IPv6", Protocol::V3Ipv6)];
 
-/// Where a title asks for nothing: VRRPv3 has no authentication type.
+/// Combinations that do not apply: VRRPv3 has no authentication type.
 const NOT_APPLICABLE: &[(&str, Protocol)] = &[("4.6", Protocol::V3), ("4.6", Protocol::V3Ipv6)];
 
-/// A rule that is not kept, and how that shows.
+/// A known violation of a rule, and how it shows.
 struct Miss {
     number: &'static str,
     protocols: &'static [Protocol],
-    /// What the test fails with; another failure is another miss.
+    /// Part of the expected panic message. Any other message counts as a new failure.
     fails_with: &'static str,
     why: &'static str,
 }
 
 const ALL: &[Protocol] = &[Protocol::V2, Protocol::V3, Protocol::V3Ipv6];
 
-/// Of keepalived 2.4.3 and of vrrpd, which follows it there.
+/// Violations by keepalived 2.4.3 that vrrpd shares for compatibility.
 const BOTH_MISS: &[Miss] = &[Miss {
     number: "2.2",
     protocols: ALL,
@@ -72,7 +72,7 @@ const BOTH_MISS: &[Miss] = &[Miss {
     why: "the VMAC of a backup is up, since it hears adverts there, and the kernel forwards what comes in",
 }];
 
-/// Of keepalived 2.4.3 alone.
+/// Violations by keepalived 2.4.3 only.
 const KEEPALIVED_MISSES: &[Miss] = &[
     Miss {
         number: "2.5",
@@ -88,10 +88,10 @@ const KEEPALIVED_MISSES: &[Miss] = &[
     },
 ];
 
-/// They mostly wait, so more of them than there are processors run at a time.
+/// Number of concurrent tests. They mostly wait, so this exceeds the number of CPUs.
 const AT_A_TIME: usize = 20;
 
-/// What came of a cell: nothing, or the words with which the test failed.
+/// The result of one table cell, with the panic message on failure.
 type Verdict = Result<(), String>;
 
 #[test]
@@ -119,13 +119,13 @@ fn the_published_list_is_kept() {
     });
     let mut verdicts: BTreeMap<_, _> = verdicts.into_inner().unwrap();
     assert!(!verdicts.is_empty(), "there is no such title");
-    // A router that a busy machine kept waiting gets another turn, alone.
+    // Load distorts the timing, so each unexpected result is repeated alone.
     for ((number, column), verdict) in &mut verdicts {
         if complaint(number, column, verdict).is_some() {
             *verdict = judge(test_of(number), protocol_of(column));
         }
     }
-    // Past the capture of the test harness: the table is there to be read when all is well, too.
+    // Bypass libtest's output capture, so that the table is also printed on success.
     std::io::stdout().write_all(table(&verdicts).as_bytes()).unwrap();
     let complaints =
         verdicts.iter().filter_map(|((number, column), verdict)| complaint(number, column, verdict));
@@ -133,7 +133,7 @@ fn the_published_list_is_kept() {
     assert!(complaints.is_empty(), "\n{}", complaints.join("\n"));
 }
 
-/// In what a verdict is not the one that the tables above promise.
+/// Describes how a result differs from the tables of known violations, or returns `None` if it matches.
 fn complaint(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
     match (known_misses().find(|miss| miss.is_of(number, column)), verdict) {
         (None, Ok(())) => None,
@@ -154,7 +154,7 @@ impl Miss {
     }
 }
 
-/// What a test panicked with.
+/// Returns the message of a caught panic.
 pub(crate) fn words(panic: Box<dyn Any + Send>) -> String {
     let text = panic.downcast_ref::<String>().cloned();
     text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Parts 1 and 2 of the list: how routers get on, and what each state does.
+//! Parts 1 and 2 of the conformance list: interoperation, and the behaviour of each state.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -11,16 +11,16 @@ use crate::pair::SLACK;
 use crate::protocol::{HIGH, LOW, Protocol};
 use crate::tap::Tap;
 
-/// What a backup does although it should not.
+/// Failure message of a backup that forwards packets.
 pub(super) const FORWARDS: &str = "a backup forwards what is sent to the virtual MAC address";
 
-/// What a master does that has a VMAC and no care.
+/// Failure message of a master that publishes the VIP with the MAC address of the parent interface.
 pub(super) const TELLS: &str = "the virtual address goes with the virtual MAC address alone";
 
-/// With this interval claims are far enough apart for a busy machine.
+/// An advert interval that keeps the routers' timers far enough apart for a busy machine.
 const SLOWLY: &[&str] = &["advert_int 1"];
 
-/// Waits until `serving` alone has the address, and sees that one router alone advertises.
+/// Waits until only `serving` holds the VIP, and asserts that only one router advertises.
 fn settle(bench: &Bench, serving: &Node, others: &[&Node]) {
     let vip = bench.protocol.vip();
     let alone = || serving.has(vip) && others.iter().all(|node| !node.has(vip));
@@ -74,7 +74,7 @@ pub(super) fn initialize(protocol: Protocol) {
     assert!(waited >= protocol.master_down(LOW), "it claims {waited:?} after its start");
 }
 
-/// The judged router forwards between two links, with a listener on the second.
+/// Sets up forwarding between two links on the node under test, and a tap on the second link.
 fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
     let mut bench = Bench::new(protocol);
     bench.lab = bench.lab.with_second_link();
@@ -90,7 +90,7 @@ fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
     (bench, behind)
 }
 
-/// Packets that came through to the second link.
+/// Returns the number of packets that were forwarded to the second link.
 fn forwarded(bench: &Bench, behind: &Tap) -> usize {
     let [_, destination] = bench.strangers().map(octets);
     let addressed = if bench.is_ipv6() { 38..54 } else { 30..34 };
@@ -99,7 +99,7 @@ fn forwarded(bench: &Bench, behind: &Tap) -> usize {
 
 pub(super) fn packets_in_backup(protocol: Protocol) {
     let (bench, behind) = between_two_links(protocol);
-    // It stays BACKUP for as long as it takes to ask.
+    // The long interval keeps the router in BACKUP while address resolution times out.
     let better = bench.advert(BETTER).every(10);
     let _node = bench.start_backup_of(&better, LOW, &["advert_int 10"]);
     assert_eq!(bench.lab.whose_is(protocol.bare_vip()), None, "a backup answers for the virtual address");
@@ -155,7 +155,7 @@ pub(super) fn shutdown_in_master(protocol: Protocol) {
     assert_eq!(bench.adverts().last().expect("it advertised").bytes[priority], 0, "the last advert");
     assert!(!node.has(protocol.vip()), "it kept the address");
 
-    // A backup leaves without a word.
+    // A backup stops without sending an advert.
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);
     node.stop(START);
@@ -164,7 +164,7 @@ pub(super) fn shutdown_in_master(protocol: Protocol) {
 
 pub(super) fn adverts_in_master(protocol: Protocol) {
     let bench = Bench::new(protocol);
-    // With a long interval an answer is told from the next advert.
+    // The long interval distinguishes an immediate response from the next periodic advert.
     let advert = |priority| bench.advert(priority).every(5);
     let node = bench.start_master_after(&advert(0), LOW, &["advert_int 5"]);
     let vip = protocol.vip();

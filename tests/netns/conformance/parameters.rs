@@ -1,4 +1,4 @@
-//! Part 3 of the list: the times and modes that an operator sets.
+//! Part 3 of the conformance list: configurable timers and modes.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub(super) fn advertisement_interval(protocol: Protocol) {
         let release = bench.advert(0).every(seconds);
         let _node = bench.start_master_after(&release, LOW, &[&format!("advert_int {seconds}")]);
         bench.lab.wait(START, "four adverts", || bench.adverts().len() >= 4);
-        // An advert that was late brings the next one nearer.
+        // A late advert shortens the gap to the next one.
         let late = SLACK / 4;
         for two in bench.adverts().windows(2) {
             let due = Duration::from_secs(seconds.into());
@@ -22,7 +22,8 @@ pub(super) fn advertisement_interval(protocol: Protocol) {
 }
 
 pub(super) fn skew_time(protocol: Protocol) {
-    // Far enough apart for a busy machine: with 2 s VRRPv3 waits 1,992 ms or 16 ms, VRRPv2 996 ms or 8 ms.
+    // The expected times are far enough apart for a busy machine: 1,992 ms or 16 ms for VRRPv3, 996 ms or 8
+    // ms for VRRPv2.
     for priority in [1, 254] {
         let bench = Bench::new(protocol);
         let _node = bench.start_backup_of(&bench.advert(255).every(2), priority, &["advert_int 2"]);
@@ -38,7 +39,7 @@ pub(super) fn master_down_interval(protocol: Protocol) {
     let mut master = bench.advert(BETTER);
     let mut due = protocol.master_down(LOW);
     if protocol.version() == 3 {
-        // A backup counts by the interval of its master, not by its own.
+        // A VRRPv3 backup uses the master's interval, not its own.
         master = master.every(1);
         due = Duration::from_millis(3000 + 1000 * (256 - u64::from(LOW)) / 256);
     }

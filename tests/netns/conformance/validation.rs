@@ -1,15 +1,15 @@
-//! Part 4 of the list: what is thrown away, and what is sent.
+//! Part 4 of the conformance list: which adverts are discarded, and what is sent.
 //!
-//! A spoiled advert must do nothing. That the same advert does something without the fault is shown each time.
+//! An invalid advert must have no effect. Each test also shows that the valid form of the advert has one.
 
 use crate::bench::{BETTER, Bench, START};
 use crate::forged::{Forged, octets};
 use crate::protocol::{LOW, Protocol};
 
-/// Adverts of a better router, spoiled in this way, neither hold up a backup nor end a master.
+/// Asserts that higher-priority adverts with these defects neither delay a backup nor preempt a master.
 ///
-/// keepalived restarts the timer of its own adverts at every packet, so that more than one an interval would silence it:
-/// `hostile` looks at that.
+/// They are sent less than once per interval, because keepalived restarts its advert timer at every packet
+/// and would fall silent. The flood tests cover that.
 fn refused(protocol: Protocol, faults: &[fn(&mut Forged)]) {
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);
@@ -69,7 +69,7 @@ pub(super) fn interval(protocol: Protocol) {
     if protocol.version() == 2 {
         refused(protocol, &[|advert| advert.interval = 2, |advert| advert.interval = 0]);
     } else {
-        // Any other interval is learnt (RFC 9568 §6.4.2); 0 is none (erratum 8301).
+        // Any other interval is adopted (RFC 9568 §6.4.2), but 0 is invalid (erratum 8301).
         refused(protocol, &[|advert| advert.interval = 0]);
     }
 }
@@ -78,7 +78,7 @@ pub(super) fn unknown_type(protocol: Protocol) {
     refused(protocol, &[|advert| advert.kind = 2, |advert| advert.kind = 0]);
 }
 
-/// Every byte that the RFC decides.
+/// Checks every byte of an advert that the RFC specifies.
 pub(super) fn correct_transmission(protocol: Protocol) {
     let bench = Bench::new(protocol);
     let _node = bench.start_master(LOW, &[]);
