@@ -1,4 +1,5 @@
-//! What a pipeline waits for: a thousand files as one cluster, and an hour of five hundred instances.
+//! CPU time and memory for inputs of CI size: checking a cluster of 1,000 files, and simulating 500 instances
+//! for an hour.
 
 use std::fmt::Write;
 use std::fs;
@@ -9,11 +10,14 @@ use std::time::Duration;
 use nix::sys::resource::{Usage, UsageWho, getrusage};
 use tempfile::TempDir;
 
-/// Of the processor; in megabytes; with what a busy machine adds to neither.
+/// CPU time limits for the check and for the simulation. Unlike wall time, CPU time does not depend on other
+/// load.
+//=> MAX_CPU_TIME
 const MOST: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(20)];
+//=> MAX_MEMORY_MB
 const MOST_MEMORY: i64 = 500;
 
-fn files(folder: &Path, nodes: usize, instances: usize) -> Vec<PathBuf> {
+fn files(directory: &Path, nodes: usize, instances: usize) -> Vec<PathBuf> {
     let file = |node: usize| {
         let mut text = String::new();
         for instance in 1..=instances {
@@ -25,14 +29,14 @@ fn files(folder: &Path, nodes: usize, instances: usize) -> Vec<PathBuf> {
             )
             .unwrap();
         }
-        let path = folder.join(format!("n{node}.conf"));
+        let path = directory.join(format!("n{node}.conf"));
         fs::write(&path, text).unwrap();
         path
     };
     (0..nodes).map(file).collect()
 }
 
-/// Time of the processor, and the most memory that a child had so far, in megabytes.
+/// Returns the CPU time and the peak memory in MB from `usage`.
 fn used(usage: &Usage) -> (Duration, i64) {
     let sum = [usage.user_time(), usage.system_time()].map(|time| {
         Duration::from_micros(u64::try_from(time.tv_sec() * 1_000_000 + time.tv_usec()).unwrap())
@@ -40,22 +44,23 @@ fn used(usage: &Usage) -> (Duration, i64) {
     (sum.iter().sum(), usage.max_rss() / 1024)
 }
 
-/// One after the other: the kernel counts for all children of this process.
+/// Both measurements are in one test, because `getrusage` sums over all children of the process.
 #[test]
+//=> large_clusters_are_checked_and_simulated_within_limits
 fn a_pipeline_does_not_wait_for_large_clusters() {
-    let folder = TempDir::new().unwrap();
-    let (check, trial) = (["--check-config", "--cluster"], ["--simulate", "--for=1h"]);
-    for ((arguments, (nodes, instances)), most) in
-        [(check, (1_000, 10)), (trial, (5, 100))].into_iter().zip(MOST)
+    let directory = TempDir::new().unwrap();
+    let (check, simulate) = (["--check-config", "--cluster"], ["--simulate", "--for=1h"]);
+    for ((arguments, (nodes, instances)), limit) in
+        [(check, (1_000, 10)), (simulate, (5, 100))].into_iter().zip(MOST)
     {
-        let files = files(folder.path(), nodes, instances);
+        let files = files(directory.path(), nodes, instances);
         let (before, _) = used(&getrusage(UsageWho::RUSAGE_CHILDREN).unwrap());
         let output = Command::new(env!("CARGO_BIN_EXE_vrrpd")).args(arguments).args(files).output().unwrap();
         let (after, memory) = used(&getrusage(UsageWho::RUSAGE_CHILDREN).unwrap());
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         println!("{arguments:?}: {:?}, {memory} MB", after - before);
         assert!(
-            after - before < most && memory < MOST_MEMORY,
+            after - before < limit && memory < MOST_MEMORY,
             "{arguments:?}: {:?}, {memory} MB",
             after - before
         );

@@ -1,4 +1,4 @@
-//! Ten thousand hours of LANs on which everything goes wrong, at random, and is well again for a while.
+//! Ten thousand simulated hours of LANs that alternate between random faults and recovery.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,12 +11,12 @@ use vrrpd_simulate::lan::{Life, Random};
 use crate::conf::{Conf, pick, prio, secs, us};
 use crate::watched::Lan;
 
-/// What the issue asks for.
+/// Minimum total of simulated hours.
 const HOURS: u64 = 10_000;
-/// Seeds run by this many threads.
+/// Number of threads among which the seeds are divided.
 const THREADS: u64 = 2;
 
-/// A kind of LAN: hours to simulate, and how its nodes are made.
+/// A kind of LAN: how many hours to simulate, and how to configure a node.
 struct Kind {
     name: &'static str,
     hours: u64,
@@ -50,7 +50,8 @@ fn mixed(rng: &mut Random) -> Conf {
     prio(random_priority(rng)).v3(interval)
 }
 
-/// What makes a node unlike the others.
+/// Adds one random option to a node's configuration, or none.
+//=> with_random_option
 fn habits(rng: &mut Random, conf: Conf) -> Conf {
     match rng.below(10) {
         0 | 1 => conf.nopreempt(),
@@ -69,7 +70,8 @@ fn habits(rng: &mut Random, conf: Conf) -> Conf {
 
 struct Run {
     lan: Lan,
-    /// Longest time that any node waits for anything.
+    /// Time within which the LAN must settle after all faults are repaired.
+    //=> settle_time
     patience: Duration,
     longest_interval: Duration,
 }
@@ -93,7 +95,8 @@ fn ten_thousand_hours_of_faults_break_no_rule() {
     assert!(hours >= HOURS, "{hours} hours");
 }
 
-/// One thread's share of a kind: seed after seed until its hours are over.
+/// Runs one thread's share of a kind of LAN, one seed after another.
+//=> run_share
 fn live(kind: &Kind, thread: u64, simulated: &AtomicU64, events: &AtomicU64) {
     let share = kind.hours * 3_600 / THREADS + 1;
     let mut lived = 0;
@@ -136,11 +139,13 @@ impl Run {
         lan.network().jitter = us(1_900);
         lan.network().duplication = pick(&mut rng, &[0, 0, 50]);
         lan.set_lateness(pick(&mut rng, &[Duration::ZERO, us(300), us(3_000)]));
-        // A start, a wait for the worst, patience, a wait again, and a master that listens.
+        // Covers a start, the longest master down interval, the preempt delay, a second master down interval,
+        // and a stalled master's listening period.
         Self { lan, patience: longest_interval * 12 + longest_delay + secs(10), longest_interval }
     }
 
-    /// Some faults, each with time to do harm.
+    /// Injects up to six faults, with a random pause after each.
+    //=> inject_faults
     fn trouble(&mut self) {
         for _ in 0..1 + self.lan.rng().below(6) {
             self.one_fault();
@@ -194,7 +199,7 @@ impl Run {
                 lan.reload(node, conf);
             }
             (13, Life::Running) => {
-                // Dies and is back before anybody can notice.
+                // The worker is replaced before any peer can notice.
                 lan.kill_worker(node);
                 lan.respawn_worker(node);
             }
@@ -206,7 +211,7 @@ impl Run {
         }
     }
 
-    /// Everything works from now on.
+    /// Repairs all faults.
     fn repair(&mut self) {
         let lan = &mut self.lan;
         lan.heal();
@@ -225,7 +230,7 @@ impl Run {
         lan.connectivity_changed();
     }
 
-    /// Long enough for everybody's patience: then there is one master, and it is the right one.
+    /// Waits for the LAN to settle, and asserts that the correct node is the only master.
     fn settle(&mut self) {
         self.lan.run_for(self.patience);
         let lan = &self.lan;
@@ -237,17 +242,18 @@ impl Run {
         for node in (0..lan.nodes.len()).filter(|&node| node != master) {
             let content = lan.nodes[node].conf.preemption == Preemption::Never
                 || lan.priority(node) <= lan.priority(master);
-            lan.expect(content, "a better router would serve");
+            lan.expect(content, "a higher-priority router should have preempted");
         }
     }
 
-    /// Nothing happens, and nothing may happen.
+    /// Runs without faults, and asserts that the master does not change and keeps advertising.
+    //=> stay_idle
     fn calm(&mut self) {
         let (before, claims): (Instant, usize) = (self.lan.now(), self.lan.claims.len());
         let master = self.lan.masters();
         let time = self.longest_interval * 200 + self.lan.rng().up_to(self.longest_interval * 200);
         self.lan.run_for(time);
-        self.lan.expect(self.lan.claims.len() == claims, "somebody claimed without cause");
+        self.lan.expect(self.lan.claims.len() == claims, "a node became MASTER without cause");
         self.lan.expect(self.lan.masters() == master, "the master changed without cause");
         for node in master {
             let silent = self.lan.now().since(self.lan.nodes[node].record.last_sent);

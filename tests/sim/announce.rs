@@ -1,4 +1,4 @@
-//! When addresses are announced: bursts, refreshes, and the gaps that an operator asks for.
+//! Timing of gratuitous ARP: bursts, refreshes and the configured minimum interval.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::watched::Lan;
 
 const GAP: Duration = ms(200);
 
-/// Three addresses, a refresh every 4 s.
+/// Returns a configuration with three VIPs, paced announcements and a refresh every 4 s.
 fn paced(priority: u8) -> Conf {
     let announce = AnnounceSchedule {
         repeat: NonZeroU32::new(3).unwrap(),
@@ -21,7 +21,7 @@ fn paced(priority: u8) -> Conf {
     Conf { announce, ..prio(priority).addresses(3).announced_every(GAP) }
 }
 
-/// When node `node` announced something, in order.
+/// Returns the times of all announcements of `node`, in order.
 fn times(lan: &Lan, node: usize) -> Vec<Instant> {
     lan.announced.iter().filter(|(_, by, _)| *by == node).map(|(at, ..)| *at).collect()
 }
@@ -49,7 +49,7 @@ fn whatever_happens_two_announcements_of_a_node_keep_their_gap() {
     }
 }
 
-/// keepalived starts another timer at each mastership.
+/// keepalived starts an additional refresh timer at each transition to MASTER.
 #[test]
 fn refreshes_do_not_multiply_with_masterships() {
     let mut lan = Lan::new(1, [paced(200).announced_every(Duration::ZERO)]);
@@ -66,6 +66,7 @@ fn refreshes_do_not_multiply_with_masterships() {
 }
 
 #[test]
+//=> a_node_that_leaves_master_stops_announcing
 fn who_ceases_to_be_master_announces_nothing_more() {
     let mut lan = Lan::new(1, [paced(200), paced(100)]);
     lan.run_for(secs(20));

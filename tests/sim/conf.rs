@@ -1,4 +1,4 @@
-//! Models without a file: one virtual router a node, made in a few words.
+//! A builder for models with one virtual router per node, which needs no configuration file.
 
 use std::net::IpAddr;
 use std::num::NonZeroU32;
@@ -24,14 +24,14 @@ pub(crate) const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// One of these, by chance.
+/// Returns a random element of `from`.
 pub(crate) fn pick<T: Copy>(rng: &mut Random, from: &[T]) -> T {
     from[rng.below(from.len())]
 }
 
 pub(crate) const HMAC_SECRET: &[u8; 32] = b"0123456789abcdef0123456789abcdef";
 
-/// What a node runs.
+/// The configuration of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Conf {
     pub(crate) priority: u8,
@@ -42,18 +42,18 @@ pub(crate) struct Conf {
     pub(crate) down_timer_adverts: u8,
     pub(crate) authentication: Authentication,
     pub(crate) startup_delay: Duration,
-    /// Weight and `init_fail` of the one script that is tracked.
+    /// Weight and `init_fail` of the node's only track script.
     pub(crate) script: Option<(i16, bool)>,
     pub(crate) addresses: u8,
     pub(crate) check_source: bool,
     pub(crate) announce: AnnounceSchedule,
     /// `vrrp_garp_interval` and `vrrp_gna_interval`.
     pub(crate) gap: Duration,
-    /// A configuration without any instance.
+    /// Whether the configuration has no instance.
     pub(crate) empty: bool,
 }
 
-/// Multicast IPv4 VRRPv3, an advert a second.
+/// Returns a VRRPv3 configuration with IPv4 multicast and an interval of one second.
 pub(crate) fn prio(priority: u8) -> Conf {
     Conf {
         priority,
@@ -74,7 +74,7 @@ pub(crate) fn prio(priority: u8) -> Conf {
 }
 
 impl Conf {
-    /// Virtual routes and rules of every node.
+    /// Number of virtual routes and rules of every node.
     pub(crate) const ROUTING: usize = 2;
 
     pub(crate) fn v2(mut self, seconds: u8) -> Self {
@@ -117,7 +117,7 @@ impl Conf {
         self
     }
 
-    /// Time mode with a window of 5 s.
+    /// Enables `auth_hmac` in time mode, with a window of 5 s.
     pub(crate) fn hmac(mut self, mode: HmacMode) -> Self {
         let key = HmacKey { id: 7, secret: HMAC_SECRET.to_vec() };
         let window = Some(secs(5));
@@ -140,10 +140,11 @@ impl Conf {
         self
     }
 
-    /// How long a master may be silent before it must think that it was replaced.
+    /// Returns how long a master may be stalled before it must assume that a peer has taken over.
+    //=> stall_limit
     pub(crate) fn patience(&self) -> Duration {
         let interval = self.interval.duration();
-        // Where adverts are frequent one at once may still come in time.
+        // At short intervals an immediate advert may still arrive in time.
         let more = if interval <= Duration::from_millis(100) { 2 } else { 0 };
         interval * (u32::from(self.down_timer_adverts.max(2)) + more)
     }
@@ -186,7 +187,7 @@ impl Conf {
         if self.empty { Vec::new() } else { (0..self.addresses).map(address).collect() }
     }
 
-    /// The model of node `node` among `nodes`.
+    /// Builds the model for node `node` in a LAN of `nodes` nodes.
     pub(crate) fn model(&self, node: usize, nodes: usize) -> Model {
         let mut model = Model::default();
         model.global.startup_delay = self.startup_delay;
@@ -261,7 +262,7 @@ fn tracked(weight: i16) -> TrackScript {
     TrackScript { name: "check".into(), weight: Weight::new(weight).unwrap(), reverse: false }
 }
 
-/// The address that node `node` has of its own.
+/// Returns the primary address of `node`.
 pub(crate) fn own_address(family: Family, node: usize) -> IpAddr {
     let last = u8::try_from(node + 1).unwrap();
     match family {

@@ -1,4 +1,4 @@
-//! What a program can ask of the simulator: configurations as operators write them, a failover, and what came of it.
+//! The simulator's API with configurations parsed from text: wiring, faults and the history.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::conf::{ms, secs};
 const HOUR: Duration = secs(3_600);
 
 pub(crate) fn model(text: &str) -> Model {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keepalived.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
     std::fs::write(&file, text).unwrap();
     let reading = read(&Request {
         file: &file,
@@ -29,7 +29,7 @@ pub(crate) fn model(text: &str) -> Model {
     reading.for_start().map_err(|_| problems).unwrap()
 }
 
-/// An instance with one address, and whatever else stands in `more`.
+/// Returns a `vrrp_instance` block with one VIP and the extra lines `more`.
 pub(crate) fn instance(name: &str, vrid: u8, interface: &str, priority: u8, more: &str) -> String {
     format!(
         "vrrp_instance {name} {{\n interface {interface}\n virtual_router_id {vrid}\n priority {priority}\n \
@@ -41,7 +41,7 @@ pub(crate) fn address(vrid: u8) -> IpAddr {
     IpAddr::from([192, 0, 2, vrid])
 }
 
-/// All hosts run, and nothing changes any more.
+/// Starts one host per configuration, and runs until nothing changes any more.
 fn settled(texts: &[String]) -> Lan {
     let machines = wire(texts.iter().map(|text| model(text))).unwrap();
     let mut lan = Lan::new(machines, 7, History::default()).unwrap();
@@ -55,6 +55,7 @@ fn holders(lan: &Lan, vrid: u8) -> Vec<usize> {
 }
 
 #[test]
+//=> a_failover_is_recorded_with_its_time
 fn a_failover_is_tried_out_and_told_with_times() {
     let texts = [instance("VI", 51, "eth0", 200, ""), instance("VI", 51, "ens3", 100, "")];
     let mut lan = settled(&texts);
@@ -65,13 +66,13 @@ fn a_failover_is_tried_out_and_told_with_times() {
     let last = lan.settle(HOUR).unwrap();
     assert_eq!(lan.holders(address(51)), [Holder { host: 1, since: last }]);
     assert!(last.since(died) < secs(4), "{last}");
-    let told = What::Told("VI".into(), NoticeKind::Entered(State::Master));
+    let notified = What::Told("VI".into(), NoticeKind::Entered(State::Master));
     let of_last: Vec<&Happening> = lan.witness.happenings().filter(|one| one.at == last).collect();
     assert!(of_last.iter().any(|one| one.host == 1 && one.what == What::Took(address(51))), "{of_last:?}");
-    assert!(of_last.iter().any(|one| one.host == 1 && one.what == told), "{of_last:?}");
+    assert!(of_last.iter().any(|one| one.host == 1 && one.what == notified), "{of_last:?}");
     lan.start(0).unwrap();
     lan.settle(HOUR).unwrap();
-    assert_eq!(holders(&lan, 51), [0], "the better one is back");
+    assert_eq!(holders(&lan, 51), [0], "the higher-priority node preempts");
 }
 
 #[test]
@@ -93,6 +94,7 @@ fn unicast_peers_find_each_other_by_the_addresses_in_their_lists() {
 }
 
 #[test]
+//=> a_vmac_is_created_and_follows_its_parent
 fn a_vmac_is_made_speaks_and_goes_down_with_its_interface() {
     let texts = [200, 100].map(|priority| instance("VI", 51, "eth0", priority, " use_vmac\n"));
     let mut lan = settled(&texts);
@@ -124,6 +126,7 @@ fn a_failing_check_moves_a_whole_sync_group() {
 }
 
 #[test]
+//=> a_cut_causes_a_split_brain_until_it_is_restored
 fn a_cut_makes_two_masters_and_its_mending_one() {
     let mut lan = settled(&[instance("VI", 51, "eth0", 200, ""), instance("VI", 51, "eth0", 100, "")]);
     lan.network.cut(0, 0, 1);
@@ -135,12 +138,15 @@ fn a_cut_makes_two_masters_and_its_mending_one() {
 }
 
 #[test]
+//=> the_seed_determines_the_whole_run
 fn the_seed_decides_about_everything() {
     let run = |seed| {
         let texts = [instance("VI", 51, "eth0", 200, ""), instance("VI", 51, "eth0", 100, "")];
         let mut lan =
             Lan::new(wire(texts.iter().map(|text| model(text))).unwrap(), seed, History::default()).unwrap();
-        (lan.network.loss, lan.network.jitter, lan.lateness) = (500, ms(20), ms(5));
+        lan.network.loss = 500;
+        lan.network.jitter = ms(20);
+        lan.lateness = ms(5);
         lan.start(0).unwrap();
         lan.start(1).unwrap();
         lan.run_for(secs(600));
@@ -151,6 +157,7 @@ fn the_seed_decides_about_everything() {
 }
 
 #[test]
+//=> invalid_operations_return_errors
 fn what_does_not_fit_to_the_hosts_is_an_error() {
     let mut lan = settled(&[instance("VI", 51, "eth0", 200, "")]);
     let eth1 = IfName::new("eth1").unwrap();

@@ -1,4 +1,4 @@
-//! Hosts that die, leave and come back, networks that break: who takes over, when, and who does not.
+//! Host crashes, stops, reloads and network faults: which node takes over, and when.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use vrrpd_proto::vrrp::State;
 use crate::conf::{Conf, ms, prio, secs, us};
 use crate::watched::{Claim, Lan};
 
+//=> TRANSIT
 const WAY: Duration = us(100);
 
 fn ns(nanoseconds: u64) -> Duration {
@@ -17,7 +18,7 @@ fn nodes(claims: &[Claim]) -> Vec<usize> {
     claims.iter().map(|claim| claim.node).collect()
 }
 
-/// The same in each way to talk.
+/// Returns functions that select each combination of VRRP version, address family and transport.
 fn kinds() -> [fn(Conf) -> Conf; 5] {
     [|conf| conf, |conf| conf.v2(1), |conf| conf.unicast(), |conf| conf.ipv6(), |conf| conf.ipv6().unicast()]
 }
@@ -94,7 +95,7 @@ fn a_partition_has_a_master_on_each_side_and_heals_to_one() {
         lan.heal();
         lan.connectivity_changed();
         lan.run_for(secs(1) + WAY * 2);
-        assert_eq!(lan.masters(), [0], "within one advert of the better one");
+        assert_eq!(lan.masters(), [0], "within one advert of the higher-priority node");
         lan.run_for(secs(30));
         assert_eq!(lan.claims_since(healed), []);
         assert_eq!(lan.states(), [Some(State::Master), Some(State::Backup), Some(State::Backup)]);
@@ -102,8 +103,9 @@ fn a_partition_has_a_master_on_each_side_and_heals_to_one() {
 }
 
 #[test]
+//=> a_one_way_cut_from_the_master_causes_a_split_brain_until_it_heals
 fn a_master_that_is_not_heard_has_a_rival_until_it_is() {
-    // Node 1 does not hear node 0, which hears it and answers in vain.
+    // Node 1 receives nothing from node 0. Node 0 receives the adverts of node 1, and its responses are lost.
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
     lan.cut(0, 1);
@@ -116,6 +118,7 @@ fn a_master_that_is_not_heard_has_a_rival_until_it_is() {
 }
 
 #[test]
+//=> a_one_way_cut_from_the_backup_changes_nothing
 fn a_backup_that_is_not_heard_stays_one() {
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
@@ -126,6 +129,7 @@ fn a_backup_that_is_not_heard_stays_one() {
 }
 
 #[test]
+//=> nopreempt_does_not_preempt_a_live_master
 fn nopreempt_leaves_a_master_that_is_heard_alone() {
     for kind in kinds() {
         let mut lan = Lan::off(1, [prio(200).nopreempt(), prio(150).nopreempt(), prio(100)].map(kind));
@@ -189,6 +193,7 @@ fn a_reload_that_changes_nothing_is_not_noticed() {
 }
 
 #[test]
+//=> a_reload_that_lowers_the_priority_causes_preemption
 fn a_reload_that_lowers_the_priority_hands_over_to_the_better_one() {
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
@@ -222,7 +227,7 @@ fn a_reload_adds_and_takes_addresses_without_a_change_of_state() {
     lan.run_for(secs(10));
     let before = lan.now();
     for count in [3, 1, 5, 2] {
-        // The referee compares what is held with what is configured.
+        // The referee checks that the addresses held match the configuration.
         lan.reload(0, prio(200).addresses(count));
         lan.reload(1, prio(150).addresses(count));
         lan.run_for(secs(5));
@@ -245,7 +250,7 @@ fn a_reload_to_a_shorter_interval_is_not_mistaken_for_oversleeping() {
 
 #[test]
 fn a_backup_whose_v2_interval_grows_waits_by_the_new_one() {
-    // Rolling change: the backup first, the master a little later.
+    // A rolling change: first the backup, and the master a little later.
     let mut lan = Lan::new(1, [prio(200).v2(1), prio(150).v2(1)]);
     lan.run_for(secs(10));
     let before = lan.now();

@@ -1,4 +1,5 @@
-//! Services under `fence`: never on two nodes, whatever fails, unless an agent lies; and in the end on one.
+//! Services with fencing. Under any faults they never run on two nodes, unless a fence agent reports a false
+//! success, and in the end they run on one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +19,12 @@ use crate::services::SERVICES;
 
 const NODES: [&str; 3] = ["node0", "node1", "node2"];
 
-/// Looks after every event whether a service runs twice, whatever a node that stands still makes of it.
+/// Checks after every event that no service runs on two nodes, including suspended nodes.
 #[derive(Default)]
 struct Referee {
     seed: u64,
-    /// An agent has lied.
+    /// Disables the check, because fencing is expected to be ineffective.
+    //=> allows_overlap
     is_betrayed: bool,
     last: Vec<String>,
 }
@@ -47,7 +49,7 @@ impl Witness for Referee {
     }
 }
 
-/// A node with services, a lease, and all nodes to be fenced. Its number follows from its priority at first.
+/// Returns the model of node `own` with services, a lease, and a fence device for every node.
 pub(crate) fn fenced(own: usize, priority: u8) -> Model {
     let mut fenced = leased(priority, "");
     let services = model(&(instance("VI", 51, "eth0", priority, "") + SERVICES)).takeovers.remove(0);
@@ -62,7 +64,8 @@ pub(crate) fn fenced(own: usize, priority: u8) -> Model {
     };
     let fences = Fences { own: NODES[own].to_owned(), nodes: NODES.map(node).into() };
     let takeover = &mut fenced.takeovers[0];
-    (takeover.above, takeover.below) = (services.above, services.below);
+    takeover.above = services.above;
+    takeover.below = services.below;
     takeover.fence = Some(Arc::new(fences));
     fenced
 }
@@ -80,19 +83,22 @@ fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Referee> {
     lan
 }
 
-/// Who has the address and everything that goes with it.
+/// Returns the only node that holds the VIP, if it also runs both services.
+//=> active_node
 fn serves(lan: &Lan<Referee>) -> Option<usize> {
     let [holder] = lan.holders(address(51))[..] else { return None };
     lan.hosts()[holder.host].services().eq(["app", "fs"]).then_some(holder.host)
 }
 
-/// Whether this one waits until another node is off.
+/// Whether `host` is waiting for another node to be fenced.
+//=> is_waiting_for_fence
 fn waits(lan: &Lan<Referee>, host: usize) -> bool {
     let engine = lan.hosts()[host].engine();
     engine.is_some_and(|engine| engine.statuses(0, 1)[0].1.waits_for_fence.is_some())
 }
 
-/// How long it takes until one serves that is not `before`, and who that is.
+/// Runs until a node other than `before` is active. Returns that node and the time it took.
+//=> await_next_active
 fn serves_next(lan: &mut Lan<Referee>, before: Option<usize>, limit: Duration) -> (usize, Duration) {
     let began = lan.now();
     loop {
@@ -100,7 +106,7 @@ fn serves_next(lan: &mut Lan<Referee>, before: Option<usize>, limit: Duration) -
         let took = lan.now().since(began);
         match serves(lan) {
             Some(host) if Some(host) != before => return (host, took),
-            _ => assert!(took < limit, "seed {}: nobody serves", lan.witness.seed),
+            _ => assert!(took < limit, "seed {}: no node is active", lan.witness.seed),
         }
     }
 }
@@ -113,10 +119,15 @@ fn a_master_whose_daemon_dies_is_fenced_before_its_services_start_elsewhere() {
     assert!(host == 1 && took > secs(6), "{took:?}");
     assert_eq!((lan.shots, lan.hosts()[0].services().count()), (1, 0));
     lan.run_for(secs(60));
-    assert_eq!((serves(&lan), lan.shots, lan.hosts()[0].life()), (Some(1), 1, Life::Running), "no duel");
+    assert_eq!(
+        (serves(&lan), lan.shots, lan.hosts()[0].life()),
+        (Some(1), 1, Life::Running),
+        "the fenced node does not fence its peer in return"
+    );
 }
 
 #[test]
+//=> two_takeovers_fence_a_dead_node_once
 fn two_takeovers_switch_a_dead_node_off_once() {
     let with = |(own, priority)| {
         let lines = " state BACKUP\n nopreempt\n";
@@ -136,6 +147,7 @@ fn two_takeovers_switch_a_dead_node_off_once() {
 }
 
 #[test]
+//=> an_orderly_handover_causes_no_fencing
 fn who_leaves_in_order_is_not_fenced() {
     let mut lan = nodes(1);
     lan.stop(0).unwrap();
@@ -148,6 +160,7 @@ fn who_leaves_in_order_is_not_fenced() {
 }
 
 #[test]
+//=> preemption_moves_the_services_without_fencing
 fn a_better_node_that_comes_back_gets_the_services_in_order_and_nobody_is_fenced() {
     for habit in [Habit::Works, Habit::Dawdles] {
         let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
@@ -166,8 +179,10 @@ fn a_better_node_that_comes_back_gets_the_services_in_order_and_nobody_is_fenced
     }
 }
 
-/// The lease of one that may serve on without the store ends. Whoever took it would have that node switched off.
+/// With `on_store_loss keep`, the master's lease expires while it stays active. A node that acquired the
+/// lease would fence it.
 #[test]
+//=> a_master_that_keeps_its_vip_without_etcd_is_not_preempted
 fn a_better_node_leaves_one_in_peace_that_serves_without_the_store() {
     let keeps = |own, priority| {
         let mut model = preempting(fenced(own, priority));
@@ -190,8 +205,9 @@ fn a_better_node_leaves_one_in_peace_that_serves_without_the_store() {
     assert_eq!((host, lan.shots), (0, 0), "{took:?}");
 }
 
-/// Its services do not start: it gives up, and has it from the others no more often than it may try.
+/// The higher-priority node's services fail to start. It gives up, and its further attempts are rate-limited.
 #[test]
+//=> a_preempting_node_whose_services_fail_returns_the_vip
 fn a_better_node_whose_services_fail_gives_the_address_back() {
     let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
     lan.crash(0).unwrap();
@@ -209,9 +225,10 @@ fn a_better_node_whose_services_fail_gives_the_address_back() {
     assert!(serves(&lan) == Some(1) && moments > 0 && none < secs(4), "{none:?}");
 }
 
-/// It takes node 1 six seconds to stop everything. Meanwhile the better node dies, or nobody reaches the store any more, by which
-/// alone any of them may begin to serve.
+/// Node 1 needs six seconds to stop its services. Meanwhile the challenger dies, or etcd fails so that no
+/// node could acquire the lease.
 #[test]
+//=> a_yielding_master_resumes_if_the_challenger_cannot_take_over
 fn who_leaves_for_a_better_node_serves_on_when_that_one_cannot_come() {
     for dies in [true, false] {
         let slow = |(own, priority)| {
@@ -247,8 +264,9 @@ fn who_leaves_for_a_better_node_serves_on_when_that_one_cannot_come() {
     }
 }
 
-/// Node 1 is late with a service and no agent works, so nobody can follow it but itself.
+/// Node 1 fails to stop a service and all fence agents fail, so only node 1 itself can become active again.
 #[test]
+//=> a_challenger_that_cannot_fence_backs_off
 fn a_better_node_that_cannot_fence_leaves_the_address_alone_for_a_while() {
     let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
     lan.stop(0).unwrap();
@@ -269,6 +287,7 @@ fn a_better_node_that_cannot_fence_leaves_the_address_alone_for_a_while() {
 }
 
 #[test]
+//=> a_failed_stop_causes_fencing_even_in_an_orderly_shutdown
 fn who_cannot_stop_a_service_is_fenced_though_it_leaves() {
     let mut lan = nodes(1);
     lan.set_agent(0, "fs", takeover::Task::Stop, Habit::Fails).unwrap();
@@ -278,6 +297,7 @@ fn who_cannot_stop_a_service_is_fenced_though_it_leaves() {
 }
 
 #[test]
+//=> a_failed_stop_survives_a_worker_crash
 fn the_death_of_a_worker_makes_nobody_forget_what_could_not_be_stopped() {
     for dies in [false, true] {
         let mut lan = nodes(1);
@@ -300,6 +320,7 @@ fn the_death_of_a_worker_makes_nobody_forget_what_could_not_be_stopped() {
 }
 
 #[test]
+//=> a_stop_in_progress_survives_a_worker_crash
 fn the_death_of_a_worker_makes_nobody_forget_what_was_being_stopped() {
     for is_removed in [false, true] {
         let mut lan = nodes(1);
@@ -325,6 +346,7 @@ fn the_death_of_a_worker_makes_nobody_forget_what_was_being_stopped() {
 }
 
 #[test]
+//=> a_node_still_stopping_its_services_when_etcd_returns_is_not_fenced
 fn who_still_stops_its_services_when_the_store_is_back_is_not_fenced() {
     for away in [3_600, 4_200, 4_800] {
         let mut lan = nodes(1);
@@ -341,6 +363,7 @@ fn who_still_stops_its_services_when_the_store_is_back_is_not_fenced() {
 }
 
 #[test]
+//=> removing_the_lease_keeps_the_fencing_record_of_running_services
 fn a_reload_that_takes_the_lease_away_leaves_the_mark_of_services_that_run_on() {
     for whole in [false, true] {
         let mut lan = nodes(1);
@@ -353,7 +376,7 @@ fn a_reload_that_takes_the_lease_away_leaves_the_mark_of_services_that_run_on() 
         lan.run_for(secs(3));
         assert_eq!((serves(&lan), lan.shots), (Some(0), 0));
         lan.kill_daemon(0).unwrap();
-        // No agent of the simulation finds a node without the block.
+        // Simulated fence agents cannot find a node that has no `fence` block, so the peer keeps waiting.
         let mut is_waited_for = false;
         for _ in 0..150 {
             lan.run_for(ms(100));
@@ -364,6 +387,7 @@ fn a_reload_that_takes_the_lease_away_leaves_the_mark_of_services_that_run_on() 
 }
 
 #[test]
+//=> failed_fencing_blocks_the_takeover_until_an_operator_confirms_it
 fn while_agents_fail_nobody_serves_until_an_operator_knows_better() {
     for habit in [Habit::Fails, Habit::Hangs] {
         let mut lan = nodes(1);
@@ -376,7 +400,7 @@ fn while_agents_fail_nobody_serves_until_an_operator_knows_better() {
             (0..3).for_each(|host| tried[host] |= waits(&lan, host));
         }
         assert_eq!(tried, [false, true, true], "{habit:?}: each lets the other one try");
-        // On a node that may have the lease at that moment, or not.
+        // The confirmation may go to any node, whether or not it holds the lease at that moment.
         let (task, names) = (Task::ConfirmFenced, vec!["node0".to_owned()]);
         lan.steer(2, Steer { number: 7, names, task, remark: Arc::<Remark>::default() }).unwrap();
         serves_next(&mut lan, Some(0), secs(20));
@@ -399,6 +423,7 @@ fn a_node_that_comes_back_ends_the_wait_itself() {
 }
 
 #[test]
+//=> a_false_fence_success_lets_a_service_run_twice
 fn an_agent_that_lies_is_the_one_way_to_run_a_service_twice() {
     let mut lan = nodes(1);
     lan.fence_agents = Habit::Lies;
@@ -422,6 +447,7 @@ fn the_death_of_a_worker_stops_no_service() {
 }
 
 #[test]
+//=> with_keep_services_stay_on_the_master_while_etcd_is_down
 fn services_that_may_stay_without_the_store_do_and_nobody_else_starts_them() {
     let keeps = |own, priority| {
         let mut model = fenced(own, priority);
@@ -441,7 +467,7 @@ fn services_that_may_stay_without_the_store_do_and_nobody_else_starts_them() {
     lan.store.is_away = false;
     lan.run_for(secs(30));
     assert_eq!((serves(&lan).is_some(), lan.shots), (true, 0));
-    // The one that serves is cut off from all others, who are told by the store that its lease is over.
+    // The active node is isolated, and the others see its lease expire in etcd.
     let host = serves(&lan).unwrap();
     let others: Vec<usize> = (0..3).filter(|other| *other != host).collect();
     lan.network.partition(0, &[&[host], &others]);
@@ -451,6 +477,7 @@ fn services_that_may_stay_without_the_store_do_and_nobody_else_starts_them() {
 }
 
 #[test]
+//=> a_reload_enables_fencing_on_the_active_node
 fn a_reload_brings_the_fence_to_who_serves() {
     let mut lan = nodes(1);
     for is_fenced in [false, true] {
@@ -464,7 +491,7 @@ fn a_reload_brings_the_fence_to_who_serves() {
     }
     lan.kill_daemon(0).unwrap();
     serves_next(&mut lan, Some(0), secs(12));
-    assert_eq!(lan.shots, 1, "its mark was there");
+    assert_eq!(lan.shots, 1, "the fencing record was written");
 }
 
 #[test]
@@ -484,6 +511,7 @@ fn a_reload_that_takes_the_fence_away_ends_its_agents() {
 }
 
 #[test]
+//=> removing_the_fence_answers_a_pending_confirmation
 fn a_reload_that_takes_the_fence_away_answers_who_waits_for_it() {
     let mut lan = nodes(1);
     lan.store.is_away = true;
@@ -499,8 +527,8 @@ fn a_reload_that_takes_the_fence_away_answers_who_waits_for_it() {
 }
 
 #[test]
+//=> under_random_faults_no_service_runs_twice_and_one_node_recovers
 fn whatever_fails_no_service_runs_twice_and_in_the_end_one_node_serves() {
-    // `SEED=N` repeats one, `SEEDS=N` hunts longer.
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let mut shots = 0;
     for seed in number("SEED").map_or(0..number("SEEDS").unwrap_or(200), |seed| seed..seed + 1) {
@@ -528,7 +556,7 @@ fn whatever_fails_no_service_runs_twice_and_in_the_end_one_node_serves() {
             }
         }
         mend(&mut lan);
-        // One that was switched off for good is switched on by somebody.
+        // Power on any node that was fenced with `off` in the meantime.
         lan.run_for(secs(30));
         mend(&mut lan);
         serves_next(&mut lan, None, secs(60));
@@ -536,5 +564,5 @@ fn whatever_fails_no_service_runs_twice_and_in_the_end_one_node_serves() {
         assert!(serves(&lan).is_some(), "seed {seed}");
         shots += lan.shots;
     }
-    assert!(shots > 0, "nobody was ever fenced");
+    assert!(shots > 0, "no node was ever fenced");
 }

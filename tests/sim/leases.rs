@@ -1,4 +1,5 @@
-//! Addresses that are here only while a store permits it: never on two nodes, whatever fails, and in the end on one.
+//! VIPs that require a lease from etcd. Under any faults they are never on two nodes, and in the end they are
+//! on one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,21 +14,26 @@ use crate::configurations::{address, instance, model};
 use crate::services::SERVICES;
 
 const TTL: Duration = secs(6);
-/// From the last fault until one serves: the lease of one that is gone, how late a store may be, and the wait for a master
-/// that has fallen silent, with some questions.
+/// Time limit from the last fault until a node holds the VIP. It covers a dead node's lease, a delayed etcd
+/// request, a master down interval and a few round trips.
+//=> RECOVERY_LIMIT
 pub(crate) const LONGEST: Duration = secs(13);
 
-/// Looks after every event whether two nodes have the address. One that stands still as a whole answers nobody.
+/// Checks after every event that at most one node holds each VIP. Suspended nodes do not count, because they
+/// do not respond.
 #[derive(Default)]
 pub(crate) struct Referee {
     pub(crate) seed: u64,
-    /// Virtual routers besides the first one whose addresses only one may have.
+    /// Further VRIDs to check, in addition to 51.
     pub(crate) others: Vec<u8>,
-    /// A node that does not know yet what has happened.
+    /// A node that the check ignores, because it cannot know yet that it has lost the lease.
     excused: Option<usize>,
-    /// Two may have the address until then, since the store is of no use to all of them: never with `release`.
+    /// A split brain is allowed until this time, because etcd is unusable for some node. Never set with
+    /// `on_store_loss release`.
+    //=> split_brain_until
     pub(crate) two_until: Option<Instant>,
-    /// Since when nobody may come to have it: with `keep`, since the store went away.
+    /// No node may acquire the VIP after this time. Set with `on_store_loss keep` while etcd is down.
+    //=> no_takeover_since
     pub(crate) none_comes_since: Option<Instant>,
     last: Vec<String>,
 }
@@ -117,11 +123,13 @@ pub(crate) fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Ref
     lan
 }
 
+//=> holders
 pub(crate) fn serves(lan: &Lan<Referee>) -> Vec<usize> {
     lan.holders(address(51)).into_iter().map(|holder| holder.host).collect()
 }
 
-/// Who has the address in the end, and after how long.
+/// Runs until exactly one node holds the VIP. Returns that node and the time it took.
+//=> await_one_holder
 pub(crate) fn serves_next(lan: &mut Lan<Referee>) -> (usize, Duration) {
     let began = lan.now();
     while lan.now().since(began) < secs(60) {
@@ -130,7 +138,7 @@ pub(crate) fn serves_next(lan: &mut Lan<Referee>) -> (usize, Duration) {
             return (host, lan.now().since(began));
         }
     }
-    panic!("nobody serves");
+    panic!("no node holds the VIP");
 }
 
 #[test]
@@ -158,6 +166,7 @@ fn a_master_that_leaves_is_replaced_within_the_skew() {
 }
 
 #[test]
+//=> a_partition_does_not_move_the_vip
 fn nodes_that_do_not_hear_each_other_leave_the_address_where_it_is() {
     let mut lan = nodes(1);
     for islands in [&[&[0][..], &[1], &[2]][..], &[&[0], &[1, 2]]] {
@@ -181,6 +190,7 @@ fn a_master_that_is_cut_off_from_peers_and_store_gives_the_address_up() {
 }
 
 #[test]
+//=> a_conflict_expires_while_a_node_waits_for_the_lease
 fn who_waits_for_a_lease_forgets_a_conflict_that_is_over() {
     let versions = [(200, " version 3"), (100, " version 2")];
     let machines = wire(versions.map(|(priority, version)| leased(priority, version))).unwrap();
@@ -196,6 +206,7 @@ fn who_waits_for_a_lease_forgets_a_conflict_that_is_over() {
 }
 
 #[test]
+//=> no_node_holds_the_vip_while_etcd_is_down
 fn without_a_store_nobody_serves_until_it_is_back() {
     let mut lan = nodes(1);
     lan.store.is_away = true;
@@ -247,7 +258,7 @@ fn the_death_of_a_worker_costs_nothing_and_that_of_all_processes_a_lease() {
     }
 }
 
-/// Two nodes with a service above the address and one below it.
+/// Starts two nodes with one service that starts before the VIP and one that starts after it.
 fn with_services() -> Lan<Referee> {
     let with = |priority| {
         let mut model = leased(priority, "");
@@ -283,14 +294,14 @@ fn a_node_keeps_its_lease_until_its_services_have_stopped() {
                     lan.hosts().iter().filter(|host| host.services().any(|one| one == service)).count();
                 assert!(there <= 1, "{service} runs on both after {took:?}");
             }
-            assert!(took < secs(8), "nobody serves");
+            assert!(took < secs(8), "no node holds the VIP");
         }
         lan.run_for(secs(10));
         assert!(lan.hosts()[0].services().next().is_none() && lan.hosts()[1].services().eq(["app", "fs"]));
     }
 }
 
-/// Two instances in a sync group, which has the lease.
+/// Returns a model with two instances in a sync group that has the lease.
 pub(crate) fn grouped(priority: u8) -> Model {
     let lines = " state BACKUP\n nopreempt\n";
     let both = instance("VI", 51, "eth0", priority, lines) + &instance("VJ", 52, "eth0", priority, lines);
@@ -400,6 +411,7 @@ fn an_instance_that_waits_for_its_lease_claims_when_it_comes_under_one_that_is_h
 }
 
 #[test]
+//=> a_thawed_machine_does_not_take_the_lease_back
 fn a_machine_that_was_frozen_takes_the_lease_from_nobody() {
     let mut late = 0;
     for seed in 0..40 {
@@ -415,7 +427,7 @@ fn a_machine_that_was_frozen_takes_the_lease_from_nobody() {
             lan.run_for(ms(1));
             assert!(lan.now().since(began) < ms(2_050), "seed {seed}: it has asked the store");
         }
-        // An answer that was on its way when the machine froze is lost.
+        // A response that was in transit when the machine froze is lost.
         late += usize::from(lan.now().since(began) > ms(1_050));
         lan.witness.excused = None;
         let since = lan.hosts()[1].holds_since(address(51)).unwrap();
@@ -428,6 +440,7 @@ fn a_machine_that_was_frozen_takes_the_lease_from_nobody() {
 }
 
 #[test]
+//=> a_higher_priority_master_without_a_lease_wins_eventually
 fn a_better_master_that_asks_no_store_has_the_address_to_itself_in_the_end() {
     let plain = Model { takeovers: Vec::new(), ..leased(200, "") };
     let referee = Referee { excused: Some(1), ..Referee::default() };
@@ -445,7 +458,9 @@ fn a_better_master_that_asks_no_store_has_the_address_to_itself_in_the_end() {
     assert_eq!(serves(&lan), [1]);
 }
 
-/// One thing that goes wrong, or is done. `model` is for a node that gets this priority.
+/// Injects one random fault, repair or command. `model` builds the configuration of a node with a given
+/// priority, for reloads.
+//=> inject_fault
 pub(crate) fn strike<W: Witness>(lan: &mut Lan<W>, random: &mut Random, model: &dyn Fn(usize, u8) -> Model) {
     let host = random.below(3);
     let other = (host + 1 + random.below(2)) % 3;
@@ -485,11 +500,13 @@ pub(crate) fn strike<W: Witness>(lan: &mut Lan<W>, random: &mut Random, model: &
     }
 }
 
-/// Nothing is wrong any more.
+/// Repairs all faults of the network, etcd and the hosts.
+//=> repair_all
 pub(crate) fn mend<W: Witness>(lan: &mut Lan<W>) {
     lan.network.heal();
     lan.store.cut.clear();
-    (lan.store.is_away, lan.store.trouble) = (false, 0);
+    lan.store.is_away = false;
+    lan.store.trouble = 0;
     for host in 0..3 {
         lan.set_link(host, &IfName::new("eth0").unwrap(), true).unwrap();
         match lan.hosts()[host].life() {
@@ -502,8 +519,8 @@ pub(crate) fn mend<W: Witness>(lan: &mut Lan<W>) {
 }
 
 #[test]
+//=> under_random_faults_there_is_no_split_brain_and_one_node_recovers
 fn whatever_fails_two_never_have_the_address_and_in_the_end_one_has() {
-    // `SEED=N` repeats one, `SEEDS=N` hunts longer.
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let mut longest = Duration::ZERO;
     for seed in number("SEED").map_or(0..number("SEEDS").unwrap_or(400), |seed| seed..seed + 1) {

@@ -1,4 +1,5 @@
-//! A better node that comes back under a lease: it asks who serves to leave in order, and never takes anything by force.
+//! Preemption with a lease: a returning higher-priority node asks the master for an orderly handover, and
+//! never takes the VIP by force.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +13,11 @@ use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};
 use crate::leases::{LONGEST, Referee, grouped, leased, leased_with, mend, serves, serves_next, strike};
 
-/// From the word of a master that leaves until a better node serves: its skew, and two questions to the store.
+/// Maximum outage in a handover: the new master's skew time and two etcd round trips.
+//=> MAX_HANDOVER_GAP
 const SHORT: Duration = ms(450);
 
-/// The same node without `nopreempt`.
+/// Returns `model` without `nopreempt`.
 pub(crate) fn preempting(mut model: Model) -> Model {
     model.instances.iter_mut().for_each(|one| Arc::make_mut(one).preemption = Preemption::Immediate);
     model
@@ -25,7 +27,8 @@ fn nodes_of(models: Vec<Model>, seed: u64) -> Lan<Referee> {
     Lan::new(wire(models).unwrap(), seed, Referee::new(seed)).unwrap()
 }
 
-/// Two nodes, of which the worse one serves alone: the better one has yet to come.
+/// Creates two nodes and starts only the lower-priority one, which becomes MASTER.
+//=> low_priority_master
 fn without_the_best(seed: u64) -> Lan<Referee> {
     let mut lan = nodes_of([200, 100].map(|priority| preempting(leased(priority, ""))).into(), seed);
     lan.start(1).unwrap();
@@ -34,12 +37,12 @@ fn without_the_best(seed: u64) -> Lan<Referee> {
     lan
 }
 
-/// Runs for a while; the longest time in which nobody had the address, and how often it changed its place.
+/// Runs for `time`. Returns the longest outage and how often the VIP moved.
 fn watch(lan: &mut Lan<Referee>, time: Duration) -> (Duration, u32) {
     watch_with(lan, time, Duration::MAX, |_| {})
 }
 
-/// The same; meanwhile, after some time, something happens.
+/// Like [`watch`], and calls `happen` once `after` has passed.
 fn watch_with(
     lan: &mut Lan<Referee>,
     time: Duration,
@@ -64,6 +67,7 @@ fn watch_with(
 }
 
 #[test]
+//=> a_returning_higher_priority_node_preempts_with_a_short_gap
 fn a_better_node_that_comes_back_has_the_address_again_after_a_moment() {
     for seed in 0..20 {
         let mut lan = without_the_best(seed);
@@ -76,6 +80,7 @@ fn a_better_node_that_comes_back_has_the_address_again_after_a_moment() {
 }
 
 #[test]
+//=> an_equal_priority_or_an_older_version_is_not_preempted
 fn an_equal_node_and_one_that_knows_nothing_of_requests_are_left_in_peace() {
     for (priority, ignores) in [(100, false), (200, true)] {
         let mut lan = nodes_of([priority, 100].map(|priority| preempting(leased(priority, ""))).into(), 1);
@@ -91,6 +96,7 @@ fn an_equal_node_and_one_that_knows_nothing_of_requests_are_left_in_peace() {
 }
 
 #[test]
+//=> a_challenger_respects_preempt_delay
 fn a_better_node_waits_as_long_as_it_is_told_to() {
     let mut best = preempting(leased(200, ""));
     Arc::make_mut(&mut best.instances[0]).preemption = Preemption::Delayed(secs(30));
@@ -102,8 +108,10 @@ fn a_better_node_waits_as_long_as_it_is_told_to() {
     assert_eq!(watch(&mut lan, secs(6)).1, 1);
 }
 
-/// A newcomer dies, loses its store or its link, or gets another worker, at every moment of its takeover.
+/// At every stage of its takeover, the challenger crashes, loses etcd, loses its link or has its worker
+/// replaced.
 #[test]
+//=> a_failing_challenger_causes_no_longer_outage_than_a_failing_master
 fn a_newcomer_that_does_not_come_leaves_the_address_on_nobody_for_no_longer_than_any_master() {
     let mut in_vain = 0;
     for seed in 0..80 {
@@ -132,6 +140,7 @@ fn a_newcomer_that_does_not_come_leaves_the_address_on_nobody_for_no_longer_than
 }
 
 #[test]
+//=> a_challenger_that_misses_the_priority_0_advert_still_takes_over
 fn a_newcomer_that_misses_the_last_word_of_the_master_comes_all_the_same() {
     for seed in 0..20 {
         let mut lan = without_the_best(seed);
@@ -160,8 +169,9 @@ fn a_master_that_gets_another_worker_while_it_leaves_leaves_all_the_same() {
     }
 }
 
-/// One that loses its store again and again has the address no more often than once a minute.
+/// A node that keeps losing etcd gets the VIP at most once per minute.
 #[test]
+//=> an_unstable_challenger_moves_the_vip_rarely
 fn a_better_node_that_never_serves_for_long_moves_the_address_seldom() {
     let mut lan = without_the_best(1);
     lan.start(0).unwrap();
@@ -214,8 +224,10 @@ fn a_sync_group_comes_back_as_a_whole_or_not_at_all() {
     }
 }
 
-/// The second member of the better node is worse than its peer, which it does not hear. That makes the first one no worse.
+/// The challenger's second member has a lower priority than its peer, but receives no adverts from it. That
+/// must not block the first member.
 #[test]
+//=> a_sync_group_preempts_although_a_member_receives_no_adverts
 fn a_sync_group_comes_back_though_a_member_hears_nobody() {
     let with = |priorities: [u8; 2]| {
         let mut model = preempting(grouped(100));
@@ -235,18 +247,21 @@ fn a_sync_group_comes_back_though_a_member_hears_nobody() {
     assert_eq!((serves(&lan), moves), (vec![0], 1), "{none:?}");
 }
 
+//=> command
 fn order(lan: &mut Lan<Referee>, host: usize, task: Task) {
     let names = vec!["VI".to_owned()];
     lan.steer(host, Steer { number: 1, names, task, remark: Arc::<Remark>::default() }).unwrap();
 }
 
 #[test]
+//=> operator_commands_override_priorities
 fn what_an_operator_has_ordered_counts_for_more_than_priorities() {
     let mut lan = without_the_best(1);
     lan.start(0).unwrap();
     watch(&mut lan, secs(10));
     assert_eq!(serves(&lan), [0]);
-    // Whoever waits for it gets it at once. Else a node that has just got the address keeps it for a while.
+    // The VIP returns at once for an operator command. Otherwise a node that has just acquired it keeps it
+    // for a while.
     for (leave, back, time) in [
         (Task::SwitchOver { release: false }, Task::Return, secs(10)),
         (Task::EnterMaintenance { release: false, force: false }, Task::LeaveMaintenance, secs(100)),
@@ -265,6 +280,7 @@ fn what_an_operator_has_ordered_counts_for_more_than_priorities() {
 }
 
 #[test]
+//=> a_lower_priority_master_without_a_lease_is_preempted_eventually
 fn a_worse_node_that_asks_no_store_is_replaced_in_the_end() {
     for on_loss in [StoreLoss::Release, StoreLoss::Vrrp, StoreLoss::Keep] {
         let plain = Model { takeovers: Vec::new(), ..preempting(leased(100, "")) };
@@ -273,15 +289,16 @@ fn a_worse_node_that_asks_no_store_is_replaced_in_the_end() {
         lan.run_for(secs(10));
         lan.start(0).unwrap();
         assert_eq!(watch(&mut lan, secs(12)).1, 0, "it may have lost its lease a moment ago");
-        // There is no promise beside such a one.
+        // The lease guarantees nothing when a peer does not use it.
         lan.witness.two_until = Some(lan.now() + secs(10));
         lan.run_for(secs(10));
         assert_eq!(serves(&lan), [usize::from(on_loss != StoreLoss::Vrrp)], "{on_loss:?}");
     }
 }
 
-/// Each finds its own lease free, so no store keeps them apart.
+/// Each node finds its own lease free, so etcd does not prevent a split brain here.
 #[test]
+//=> different_lease_names_cause_no_split_brain
 fn nodes_that_call_their_leases_by_other_names_do_not_serve_both() {
     let mut other = preempting(leased(100, ""));
     other.takeovers[0].name = "other".to_owned();
@@ -292,8 +309,10 @@ fn nodes_that_call_their_leases_by_other_names_do_not_serve_both() {
     assert_eq!((watch(&mut lan, secs(60)), serves(&lan)), ((Duration::ZERO, 0), vec![1]));
 }
 
-/// One that is better than both leaves every master in peace, and would be the first after the last word of any.
+/// A third node has the highest priority but does not preempt. It would win the election after any priority 0
+/// advert.
 #[test]
+//=> a_handover_goes_to_the_challenger_and_not_to_a_third_node
 fn a_master_that_leaves_for_a_better_node_leaves_for_that_one() {
     for seed in 0..20 {
         let mut third = leased(250, "");
@@ -312,7 +331,7 @@ fn a_master_that_leaves_for_a_better_node_leaves_for_that_one() {
     }
 }
 
-/// Whether nobody who serves could be replaced by a better node that may serve.
+/// Whether exactly one node holds the VIP, and no eligible node has a higher priority.
 fn is_settled(lan: &Lan<Referee>) -> bool {
     let priority = |host: usize| {
         let engine = lan.hosts()[host].engine().unwrap();
@@ -324,8 +343,8 @@ fn is_settled(lan: &Lan<Referee>) -> bool {
 }
 
 #[test]
+//=> under_random_faults_there_is_no_split_brain_and_the_highest_priority_wins
 fn whatever_fails_two_never_have_the_address_and_in_the_end_the_best_one_has() {
-    // `SEED=N` repeats one, `SEEDS=N` hunts longer.
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let mut passed = 0;
     for seed in number("SEED").map_or(0..number("SEEDS").unwrap_or(100), |seed| seed..seed + 1) {
@@ -339,21 +358,21 @@ fn whatever_fails_two_never_have_the_address_and_in_the_end_the_best_one_has() {
             strike(&mut lan, &mut random, &model);
             lan.run_for(ms([0, 100, 700, 2_000, 9_000][random.below(5)]));
         }
-        // A node that did not run has not heard of its link.
+        // Repair twice, because a node that was not running has missed its link change.
         mend(&mut lan);
         mend(&mut lan);
         let (_, took) = serves_next(&mut lan);
         assert!(took <= LONGEST, "seed {seed}: {took:?}");
-        // The lease that it serves by may end yet.
+        // The current master's lease may still expire.
         let (_, first) = watch(&mut lan, LONGEST);
-        // A node that has just left for a better one takes its time until it does so again.
+        // A node that has just yielded waits before it yields again.
         let (none, second) = watch(&mut lan, secs(80));
         let moves = first + second;
         assert!(is_settled(&lan) && moves <= 3, "seed {seed}: {moves} {:?}", serves(&lan));
-        // The word of a master that leaves may come before its last advert.
+        // The priority 0 advert of a yielding master may overtake its last regular advert.
         assert!(none < secs(4), "seed {seed}: {none:?}");
         passed += moves;
         assert_eq!(watch(&mut lan, secs(90)), (Duration::ZERO, 0), "seed {seed}");
     }
-    assert!(passed > 0 || number("SEED").is_some(), "nobody was ever replaced");
+    assert!(passed > 0 || number("SEED").is_some(), "no node was ever preempted");
 }

@@ -1,4 +1,4 @@
-//! What one node may do with one event. Broken rules come back as a sentence.
+//! The rules for how one node may react to one event. A violation is returned as a description of the rule.
 
 use std::time::Duration;
 
@@ -11,19 +11,20 @@ use crate::conf::{Conf, own_address};
 use crate::trace::Did;
 use crate::turn::{Said, Turn, Wait};
 
-/// Why a node was told something.
+/// The kind of event that a node handled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cause {
     Start,
-    /// A new worker where one died.
+    /// A new worker replaces a dead one.
     Resume,
     Due,
+    //=> Received
     Heard(Said),
     LinkUp,
     LinkDown,
     Address,
     AddressGone,
-    /// It was suspended.
+    /// The machine woke from suspend.
     Slept,
     ScriptPassed,
     ScriptFailed,
@@ -31,61 +32,68 @@ pub(crate) enum Cause {
     Stop,
 }
 
-/// Compares the kind alone.
+/// Compares only the variant, not its data.
 impl PartialEq for Cause {
     fn eq(&self, other: &Self) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }
 }
 
-/// What the referee remembers of a node.
+/// What the referee remembers about one node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Record {
     /// State after the last event.
     pub(crate) state: Option<State>,
-    /// What the hooks were told last.
+    /// The last state that was notified.
+    //=> notified
     pub(crate) told: Option<State>,
     pub(crate) last_sent: Instant,
-    /// In MASTER: when the next advert is planned.
+    /// In MASTER: when the next advert is due.
     next_advert: Instant,
-    /// A master that was stalled listens until then.
+    /// A stalled master must only listen until this time.
     pub(crate) listening_until: Option<Instant>,
-    /// In BACKUP: when it may claim.
+    /// In BACKUP: when the node may become MASTER.
+    //=> down_timer
     pub(crate) turn: Option<Turn>,
     pub(crate) quiet_until: Instant,
-    /// It has just woken: timers may be as late as they are.
+    /// The daemon has just resumed from a pause, so its timers may be arbitrarily late.
     pub(crate) woke: bool,
     pub(crate) deadline: Option<Instant>,
-    /// When the configuration or a script changed the priority last.
+    /// When a reload or a script last changed the priority.
     changed: Instant,
-    /// In MASTER: when it answered somebody last, or will.
+    /// In MASTER: the time of the last or the next scheduled response to another router's advert.
     answered: Instant,
-    /// Interval and patience of the configuration before this event.
+    /// The advert interval before this event. The next field is the stall limit before this event.
     interval: Duration,
-    patience: Duration,
+    //=> stall_limit
+    stall_limit: Duration,
 }
 
-/// One event and what came of it.
+/// One event of one node, with its consequences.
 pub(crate) struct Step<'a> {
     pub(crate) now: Instant,
     pub(crate) cause: Cause,
     pub(crate) node: usize,
     pub(crate) conf: &'a Conf,
     pub(crate) after: Option<State>,
+    //=> priority
     pub(crate) own: u8,
+    //=> actions
     pub(crate) did: &'a [Did],
-    /// With what it holds.
+    /// The host in its state after the event.
     pub(crate) host: &'a Host,
     pub(crate) deadline: Option<Instant>,
-    /// How late a timer may be.
+    /// Maximum allowed delay of a timer.
     pub(crate) lateness: Duration,
 }
 
-/// Least time between two answers to packets of others.
+/// Minimum time between two responses to other routers' adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
-/// For how long after an answer the next one may come without an announcement.
+/// For this long after a response, the next response may omit the announcement.
+//=> ANNOUNCE_BACKOFF
 const INSISTING: Duration = Duration::from_secs(20);
 
+//=> CheckResult
 type Ruling = Result<(), String>;
 
 fn rule(holds: bool, what: &str) -> Ruling {
@@ -107,11 +115,12 @@ impl Record {
             changed: Instant::ZERO,
             answered: Instant::ZERO,
             interval: Duration::ZERO,
-            patience: Duration::ZERO,
+            stall_limit: Duration::ZERO,
         }
     }
 
-    /// Holds a step to the rules and remembers it.
+    /// Checks one step against the rules and updates the record.
+    //=> check_and_update
     pub(crate) fn judge(&mut self, step: &Step<'_>) -> Ruling {
         if let Cause::Heard(Said { wrong: true, .. }) = step.cause {
             rule(step.did.is_empty(), "a rejected packet had a consequence")?;
@@ -159,14 +168,14 @@ impl Record {
         for did in step.did {
             match *did {
                 Did::Notify(NoticeKind::Entered(state)) => {
-                    rule(self.told != Some(state), "the hooks were told of one state twice")?;
+                    rule(self.told != Some(state), "a state was notified twice")?;
                     self.told = Some(state);
                 }
                 Did::Notify(NoticeKind::Stopped) => {
-                    rule(step.cause == Cause::Stop, "told of a stop without one")?;
+                    rule(step.cause == Cause::Stop, "a stop was notified without cause")?;
                 }
                 Did::Notify(NoticeKind::Deleted) => {
-                    rule(step.after.is_none(), "told of a removal without one")?;
+                    rule(step.after.is_none(), "a removal was notified without cause")?;
                 }
                 _ => {}
             }
@@ -175,13 +184,14 @@ impl Record {
         match step.after {
             Some(state @ (State::Backup | State::Master | State::Fault)) if !waits_as_owner => {
                 let told = self.told == Some(state) || (step.own == 255 && state == State::Backup);
-                rule(told, "the hooks do not know the state")
+                rule(told, "the state was not notified")
             }
             _ => Ok(()),
         }
     }
 
-    /// A master goes on: adverts in time, answers where they are due, silence after stalled.
+    /// Checks a node that stays MASTER: it advertises on time, responds when it must, and is silent after a
+    /// stall.
     fn check_mastership(&mut self, step: &Step<'_>) -> Ruling {
         let was_stalled = self.was_stalled(step);
         let orders = vrrp_orders(step);
@@ -193,29 +203,33 @@ impl Record {
                         &orders,
                         &[Did::Send(step.own), Did::Add(0), Did::AddRouting(0), Did::Announce(0)],
                     ),
-                    "after listening everything is said again, nothing else",
+                    "after listening everything is sent again, nothing else",
                 )
             }
-            Cause::Due if was_stalled => rule(orders.is_empty(), "spoke although it was stalled"),
+            Cause::Due if was_stalled => rule(orders.is_empty(), "advertised although it was stalled"),
             Cause::Due => self.check_pace(step, &orders),
-            Cause::Heard(said) if was_stalled => {
-                let yields =
-                    said.priority > 0 && (step.conf.preemption == Preemption::Never || wins(said, step));
-                rule(!yields, "was stalled, heard a master to respect, and stayed")?;
-                rule(orders.is_empty(), "spoke although it was stalled")
+            Cause::Heard(advert_in) if was_stalled => {
+                let yields = advert_in.priority > 0
+                    && (step.conf.preemption == Preemption::Never || wins(advert_in, step));
+                rule(!yields, "was stalled, received a winning advert, and stayed")?;
+                rule(orders.is_empty(), "advertised although it was stalled")
             }
-            Cause::Heard(said) => {
-                rule(said.priority == 0 || !wins(said, step), "stayed MASTER against a better one")?;
-                self.check_answer(step, said, &orders)
+            Cause::Heard(advert_in) => {
+                rule(
+                    advert_in.priority == 0 || !wins(advert_in, step),
+                    "stayed MASTER against a higher priority",
+                )?;
+                self.check_answer(step, advert_in, &orders)
             }
-            Cause::Reload if was_stalled => {
-                rule(!orders.iter().any(|did| matches!(did, Did::Send(_))), "spoke although it was stalled")
-            }
+            Cause::Reload if was_stalled => rule(
+                !orders.iter().any(|did| matches!(did, Did::Send(_))),
+                "advertised although it was stalled",
+            ),
             Cause::Reload => {
                 let sent = orders.iter().filter(|did| matches!(did, Did::Send(_))).count();
                 // Every reload adds the routes again, in case some are missing.
                 let kept = matches!(orders[..], [] | [Did::AddRouting(_)]) || sent == 1;
-                rule(kept && !orders.contains(&Did::Send(0)), "a changed master says so once")
+                rule(kept && !orders.contains(&Did::Send(0)), "a changed master advertises once")
             }
             Cause::Start | Cause::Resume | Cause::Stop => Err("cannot go on as MASTER".to_owned()),
             Cause::LinkUp
@@ -230,10 +244,11 @@ impl Record {
         }
     }
 
-    /// Who speaks right after an answer gets the next one together with all others who do.
-    fn check_answer(&mut self, step: &Step<'_>, said: Said, orders: &[Did]) -> Ruling {
-        // Who hears no answer to a release claims after the skew time.
-        let gap = match said.priority {
+    /// Checks the response to a lower-priority or priority 0 advert. Adverts that arrive just after a
+    /// response share the next one.
+    fn check_answer(&mut self, step: &Step<'_>, advert_in: Said, orders: &[Did]) -> Ruling {
+        // After a priority 0 advert, backups take over within the skew time unless they receive a response.
+        let gap = match advert_in.priority {
             0 => ANSWER_GAP.min(step.conf.interval.duration() / 256),
             _ => ANSWER_GAP,
         };
@@ -243,11 +258,11 @@ impl Record {
                 self.next_advert = self.next_advert.min(self.answered);
             }
             let silent = orders.is_empty() || is_like(orders, &[Did::Announce(0)]);
-            return rule(silent, "answered everybody in a flood");
+            return rule(silent, "responded to every advert of a flood");
         }
         let insists = step.now < self.answered + INSISTING;
         self.answered = step.now;
-        if said.priority == 0 {
+        if advert_in.priority == 0 {
             return rule(orders == [Did::Send(step.own)], "a release is answered by one advert");
         }
         let (advert, notice) = (Did::Send(step.own), Did::Notify(NoticeKind::HeardLowerPriority));
@@ -270,15 +285,19 @@ impl Record {
         Ok(())
     }
 
-    /// RFC 9568 §6.4.3: release where there is a path and nobody better, then the addresses go.
+    /// Checks leaving MASTER (RFC 9568 §6.4.3): priority 0 unless preempted or disconnected, then removal of
+    /// the VIPs.
     fn check_release(&mut self, step: &Step<'_>) -> Ruling {
         let was_stalled = self.was_stalled(step);
         self.listening_until = None;
         let orders = vrrp_orders(step);
         let release = match step.cause {
-            Cause::Heard(said) => {
+            Cause::Heard(advert_in) => {
                 let any = was_stalled && step.conf.preemption == Preemption::Never;
-                rule(said.priority > 0 && (any || wins(said, step)), "yielded to a worse one")?;
+                rule(
+                    advert_in.priority > 0 && (any || wins(advert_in, step)),
+                    "yielded to a lower priority",
+                )?;
                 false
             }
             Cause::LinkDown => false,
@@ -308,7 +327,8 @@ impl Record {
         )
     }
 
-    /// RFC 9568 §6.4.2, Active_Down_Timer: advert, addresses, announcement, hooks, and not before its turn.
+    /// Checks entering MASTER (RFC 9568 §6.4.2): advert, addresses, announcement and notification, not before
+    /// the timer expires.
     fn check_claim(&mut self, step: &Step<'_>) -> Ruling {
         let orders = vrrp_orders(step);
         let mut wanted = vec![
@@ -329,8 +349,8 @@ impl Record {
             }
             Cause::Resume => {
                 wanted.pop();
-                let patience = step.conf.patience();
-                if step.now.since(self.last_sent) > patience {
+                let stall_limit = step.conf.patience();
+                if step.now.since(self.last_sent) > stall_limit {
                     self.listening_until = Some(step.now + step.conf.interval.duration());
                     wanted.clear();
                 }
@@ -343,13 +363,14 @@ impl Record {
         )
     }
 
+    //=> check_down_timer
     fn check_turn(&self, step: &Step<'_>) -> Ruling {
         let Some(turn) = self.turn else { return Err("claimed without a turn".to_owned()) };
         let at = turn.at(step.conf, step.own);
         if step.now < at {
             return Err(format!("claimed before its turn at {at}"));
         }
-        // A change of priority may move a turn into the past.
+        // A priority change may move the deadline into the past.
         if step.now > at.max(self.changed) + step.lateness && !self.woke {
             return Err(format!("claimed long after its turn at {at}"));
         }
@@ -375,9 +396,10 @@ impl Record {
         rule(has_reason, "woke for nothing")
     }
 
-    /// Whether this master has to listen before it speaks.
+    /// Whether this master has been stalled, and must listen before it advertises again.
     fn was_stalled(&mut self, step: &Step<'_>) -> bool {
-        // A fact about the host is looked at only when something is different for the instance.
+        // Other events reveal a stall only if they change something for the instance, which then sets this
+        // deadline.
         let looks = step.deadline == Some(step.now + self.interval);
         let notices =
             matches!(step.cause, Cause::Due | Cause::Heard(_) | Cause::Reload | Cause::Slept) || looks;
@@ -390,14 +412,14 @@ impl Record {
     fn follow(&mut self, step: &Step<'_>, before: State, after: State) {
         if step.did.contains(&Did::Send(step.own)) {
             self.last_sent = step.now;
-            // Timers keep their pace; whatever else makes a master speak begins a new interval.
+            // A timer keeps the advert schedule. Any other advert starts a new interval.
             let interval = step.conf.interval.duration();
             let planned = self.next_advert + interval;
             let keeps_pace = step.cause == Cause::Due && before == State::Master && planned > step.now;
             self.next_advert = if keeps_pace { planned } else { step.now + interval };
         }
         if step.did.iter().any(|did| matches!(did, Did::Add(_))) {
-            // Another mastership, or the old one after listening.
+            // Rate limiting restarts when the node becomes MASTER, or resumes after listening.
             self.answered = Instant::ZERO;
         }
         if after != State::Backup {
@@ -406,13 +428,13 @@ impl Record {
         }
         let own = step.conf.interval;
         match (before, step.cause, &mut self.turn) {
-            (State::Backup, Cause::Heard(said), Some(turn)) if step.now >= self.quiet_until => {
-                turn.hear(step.now, said, step.conf, step.own);
+            (State::Backup, Cause::Heard(advert_in), Some(turn)) if step.now >= self.quiet_until => {
+                turn.hear(step.now, advert_in, step.conf, step.own);
             }
             (State::Backup, Cause::Reload, Some(turn)) => turn.reload(step.conf),
             (State::Backup, _, Some(_)) => {}
-            (State::Master, Cause::Heard(said), _) => {
-                self.turn = Some(Turn::behind(step.now, said));
+            (State::Master, Cause::Heard(advert_in), _) => {
+                self.turn = Some(Turn::behind(step.now, advert_in));
             }
             (State::Master, Cause::AddressGone, _) => {
                 self.turn = Some(Turn::from(step.now, Wait::Skew, own));
@@ -456,14 +478,15 @@ impl Record {
     }
 }
 
-/// What an instance ordered, without sockets and scripts.
+/// Returns the step's actions without those for sockets and scripts.
+//=> vrrp_actions
 fn vrrp_orders(step: &Step<'_>) -> Vec<Did> {
-    let concerns_hands =
+    let is_relevant =
         |did: &&Did| !matches!(did, Did::Listen | Did::Unlisten | Did::Run | Did::Kill | Did::NameRemover);
-    step.did.iter().filter(concerns_hands).copied().collect()
+    step.did.iter().filter(is_relevant).copied().collect()
 }
 
-/// Same orders in the same order, whatever the number of addresses and rounds.
+/// Whether the actions match in kind and order, ignoring the numbers of addresses and rounds.
 fn is_like(did: &[Did], wanted: &[Did]) -> bool {
     let bare = |did: &Did| match did {
         Did::Add(_) => Did::Add(0),
@@ -476,8 +499,8 @@ fn is_like(did: &[Did], wanted: &[Did]) -> bool {
     did.iter().map(bare).eq(wanted.iter().copied())
 }
 
-/// RFC 9568 §6.4.3: whether the sender is to be master rather than this node.
-fn wins(said: Said, step: &Step<'_>) -> bool {
-    let higher = said.source > own_address(step.conf.family, step.node);
-    said.priority > step.own || (said.priority == step.own && higher)
+/// Whether the advert's sender wins the election against this node (RFC 9568 §6.4.3).
+fn wins(advert_in: Said, step: &Step<'_>) -> bool {
+    let higher = advert_in.source > own_address(step.conf.family, step.node);
+    advert_in.priority > step.own || (advert_in.priority == step.own && higher)
 }

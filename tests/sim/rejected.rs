@@ -1,4 +1,4 @@
-//! Packets that break a rule, at any rate: nobody changes anything for them (keepalived's MASTER falls silent).
+//! Invalid packets must have no effect at any rate. A keepalived master falls silent under such a flood.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,12 +12,12 @@ use vrrpd_simulate::lan::Packet;
 use crate::conf::{Conf, HMAC_SECRET, ms, own_address, prio, secs};
 use crate::watched::Lan;
 
-/// Time of the wall clock.
+/// Returns the simulated wall-clock time, which equals the monotonic time.
 fn unix(lan: &Lan) -> Duration {
     lan.now().since(Instant::ZERO)
 }
 
-/// A good packet of priority 254 for node `to`, to be spoilt.
+/// Returns a valid packet with priority 254 for node `to`, which tests then corrupt.
 fn good(lan: &Lan, to: usize) -> Packet {
     let conf = &lan.nodes[to].conf;
     let source = own_address(conf.family, 9);
@@ -40,7 +40,7 @@ fn advert(conf: &Conf, interval: AdvertInterval, vrid: u8) -> Advert {
     }
 }
 
-/// A packet signed at this second of the simulation, whose wall clock is its monotonic one.
+/// Returns a packet that is authenticated for `conf` at the wall-clock time `unix`.
 fn packet(
     (conf, unix): (&Conf, Duration),
     interval: AdvertInterval,
@@ -57,7 +57,7 @@ fn made(advert: Advert, authentication: &Authentication, way: [IpAddr; 2], unix:
     Packet::new(advert, authentication, ChecksumForm::PseudoHeader, way, Some(255), now)
 }
 
-/// What the instance believes, if it has not heard it yet.
+/// Returns authentication data that the instance accepts, unless it is a replay.
 fn authentic(conf: &Conf, interval: AdvertInterval, unix: Duration) -> Authentication {
     match &conf.authentication {
         model::Authentication::None => Authentication::None,
@@ -76,7 +76,8 @@ fn signed(unix: Duration, id: u8) -> Authentication {
     Authentication::Trailer(TrailerKey::new(id, HMAC_SECRET).into(), Stamp::at(unix))
 }
 
-/// Every way to be wrong that concerns this configuration.
+/// Returns one packet for each defect that applies to the node's configuration.
+//=> invalid_packets
 fn wrong(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
     let conf = &lan.nodes[to].conf;
     let good = good(lan, to);
@@ -109,7 +110,7 @@ fn wrong(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
         ));
     }
     if conf.check_source {
-        all.push(("a stranger", good.clone()));
+        all.push(("an unknown sender", good.clone()));
     }
     let other_version = match conf.interval {
         AdvertInterval::V2(_) => AdvertInterval::V3(Centiseconds::new(100).unwrap()),
@@ -135,7 +136,7 @@ fn wrong(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
     all
 }
 
-/// The good packet with another proof.
+/// Returns variants of the valid packet with invalid authentication.
 fn authenticated_otherwise(conf: &Conf, good: &Packet, unix: Duration) -> Vec<(&'static str, Packet)> {
     let with = |authentication: &Authentication| {
         let bare = Conf { authentication: model::Authentication::None, ..conf.clone() };
@@ -154,7 +155,7 @@ fn authenticated_otherwise(conf: &Conf, good: &Packet, unix: Duration) -> Vec<(&
             vec![
                 ("another password", sealed([9; 8], 1_000_000)),
                 ("sequence number 0", sealed(own, 0)),
-                ("a sequence number that was heard", sealed(own, 1)),
+                ("a sequence number that was already received", sealed(own, 1)),
                 ("from another source", reflected),
             ]
         }
@@ -192,6 +193,7 @@ fn confs() -> Vec<Conf> {
 }
 
 #[test]
+//=> the_uncorrupted_packet_is_accepted
 fn what_is_to_be_spoilt_is_heard_as_it_is() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.priority(100)]);
@@ -204,13 +206,14 @@ fn what_is_to_be_spoilt_is_heard_as_it_is() {
     }
 }
 
-/// The same with the checksum of its new source.
+/// Encodes the packet again, so that its checksum matches its changed source.
 fn packet_again(lan: &Lan, changed: Packet) -> Packet {
     let conf = &lan.nodes[0].conf;
     packet((conf, unix(lan)), conf.interval, 51, changed.source, changed.destination)
 }
 
 #[test]
+//=> a_flood_of_each_kind_of_invalid_packet_changes_nothing
 fn a_flood_of_each_kind_of_wrong_packet_changes_nothing_for_anybody() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.clone().priority(100)]);
@@ -219,7 +222,7 @@ fn a_flood_of_each_kind_of_wrong_packet_changes_nothing_for_anybody() {
             let (name, to_master) = wrong(&lan, 0).swap_remove(kind);
             let (_, to_backup) = wrong(&lan, 1).swap_remove(kind);
             let (before, claims) = (lan.now(), lan.claims.len());
-            // keepalived is silenced by one packet every 0.4 s; here come 50 in that time.
+            // One packet every 0.4 s silences keepalived. This sends 50 in that time.
             for _ in 0..600 {
                 lan.inject_wrong(0, to_master.clone());
                 lan.inject_wrong(1, to_backup.clone());
@@ -234,6 +237,7 @@ fn a_flood_of_each_kind_of_wrong_packet_changes_nothing_for_anybody() {
 }
 
 #[test]
+//=> a_flood_does_not_delay_a_takeover
 fn a_flood_does_not_keep_a_backup_from_its_turn() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone().priority(200), conf]);
@@ -247,12 +251,13 @@ fn a_flood_does_not_keep_a_backup_from_its_turn() {
             lan.run_for(ms(8));
         }
         let [claim] = lan.claims_since(died)[..] else { panic!("one claim") };
-        // The referee knows the exact moment; here it only must have come.
+        // The referee checks the exact time of the takeover.
         assert_eq!(claim.node, 1);
     }
 }
 
 #[test]
+//=> a_router_in_fault_ignores_adverts
 fn a_router_in_fault_hears_nothing() {
     for conf in confs() {
         let mut lan = Lan::new(1, [conf.clone(), conf.priority(100)]);

@@ -1,4 +1,5 @@
-//! Services that go with an address: never on two nodes when the change was by choice, and nobody waits for ever.
+//! Services that move with a VIP. An orderly handover never runs them on two nodes, and no node waits
+//! forever.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use crate::configurations::{address, instance, model};
 
 const HOUR: Duration = secs(3_600);
 
-/// A service above the address and one below it.
+/// Two services: `fs` starts before the VIP is added, and `app` after it.
 pub(crate) const SERVICES: &str = "
 vrrp_service fs {
  agent /agent
@@ -36,12 +37,12 @@ vrrp_takeover VI {
 }
 ";
 
-/// Looks after every event whether a service runs twice, and whether an address is there without what it needs.
+/// Checks after every event that no service runs on two nodes, and that no node holds the VIP without `fs`.
 #[derive(Default)]
 struct Referee {
-    /// Nodes may overlap: somebody was forced.
+    /// Allows services to overlap, because a node lost the VIP before it could stop them.
     is_forced: bool,
-    /// What runs cannot be known: an agent fails.
+    /// Allows a VIP without `fs`, because a service or an agent fails.
     is_unsure: bool,
 }
 
@@ -77,7 +78,8 @@ fn pair(more: &str) -> Lan<Referee> {
     lan
 }
 
-/// Who has the address, with everything that goes with it, and nobody else has anything.
+/// Returns the nodes that hold the VIP. Asserts that exactly those nodes run the services.
+//=> holders
 fn serves(lan: &Lan<Referee>) -> Vec<usize> {
     let holders: Vec<usize> = lan.holders(address(51)).into_iter().map(|holder| holder.host).collect();
     for (number, host) in lan.hosts().iter().enumerate() {
@@ -88,6 +90,7 @@ fn serves(lan: &Lan<Referee>) -> Vec<usize> {
     holders
 }
 
+//=> command
 fn steer(lan: &mut Lan<Referee>, host: usize, task: Task) {
     lan.steer(host, Steer { number: 1, names: Vec::new(), task, remark: Arc::<Remark>::default() }).unwrap();
 }
@@ -131,7 +134,7 @@ fn three_failures_are_too_many_and_count_until_they_are_old() {
     }
     lan.run_for(secs(560));
     assert_eq!(serves(&lan), [1], "they count still");
-    // It takes over from the other one then, which has lost its address before it can stop anything.
+    // Node 0 then preempts node 1, which loses the VIP before it can stop its services.
     lan.witness.is_forced = true;
     lan.run_for(secs(60));
     assert_eq!(serves(&lan), [0], "they are forgotten");
@@ -158,7 +161,7 @@ fn the_death_of_a_worker_ends_no_service() {
     lan.respawn_worker(0).unwrap();
     lan.run_for(secs(10));
     assert_eq!(serves(&lan), [0]);
-    // While its services start, nobody has the address.
+    // Crash the worker during a switchover, while no node holds the VIP.
     steer(&mut lan, 0, Task::SwitchOver { release: false });
     lan.run_for(ms(450));
     lan.kill_worker(0).unwrap();
@@ -168,6 +171,7 @@ fn the_death_of_a_worker_ends_no_service() {
 }
 
 #[test]
+//=> under_random_commands_a_service_never_runs_twice_and_one_node_recovers
 fn whatever_is_chosen_a_service_runs_on_one_node_and_in_the_end_one_serves() {
     for seed in 0..200 {
         let mut random = Random::new(seed);
@@ -216,6 +220,7 @@ fn a_lost_link_takes_the_address_first_and_the_services_after_it() {
 }
 
 #[test]
+//=> a_hung_stop_blocks_neither_the_shutdown_nor_the_peer
 fn a_service_that_nobody_can_stop_holds_up_neither_a_stop_nor_the_other_node() {
     let mut lan = pair("");
     lan.set_agent(0, "fs", takeover::Task::Stop, Habit::Hangs).unwrap();

@@ -1,5 +1,5 @@
-//! Daemons that did not run for a while. A backup that wakes late has heard its master; a master that wakes late may
-//! have been replaced, and finds out before it speaks.
+//! Daemons that were paused or suspended. A backup that wakes late first processes its queued adverts. A
+//! master that wakes late may have been replaced, and listens before it advertises.
 
 use std::time::Duration;
 
@@ -45,6 +45,7 @@ fn a_backup_that_sleeps_does_not_claim_while_its_master_lives() {
 }
 
 #[test]
+//=> a_backup_that_slept_through_the_death_of_its_master_takes_over
 fn a_backup_that_slept_through_the_death_of_its_master_serves_in_the_end() {
     let mut lan = settled([prio(200), prio(100)]);
     lan.pause(1);
@@ -84,13 +85,13 @@ fn the_best_master_that_was_stalled_listens_one_interval_and_then_takes_everythi
         assert_eq!(lan.sent_since(0, woke), [(secs(1), 200)]);
         assert_eq!(lan.masters(), [0], "the other yields at once");
         lan.run_for(secs(60));
-        assert_eq!(nodes(&lan.claims), [1], "nobody became master but the stand-in");
+        assert_eq!(nodes(&lan.claims), [1], "only the peer became MASTER");
     }
 }
 
 #[test]
 fn a_master_that_was_stalled_yields_to_what_it_must_respect() {
-    // (its priority, whether nopreempt, that of the stand-in, who serves in the end)
+    // (own priority, `nopreempt`, priority of the peer that took over, final master)
     let cases = [(200, false, 100, 0), (200, true, 100, 1), (100, false, 200, 1), (150, false, 150, 1)];
     for (own, nopreempt, other, serves) in cases {
         let conf = if nopreempt { prio(own).nopreempt() } else { prio(own) };
@@ -105,7 +106,7 @@ fn a_master_that_was_stalled_yields_to_what_it_must_respect() {
         lan.run_for(secs(30));
         assert_eq!(lan.masters(), [serves], "{own} {nopreempt} {other}");
         if serves == 1 {
-            assert_eq!(lan.sent_since(0, woke), [], "not a word to a master that is respected");
+            assert_eq!(lan.sent_since(0, woke), [], "it yields without an advert");
         }
         assert_eq!(lan.claims_since(woke), []);
     }
@@ -126,7 +127,7 @@ fn a_fact_about_the_link_does_not_break_the_silence_of_a_master_that_was_stalled
     let mut lan = settled([prio(200), prio(100)]);
     lan.pause(0);
     lan.run_for(secs(30));
-    // The interface got another address meanwhile: the daemon reads that first.
+    // The MAC address changed during the pause, and the daemon reads that event first.
     lan.change_mac(0);
     lan.wake(0);
     lan.run_for(ms(500));
@@ -136,8 +137,10 @@ fn a_fact_about_the_link_does_not_break_the_silence_of_a_master_that_was_stalled
 }
 
 #[test]
+//=> a_suspended_master_listens_before_it_advertises
 fn a_suspended_master_finds_out_who_serves_before_it_speaks() {
-    // (its priority, that of the stand-in, how long, who serves in the end, who became master meanwhile)
+    // (own priority, priority of the peer, length of the suspend, final master, nodes that became MASTER
+    // meanwhile)
     let cases = [
         (200, 100, secs(60), 0, vec![1]),
         (200, 100, secs(4_000), 0, vec![1]),
@@ -154,7 +157,7 @@ fn a_suspended_master_finds_out_who_serves_before_it_speaks() {
         lan.resume(0, time);
         let woke = lan.now();
         lan.run_for(secs(30));
-        lan.expect(lan.masters() == [serves], "one serves");
+        lan.expect(lan.masters() == [serves], "there is one master");
         assert_eq!(nodes(&lan.claims)[1..], claimed, "{own} {other} {time:?}");
         let sent = lan.sent_since(0, woke);
         if claimed.is_empty() {
@@ -201,7 +204,7 @@ fn three_masters_that_wake_one_after_the_other_leave_one() {
             lan.wake(node);
         }
         lan.run_for(secs(5));
-        lan.expect(lan.masters() == [0], "the best serves");
-        lan.expect(nodes(&lan.claims) == [0, 1, 2], "and nobody claimed when they woke");
+        lan.expect(lan.masters() == [0], "the highest priority is MASTER");
+        lan.expect(nodes(&lan.claims) == [0, 1, 2], "no node became MASTER on waking");
     }
 }

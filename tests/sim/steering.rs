@@ -1,4 +1,4 @@
-//! Orders of operators: addresses go to another node and come back, nodes leave for maintenance, whatever else happens.
+//! `switchover` and `maintenance` commands for instances without services, also under random faults.
 
 mod with_services;
 
@@ -13,11 +13,14 @@ use vrrpd_simulate::lan::{self, Host, Life, Random, Step, Witness, wire};
 use crate::conf::{ms, secs};
 use crate::configurations::{address, instance, model};
 
-/// Counts how long an address had no owner, and how long two; and holds nodes in maintenance to their word.
+/// Measures the total outage and split brain time of the VIP, and checks that no instance in maintenance is
+/// MASTER.
 #[derive(Default)]
 struct Referee {
     last: Option<(Instant, usize)>,
+    //=> outage
     none: Duration,
+    //=> split_brain
     two: Duration,
 }
 
@@ -47,6 +50,7 @@ impl Witness for Referee {
     }
 }
 
+//=> command
 fn steer(number: u32, names: &[&str], task: Task) -> Steer {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
     Steer { number, names, task, remark: Arc::default() }
@@ -54,11 +58,12 @@ fn steer(number: u32, names: &[&str], task: Task) -> Steer {
 
 struct Lan {
     sim: lan::Lan<Referee>,
+    //=> commands
     orders: u32,
 }
 
 impl Lan {
-    /// All nodes run, and the first of them serves.
+    /// Starts all nodes and waits until node 0 is the stable master.
     fn settled(seed: u64, texts: &[String]) -> Self {
         let machines = wire(texts.iter().map(|text| model(text))).unwrap();
         let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
@@ -70,6 +75,7 @@ impl Lan {
         lan
     }
 
+    //=> reset_times
     fn forget(&mut self) {
         let last = Some((self.sim.now(), self.owners().len()));
         self.sim.witness = Referee { last, ..Referee::default() };
@@ -91,7 +97,8 @@ impl Lan {
         self.sim.run_for(time);
     }
 
-    /// Gives an order and answers what came of it and how long that took.
+    /// Sends a command. Returns its result and how long it took.
+    //=> command
     fn order(&mut self, host: usize, task: Task) -> (Ending, Duration) {
         let began = self.sim.now();
         self.orders += 1;
@@ -117,6 +124,7 @@ fn pair(more: &str) -> [String; 2] {
 }
 
 #[test]
+//=> a_switchover_and_its_return_cause_no_outage
 fn the_address_goes_to_the_other_node_and_stays_and_comes_back_and_is_always_served() {
     let v3 = |text: [String; 2], interval: &str| {
         text.map(|text| text.replace("advert_int 1", &format!("version 3\n advert_int {interval}")))
@@ -148,6 +156,7 @@ fn the_address_goes_to_the_other_node_and_stays_and_comes_back_and_is_always_ser
 }
 
 #[test]
+//=> without_preemption_the_vip_is_released_and_taken_back_if_no_peer_takes_over
 fn where_priorities_do_not_decide_the_address_is_released_and_taken_back_if_nobody_comes() {
     let owner = pair("").map(|text| text.replace("priority 200", "priority 255"));
     for texts in [pair(" state BACKUP\n nopreempt"), owner] {
@@ -174,6 +183,7 @@ fn where_priorities_do_not_decide_the_address_is_released_and_taken_back_if_nobo
 }
 
 #[test]
+//=> a_node_without_peers_keeps_the_vip
 fn who_is_alone_keeps_the_address_all_the_time() {
     let mut lan = Lan::settled(5, &pair("")[..1]);
     for task in [SWITCH, LEAVE] {
@@ -197,6 +207,7 @@ fn who_is_alone_keeps_the_address_all_the_time() {
 }
 
 #[test]
+//=> a_node_in_maintenance_never_becomes_master
 fn a_node_in_maintenance_serves_nothing_whatever_happens() {
     let texts = pair("");
     let mut lan = Lan::settled(5, &texts);
@@ -207,10 +218,13 @@ fn a_node_in_maintenance_serves_nothing_whatever_happens() {
         assert_eq!(lan.state(0), State::Backup, "{what}");
         assert_eq!(lan.sim.holders(address(51)).iter().filter(|one| one.host == 0).count(), 0, "{what}");
     };
-    quiet(&mut lan, "the other one serves");
+    quiet(&mut lan, "the peer is MASTER");
     lan.sim.crash(1).unwrap();
-    quiet(&mut lan, "nobody serves");
-    assert!(lan.host(0).engine().unwrap().instances().next().unwrap().master().is_none(), "nobody is named");
+    quiet(&mut lan, "no node is MASTER");
+    assert!(
+        lan.host(0).engine().unwrap().instances().next().unwrap().master().is_none(),
+        "no master is reported"
+    );
     lan.sim.kill_worker(0).unwrap();
     lan.sim.respawn_worker(0).unwrap();
     quiet(&mut lan, "another worker");
@@ -261,6 +275,7 @@ fn a_sync_group_goes_as_a_whole() {
 }
 
 #[test]
+//=> a_command_with_a_duration_expires
 fn what_was_ordered_for_a_time_ends_with_it() {
     for task in [SWITCH, LEAVE] {
         let mut lan = Lan::settled(5, &pair(""));
@@ -269,7 +284,7 @@ fn what_was_ordered_for_a_time_ends_with_it() {
         lan.sim.steer(0, Steer { remark, ..steer(1, &["VI"], task) }).unwrap();
         lan.run_for(secs(95));
         assert_eq!(lan.owners(), [1]);
-        // One that begins meanwhile knows of it.
+        // A worker that starts in the meantime inherits the expiry time.
         lan.sim.kill_worker(0).unwrap();
         lan.sim.respawn_worker(0).unwrap();
         lan.run_for(secs(3));
@@ -281,6 +296,7 @@ fn what_was_ordered_for_a_time_ends_with_it() {
 }
 
 #[test]
+//=> a_command_is_rejected_while_another_is_in_progress
 fn no_order_is_begun_before_the_last_one_has_ended() {
     let mut lan = Lan::settled(5, &pair(""));
     let order = |number, task| steer(number, &["VI"], task);
@@ -295,6 +311,7 @@ fn no_order_is_begun_before_the_last_one_has_ended() {
 }
 
 #[test]
+//=> under_random_faults_every_command_ends_and_one_node_recovers
 fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
     let eth0 = IfName::new("eth0").unwrap();
     for seed in 0..200 {
@@ -314,7 +331,7 @@ fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
                 1..=2 => drop(sim.set_link(host, &eth0, true)),
                 3 => {
                     if sim.kill_worker(host).is_ok() {
-                        // Nobody hears of what was under way.
+                        // A command in progress gets no answer.
                         lost += 1;
                         sim.respawn_worker(host).unwrap();
                     }

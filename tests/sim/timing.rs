@@ -1,5 +1,7 @@
-//! To the nanosecond: when a router claims, advertises and hands over (RFC 9568 §6.1, and what keepalived was seen to
-//! do, `vrrp_startup_delay`, `preempt_delay` and hand-made interference included).
+//! Exact timing of takeovers, adverts and handovers, to the nanosecond.
+//!
+//! The expected values follow RFC 9568 §6.1 and keepalived's observed behaviour, including
+//! `vrrp_startup_delay`, `preempt_delay` and addresses removed by hand.
 
 use std::time::Duration;
 
@@ -10,14 +12,15 @@ use vrrpd_simulate::lan::Packet;
 use crate::conf::{Conf, ms, prio, secs, us};
 use crate::watched::{Claim, Lan};
 
-/// How long a packet takes.
+/// Transit time of a packet.
+//=> TRANSIT
 const WAY: Duration = us(100);
 
 fn ns(nanoseconds: u64) -> Duration {
     Duration::from_nanos(nanoseconds)
 }
 
-/// A LAN where node 0 has been master for long; answers when it advertised last.
+/// Returns a LAN in which node 0 is the stable master, and the time of its last advert.
 fn settled(confs: impl IntoIterator<Item = Conf>) -> (Lan, Instant) {
     let mut lan = Lan::new(1, confs);
     lan.run_for(secs(20));
@@ -73,7 +76,8 @@ fn alone_it_claims_after_one_master_down_interval() {
     }
 }
 
-/// With `down_timer_adverts 1` it is silent for as long as its peers wait, each time.
+/// With `down_timer_adverts 1`, every normal gap between adverts is as long as the peers wait, and must not
+/// count as a stall.
 #[test]
 fn a_master_whose_peers_wait_for_one_advert_sends_one_each_interval() {
     for conf in [prio(200).v2(1), prio(200).v3(10)] {
@@ -133,6 +137,7 @@ fn a_release_is_followed_after_the_skew() {
 }
 
 #[test]
+//=> a_backup_waits_by_the_masters_interval_and_advertises_by_its_own
 fn a_backup_waits_by_the_interval_of_its_master_and_serves_by_its_own() {
     let (mut lan, last) = settled([prio(200).v3(50), prio(100).v3(200)]);
     lan.crash(0);
@@ -150,13 +155,14 @@ fn a_backup_waits_by_the_interval_of_its_master_and_serves_by_its_own() {
 }
 
 #[test]
+//=> a_preempted_master_adopts_the_new_masters_interval
 fn a_master_that_yields_waits_by_the_interval_of_the_better_one() {
     let mut lan = Lan::off(1, [prio(100).v3(50), prio(200).v3(300)]);
     lan.start(0);
     lan.run_for(secs(10));
     lan.start(1);
     lan.run_for(secs(9) + ns(656_250_000) + ms(1));
-    lan.expect(lan.masters() == [1], "the better one has just taken over");
+    lan.expect(lan.masters() == [1], "the higher-priority node has just taken over");
     let last = lan.sent.last().unwrap();
     assert_eq!(last.node, 1);
     let claim = last.at + WAY + ns(10_828_125_000);
@@ -166,6 +172,7 @@ fn a_master_that_yields_waits_by_the_interval_of_the_better_one() {
 }
 
 #[test]
+//=> a_higher_priority_router_preempts_one_master_down_interval_after_its_start
 fn a_better_router_that_starts_takes_over_after_its_own_patience() {
     let cases = [
         (prio(150).v2(1), Some(3_414_062_500)),
@@ -199,12 +206,14 @@ fn preempt_delay_counts_from_the_first_losing_advert() {
     lan.run_until(last + ms(600));
     lan.start(0);
     lan.run_for(secs(60));
-    // Losing adverts are heard 0.4, 1.4, 2.4, 3.4 and 4.4 s after the start; that at 4.4 s ends the 4 s of patience.
+    // Lower-priority adverts arrive 0.4, 1.4, 2.4, 3.4 and 4.4 s after the start. The one at 4.4 s ends the 4
+    // s preempt delay.
     let last_accepted = last + secs(4) + WAY;
     assert_eq!(lan.claims, [Claim { at: last_accepted + ns(3_218_750_000), node: 0 }]);
 }
 
 #[test]
+//=> preempt_delay_restarts_after_a_higher_priority_master
 fn preempt_delay_begins_anew_after_a_better_master() {
     let mut lan = Lan::off(1, [prio(150).preempt_delay(secs(5)), prio(100), prio(200)]);
     lan.start(1);
@@ -213,13 +222,17 @@ fn preempt_delay_begins_anew_after_a_better_master() {
     lan.run_for(secs(3));
     lan.start(2);
     lan.run_for(secs(10));
-    lan.expect(lan.masters() == [2], "the best serves");
-    // Node 1 is kept from hearing the end: it claims first again.
+    lan.expect(lan.masters() == [2], "the highest priority is MASTER");
+    // After the priority 0 advert, node 0 must take over first, despite its preempt delay.
     lan.claims.clear();
     let stopped = lan.stop(2);
     lan.run_for(secs(60));
     let first = stopped + WAY + ns(414_062_500);
-    assert_eq!(lan.claims, [Claim { at: first, node: 0 }], "patience is for masters, not for an empty place");
+    assert_eq!(
+        lan.claims,
+        [Claim { at: first, node: 0 }],
+        "the preempt delay does not apply without a master"
+    );
 }
 
 #[test]
@@ -231,13 +244,14 @@ fn a_higher_packet_once_costs_one_master_down_interval() {
         assert_eq!(lan.states(), [Some(State::Backup)]);
         lan.run_for(secs(10));
         assert_eq!(lan.claims, [Claim { at: heard + ns(after), node: 0 }]);
-        assert!(lan.sent.iter().all(|sent| sent.priority != 0), "no release to a better one");
+        assert!(lan.sent.iter().all(|sent| sent.priority != 0), "a preempted master sends no priority 0");
     }
 }
 
 #[test]
+//=> a_master_responds_to_lower_priority_and_priority_0_and_restarts_its_timer
 fn a_master_answers_what_loses_and_what_leaves_and_counts_anew() {
-    // (priority heard, sender above or below us)
+    // (received priority, sending node: its address is higher or lower than ours)
     for (priority, from) in [(0, 2), (0, 0), (100, 2), (100, 0), (150, 0)] {
         let mut lan = Lan::off(1, [prio(1), prio(150), prio(1)]);
         lan.start(1);
@@ -251,6 +265,7 @@ fn a_master_answers_what_loses_and_what_leaves_and_counts_anew() {
 }
 
 #[test]
+//=> responses_to_a_flood_of_lower_priority_adverts_are_coalesced
 fn thousands_who_lose_are_answered_together() {
     let mut lan = Lan::off(1, [prio(1), prio(150)]);
     lan.start(1);
@@ -268,17 +283,18 @@ fn thousands_who_lose_are_answered_together() {
         answers.last().is_some_and(|(at, _)| began + *at >= ended - ms(10)),
         "the last one is answered too"
     );
-    // At 0, 0.1, 0.3 and 0.7 s, each address five times.
+    // Announcements at 0, 0.1, 0.3 and 0.7 s, five per address.
     let addresses = lan.host(1).addresses().count();
     assert_eq!(lan.announced.len() - announced, 4 * 5 * addresses);
 }
 
 #[test]
+//=> with_equal_priorities_the_higher_address_wins
 fn of_equals_the_higher_address_serves() {
     for conf in [prio(150), prio(150).v2(1), prio(150).ipv6(), prio(150).unicast(), prio(255)] {
         let mut lan = Lan::new(1, [conf.clone(), conf.clone(), conf]);
         lan.run_for(secs(30));
-        lan.expect(lan.masters() == [2], "the highest address serves");
+        lan.expect(lan.masters() == [2], "the highest address is MASTER");
         let before = lan.now();
         lan.run_for(secs(100));
         assert_eq!(lan.claims_since(before), []);
@@ -292,7 +308,7 @@ fn an_equal_that_starts_later_leaves_the_master_alone() {
     lan.run_for(secs(20));
     lan.start(1);
     lan.run_for(secs(60));
-    lan.expect(lan.masters() == [0], "the first one still serves");
+    lan.expect(lan.masters() == [0], "the first node is still MASTER");
     assert_eq!(lan.claims.len(), 1);
 }
 
@@ -383,7 +399,7 @@ fn init_fail_is_a_fault_until_the_first_success() {
 fn weights_hand_over_without_a_release() {
     let mut lan = Lan::new(1, [prio(150).script(-60), prio(100)]);
     lan.run_for(secs(20));
-    lan.expect(lan.masters() == [0], "the better one serves");
+    lan.expect(lan.masters() == [0], "the higher-priority node is MASTER");
     lan.claims.clear();
     lan.set_script(0, false);
     let bad = lan.now();
@@ -396,7 +412,7 @@ fn weights_hand_over_without_a_release() {
 
 #[test]
 fn a_tracked_change_of_priority_does_not_delay_a_takeover() {
-    // keepalived waits 3.6 s here: a change moves its deadline by a full master-down time.
+    // keepalived waits 3.6 s here, because a priority change restarts its master down timer.
     let (mut lan, _) = settled([prio(200), prio(100).script(5)]);
     lan.set_script(1, false);
     lan.run_for(ms(2_000));

@@ -1,4 +1,4 @@
-//! The last steps of a run, to be read after a failure.
+//! A ring buffer of the last steps of a run, printed after a failure.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -10,7 +10,8 @@ use vrrpd_proto::vrrp::{self, NoticeKind, State};
 
 use crate::referee::Cause;
 
-/// How many steps are kept.
+/// Number of steps that the trace keeps.
+//=> MAX_STEPS
 const KEPT: usize = 60;
 
 #[derive(Default)]
@@ -24,13 +25,17 @@ struct Step {
     what: What,
 }
 
+//=> Entry
 enum What {
+    //=> Note
     Said(&'static str),
+    //=> Event
     Told { cause: Cause, state: Option<State>, did: Vec<Did>, deadline: Option<Instant> },
 }
 
-/// An action in one word.
+/// A compact summary of one engine action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> ActionKind
 pub(crate) enum Did {
     Listen,
     Unlisten,
@@ -53,6 +58,7 @@ pub(crate) enum Did {
 }
 
 impl Did {
+    //=> from_action
     pub(crate) fn of(action: &Action) -> Self {
         match action {
             Action::Listen(_) | Action::MakeInterface(_) => Self::Listen,
@@ -83,10 +89,12 @@ impl Did {
 }
 
 impl Trace {
+    //=> note
     pub(crate) fn say(&mut self, at: Instant, node: usize, said: &'static str) {
         self.push(Step { at, node, what: What::Said(said) });
     }
 
+    //=> record_event
     pub(crate) fn told(
         &mut self,
         at: Instant,
@@ -96,7 +104,7 @@ impl Trace {
         actions: &[Did],
         deadline: Option<Instant>,
     ) {
-        // The list of a step that leaves is used again: a long run allocates nothing here.
+        // Reuse the vector of the dropped step, so that a long run does not allocate here.
         let mut did = match (self.steps.len() >= KEPT).then(|| self.steps.pop_front()).flatten() {
             Some(Step { what: What::Told { mut did, .. }, .. }) => {
                 did.clear();

@@ -1,4 +1,4 @@
-//! What keeps a takeover from working is told once when it lasts, and once when it is over.
+//! A persistent problem with a takeover raises one alert when it begins and one when it ends.
 
 use vrrpd::config::model::Model;
 use vrrpd_proto::engine::Action;
@@ -11,8 +11,9 @@ use crate::fences::fenced;
 use crate::leases::leased;
 use crate::preemption::preempting;
 
-/// The host that told it, the word for it, and whether it is over.
+/// The alerts so far: the host, the kind of problem, and whether the alert reports its end.
 #[derive(Default)]
+//=> Alerts
 struct Told(Vec<(usize, &'static str, bool)>);
 
 impl Witness for Told {
@@ -36,6 +37,7 @@ fn nodes(models: [Model; 2]) -> Lan<Told> {
 }
 
 #[test]
+//=> only_a_lasting_etcd_outage_raises_an_alert
 fn a_store_that_is_away_for_a_moment_is_no_trouble_and_one_that_stays_away_is() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
     for (away, told) in [(2, &[][..]), (10, &[(0, "store", false), (0, "store", true)])] {
@@ -49,6 +51,7 @@ fn a_store_that_is_away_for_a_moment_is_no_trouble_and_one_that_stays_away_is() 
 }
 
 #[test]
+//=> a_backup_that_cannot_reach_etcd_raises_an_alert
 fn a_backup_that_does_not_reach_its_store_is_told_of_before_its_turn() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
     lan.store.cut.push(1);
@@ -60,6 +63,7 @@ fn a_backup_that_does_not_reach_its_store_is_told_of_before_its_turn() {
 }
 
 #[test]
+//=> a_backup_raises_an_alert_if_it_sees_the_lease_but_no_adverts
 fn a_master_that_only_the_store_hears_of_is_told_by_who_would_take_over() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
     lan.network.partition(0, &[&[0], &[1]]);
@@ -71,6 +75,7 @@ fn a_master_that_only_the_store_hears_of_is_told_by_who_would_take_over() {
 }
 
 #[test]
+//=> a_master_without_a_lease_raises_an_alert_on_peers_of_any_priority
 fn a_master_without_the_lease_is_told_by_better_nodes_and_by_worse_ones() {
     for (priority, node) in [(100, preempting(leased(200, ""))), (250, leased(200, ""))] {
         let mut plain = leased(priority, "");
@@ -88,6 +93,7 @@ fn a_master_without_the_lease_is_told_by_better_nodes_and_by_worse_ones() {
 }
 
 #[test]
+//=> failed_fencing_raises_one_alert
 fn a_node_that_cannot_be_fenced_and_a_service_that_does_not_stop_are_told_once() {
     let mut lan = nodes([fenced(0, 200), fenced(1, 150)]);
     lan.fence_agents = Habit::Fails;
@@ -101,6 +107,7 @@ fn a_node_that_cannot_be_fenced_and_a_service_that_does_not_stop_are_told_once()
 }
 
 #[test]
+//=> a_stop_ends_all_alerts
 fn what_was_told_is_over_with_the_daemon() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
     lan.store.is_away = true;
@@ -111,6 +118,7 @@ fn what_was_told_is_over_with_the_daemon() {
 }
 
 #[test]
+//=> a_free_lease_before_the_first_election_raises_no_alert
 fn a_lease_that_was_free_before_there_was_a_master_is_no_trouble() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, " advert_int 3\n")));
     lan.run_for(secs(200));

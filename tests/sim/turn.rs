@@ -1,5 +1,7 @@
-//! When a backup may claim, worked out from what it heard and not from what it does: the referee's own reading of
-//! RFC 9568 §6.4.2, `nopreempt`, `preempt_delay` and `vrrp_startup_delay`.
+//! The referee's own master down timer, computed from the adverts that a backup received.
+//!
+//! It implements RFC 9568 §6.4.2, `nopreempt`, `preempt_delay` and `vrrp_startup_delay` independently of the
+//! engine.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,26 +11,30 @@ use vrrpd::units::{AdvertInterval, Instant, Version};
 
 use crate::conf::Conf;
 
-/// What an advert says.
+/// The fields of a received advert that the referee needs.
 #[derive(Clone, Copy, Debug)]
+//=> ReceivedAdvert
 pub(crate) struct Said {
-    /// Where it comes from.
     pub(crate) source: IpAddr,
     /// Priority on the wire.
     pub(crate) priority: u8,
     pub(crate) interval: AdvertInterval,
-    /// It breaks a rule: nobody may care.
+    /// The packet is invalid and must have no effect.
+    //=> is_invalid
     pub(crate) wrong: bool,
-    /// How long it waited for a daemon that did not run.
+    /// How long the packet was queued while the daemon was paused.
     pub(crate) waited: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
+//=> DownTimer
 pub(crate) struct Turn {
     since: Instant,
     wait: Wait,
     interval: AdvertInterval,
+    //=> preempt_delay_ends
     patience_ends: Option<Instant>,
+    //=> has_received
     heard: bool,
 }
 
@@ -36,31 +42,35 @@ pub(crate) struct Turn {
 pub(crate) enum Wait {
     Down,
     Skew,
-    /// An owner that `vrrp_startup_delay` held back.
+    /// One advert interval, for an address owner after `vrrp_startup_delay`.
     OwnInterval,
 }
 
 impl Turn {
-    /// After entering BACKUP; `interval` is that of the master that took over, or the node's own.
+    /// Starts the timer on entering BACKUP. `interval` is the new master's advert interval, or else the
+    /// node's own.
     pub(crate) fn from(since: Instant, wait: Wait, interval: AdvertInterval) -> Self {
         Self { since, wait, interval, patience_ends: None, heard: false }
     }
 
-    /// After yielding to a better master, whose interval counts.
-    pub(crate) fn behind(now: Instant, said: Said) -> Self {
-        Self { heard: true, ..Self::from(now, Wait::Down, said.interval) }
+    /// Starts the timer after a preemption, with the new master's interval.
+    //=> after_preemption
+    pub(crate) fn behind(now: Instant, advert: Said) -> Self {
+        Self { heard: true, ..Self::from(now, Wait::Down, advert.interval) }
     }
 
-    /// A correct advert came in.
-    pub(crate) fn hear(&mut self, now: Instant, said: Said, conf: &Conf, own: u8) {
-        // Later ones may have been lost for want of room.
-        let came = if said.waited < said.interval.duration() { now - said.waited } else { now };
-        if said.priority == 0 {
+    /// Updates the timer for a valid advert.
+    //=> receive
+    pub(crate) fn hear(&mut self, now: Instant, advert: Said, conf: &Conf, own: u8) {
+        // An old queued advert counts from now, because later ones may have been dropped from the full
+        // socket.
+        let came = if advert.waited < advert.interval.duration() { now - advert.waited } else { now };
+        if advert.priority == 0 {
             (self.since, self.wait) = (came, Wait::Skew);
             return;
         }
-        let leaves_in_peace = said.priority >= own || conf.preemption == Preemption::Never;
-        if leaves_in_peace {
+        let is_accepted = advert.priority >= own || conf.preemption == Preemption::Never;
+        if is_accepted {
             self.patience_ends = None;
         } else {
             let Preemption::Delayed(delay) = conf.preemption else { return };
@@ -69,24 +79,25 @@ impl Turn {
                 return;
             }
         }
-        (self.since, self.wait, self.interval) = (came, Wait::Down, said.interval);
+        (self.since, self.wait, self.interval) = (came, Wait::Down, advert.interval);
         self.heard = true;
     }
 
-    /// The machine was suspended, and so was its clock.
+    /// Shifts the timer by the time for which the machine and its clock were suspended.
+    //=> postpone
     pub(crate) fn put_off(&mut self, time: Duration) {
         self.since = self.since + time;
         self.patience_ends = self.patience_ends.map(|ends| ends + time);
     }
 
-    /// Another configuration: an interval that no VRRPv3 master has told is the configured one.
+    /// Applies a reload. The configured interval takes effect unless one was learnt from a VRRPv3 master.
     pub(crate) fn reload(&mut self, conf: &Conf) {
         if !self.heard || conf.interval.version() == Version::V2 {
             self.interval = conf.interval;
         }
     }
 
-    /// When a node of effective priority `own` is to claim.
+    /// Returns when a node with the effective priority `own` must become MASTER.
     pub(crate) fn at(&self, conf: &Conf, own: u8) -> Instant {
         let interval = self.interval.duration();
         let whole = if self.interval.version() == Version::V2 { Duration::from_secs(1) } else { interval };

@@ -1,4 +1,4 @@
-//! A simulated LAN of one virtual router, under the eyes of the referee.
+//! A simulated LAN with one virtual router, in which the referee checks every event.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -19,14 +19,14 @@ use crate::turn::Said;
 /// The segment that all nodes are on.
 const SEGMENT: usize = 0;
 
-/// A node became MASTER.
+/// A transition of a node to MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Claim {
     pub(crate) at: Instant,
     pub(crate) node: usize,
 }
 
-/// An advert left a node.
+/// An advert that a node sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sent {
     pub(crate) at: Instant,
@@ -34,39 +34,43 @@ pub(crate) struct Sent {
     pub(crate) priority: u8,
 }
 
-/// What the referee knows of a node.
+/// The configuration of a node, and the referee's record of it.
 pub(crate) struct Node {
     pub(crate) conf: Conf,
     pub(crate) record: Record,
-    /// Whether the tracked script succeeds.
+    /// Whether the node's track script succeeds.
     script_good: bool,
-    /// When its election was to go on, as of its last event.
+    /// The node's next election deadline, as of its last event.
+    //=> election_deadline
     turn: Option<Instant>,
 }
 
-/// What everybody did, and whether it was right.
+/// The observer: it records what the nodes did, and has the referee check each event.
+//=> Monitor
 pub(crate) struct Book {
     pub(crate) nodes: Vec<Node>,
-    /// Whether [`Self::sent`] is filled.
+    /// Whether [`Self::sent`] and [`Self::announced`] are recorded.
     pub(crate) records: bool,
     pub(crate) sent: Vec<Sent>,
     pub(crate) claims: Vec<Claim>,
-    /// Addresses that were announced, by which node and when; filled like [`Self::sent`].
+    /// Every announcement, as time, node and address.
     pub(crate) announced: Vec<(Instant, usize, IpAddr)>,
-    /// How many events the engines were told.
+    /// Number of events that the engines have handled.
     pub(crate) events: u64,
     seed: u64,
-    /// How late a timer may be.
+    /// Maximum allowed delay of a timer.
     pub(crate) lateness: Duration,
-    /// The next packet breaks a rule: nobody may care.
+    /// The packet being injected is invalid and must have no effect.
+    //=> is_injecting_invalid
     wrong: bool,
     trace: Trace,
     did: Vec<Did>,
-    /// Since when two masters have heard each other without agreeing.
+    /// Since when two masters that can reach each other have both stayed MASTER.
+    //=> split_brain_since
     quarrel: Cell<Option<Instant>>,
 }
 
-/// The simulation with its [`Book`], which stands for it wherever something is asked.
+/// The simulated LAN. It dereferences to its [`Monitor`].
 pub(crate) struct Lan {
     sim: lan::Lan<Book>,
 }
@@ -85,7 +89,7 @@ impl DerefMut for Lan {
 }
 
 impl Lan {
-    /// Nodes that are all off.
+    /// Creates a LAN whose nodes are all powered off.
     pub(crate) fn off(seed: u64, confs: impl IntoIterator<Item = Conf>) -> Self {
         let confs: Vec<Conf> = confs.into_iter().collect();
         let machine = |(node, conf): (usize, &Conf)| {
@@ -113,7 +117,7 @@ impl Lan {
         Self { sim: lan::Lan::new(machines, seed, book).unwrap() }
     }
 
-    /// Nodes that all start now.
+    /// Creates a LAN and starts all nodes at once.
     pub(crate) fn new(seed: u64, confs: impl IntoIterator<Item = Conf>) -> Self {
         let mut lan = Self::off(seed, confs);
         (0..lan.nodes.len()).for_each(|node| lan.start(node));
@@ -136,13 +140,13 @@ impl Lan {
         &mut self.sim.random
     }
 
-    /// Daemons wake up to that much too late.
+    /// Sets the maximum random delay with which daemons wake for a timer.
     pub(crate) fn set_lateness(&mut self, lateness: Duration) {
         self.sim.lateness = lateness;
         self.lateness = lateness;
     }
 
-    /// Power on.
+    /// Powers a node on and starts its daemon.
     pub(crate) fn start(&mut self, node: usize) {
         self.say(node, "starts");
         let now = self.now();
@@ -153,7 +157,7 @@ impl Lan {
         self.connectivity_changed();
     }
 
-    /// The host dies: nothing is said, nothing is left.
+    /// Cuts a node's power, and returns the current time.
     pub(crate) fn crash(&mut self, node: usize) -> Instant {
         self.say(node, "crashes");
         self.nodes[node].record = Record::new();
@@ -162,7 +166,7 @@ impl Lan {
         self.now()
     }
 
-    /// The worker process dies; what it put in the kernel stays.
+    /// Kills the VRRP process. Its addresses stay in the kernel.
     pub(crate) fn kill_worker(&mut self, node: usize) {
         self.say(node, "its worker dies");
         self.nodes[node].record.state = None;
@@ -170,7 +174,7 @@ impl Lan {
         self.connectivity_changed();
     }
 
-    /// The supervisor starts another worker.
+    /// Starts a replacement for a killed VRRP process.
     pub(crate) fn respawn_worker(&mut self, node: usize) {
         self.say(node, "has a new worker");
         self.nodes[node].record.quiet_until = self.now();
@@ -178,14 +182,14 @@ impl Lan {
         self.connectivity_changed();
     }
 
-    /// Like SIGSTOP.
+    /// Pauses the daemon, as SIGSTOP does.
     pub(crate) fn pause(&mut self, node: usize) {
         self.say(node, "is paused");
         self.sim.pause(node).unwrap();
         self.connectivity_changed();
     }
 
-    /// Like SIGCONT.
+    /// Resumes a paused daemon, as SIGCONT does.
     pub(crate) fn wake(&mut self, node: usize) {
         self.say(node, "goes on");
         self.nodes[node].record.woke = true;
@@ -193,14 +197,14 @@ impl Lan {
         self.connectivity_changed();
     }
 
-    /// Closes the lid.
+    /// Suspends the machine.
     pub(crate) fn suspend(&mut self, node: usize) {
         self.say(node, "is suspended");
         self.sim.suspend(node).unwrap();
         self.connectivity_changed();
     }
 
-    /// Opens it after that `time`.
+    /// Resumes a machine that has been suspended for `time`.
     pub(crate) fn resume(&mut self, node: usize, time: Duration) {
         self.say(node, "wakes up");
         let record = &mut self.nodes[node].record;
@@ -210,7 +214,7 @@ impl Lan {
         self.connectivity_changed();
     }
 
-    /// SIGTERM.
+    /// Stops the daemon as SIGTERM does, and returns the current time.
     pub(crate) fn stop(&mut self, node: usize) -> Instant {
         self.sim.stop(node).unwrap();
         self.connectivity_changed();
@@ -233,18 +237,19 @@ impl Lan {
         self.set_link(node, !is_up(self.host(node)));
     }
 
+    //=> restore_link
     pub(crate) fn mend_link(&mut self, node: usize) {
         if !is_up(self.host(node)) {
             self.set_link(node, true);
         }
     }
 
-    /// The link has another link-layer address.
+    /// Changes the MAC address of the node's interface.
     pub(crate) fn change_mac(&mut self, node: usize) {
         self.sim.set_mac(node, &eth0(), MacAddr([2, 0, 0, 0, 0, 99])).unwrap();
     }
 
-    /// Decides how the tracked script ends from now on.
+    /// Sets the result of future runs of the node's track script.
     pub(crate) fn set_script(&mut self, node: usize, good: bool) {
         self.nodes[node].script_good = good;
         if self.nodes[node].conf.script.is_some() {
@@ -256,19 +261,21 @@ impl Lan {
         self.set_script(node, !self.nodes[node].script_good);
     }
 
-    /// Somebody removes a virtual address by hand.
+    /// Removes a VIP, as another program would.
+    //=> remove_address
     pub(crate) fn take_away(&mut self, node: usize, address: IpAddr) {
         self.sim.take_address(node, address).unwrap();
     }
 
-    /// A packet from nowhere arrives at one node now.
+    /// Delivers a packet to one node immediately, bypassing the network.
     pub(crate) fn inject(&mut self, to: usize, packet: Packet) {
         if let Some(listen) = self.host(to).listens().first().copied() {
             self.sim.inject(to, listen, packet).unwrap();
         }
     }
 
-    /// The same with one that breaks a rule: nobody may care.
+    /// Like [`Self::inject`], for an invalid packet that must have no effect.
+    //=> inject_invalid
     pub(crate) fn inject_wrong(&mut self, to: usize, packet: Packet) {
         self.wrong = true;
         self.inject(to, packet);
@@ -279,7 +286,7 @@ impl Lan {
         self.sim.network.cut(SEGMENT, from, to);
     }
 
-    /// Only nodes that stand together in one of `islands` reach each other.
+    /// Partitions the network, so that only nodes within the same one of `islands` reach each other.
     pub(crate) fn partition(&mut self, islands: &[&[usize]]) {
         self.sim.network.partition(SEGMENT, islands);
     }
@@ -288,7 +295,7 @@ impl Lan {
         self.sim.network.heal();
     }
 
-    /// After the network was changed by hand.
+    /// Restarts the split brain timer. Must be called after a change to the network.
     pub(crate) fn connectivity_changed(&mut self) {
         self.quarrel.set(None);
         self.look_for_quarrel(self.now(), self.sim.hosts(), &self.sim.network);
@@ -302,7 +309,7 @@ impl Lan {
         self.sim.run_until(end);
     }
 
-    /// Nodes that are MASTER and can act on it.
+    /// Returns the nodes that are MASTER, running and connected.
     pub(crate) fn masters(&self) -> Vec<usize> {
         masters(self.sim.hosts())
     }
@@ -319,7 +326,7 @@ impl Lan {
         priority(self.host(node))
     }
 
-    /// Ends the test with everything that is needed to see why.
+    /// Panics with the seed, the states and the trace.
     pub(crate) fn fail(&self, why: &str) -> ! {
         self.end(self.now(), self.sim.hosts(), why)
     }
@@ -330,6 +337,7 @@ impl Lan {
         }
     }
 
+    //=> trace_note
     fn say(&mut self, node: usize, what: &'static str) {
         let now = self.now();
         self.trace.say(now, node, what);
@@ -341,12 +349,13 @@ impl Book {
         self.claims.iter().filter(|claim| claim.at >= since).copied().collect()
     }
 
-    /// Adverts of one node since then: when, and with what priority.
+    /// Returns the adverts that `node` has sent since `since`, as time offset and priority.
     pub(crate) fn sent_since(&self, node: usize, since: Instant) -> Vec<(Duration, u8)> {
         let those = self.sent.iter().filter(|sent| sent.node == node && sent.at >= since);
         those.map(|sent| (sent.at.since(since), sent.priority)).collect()
     }
 
+    //=> abort
     fn end(&self, now: Instant, hosts: &[Host], why: &str) -> ! {
         let states: Vec<_> = hosts.iter().map(state).collect();
         panic!("seed {}, at {now}: {why}\n{states:?}\n{}", self.seed, self.trace)
@@ -368,6 +377,7 @@ impl Book {
         }
     }
 
+    //=> check
     fn judge(&mut self, seen: &lan::Step<'_>, cause: Cause) {
         let (node, host) = (seen.host, &seen.hosts[seen.host]);
         let Node { record, conf, .. } = &mut self.nodes[node];
@@ -388,7 +398,8 @@ impl Book {
         }
     }
 
-    /// Two masters that hear each other agree within an advert of the better one.
+    /// Starts or clears the split brain timer, which runs while two masters can reach each other.
+    //=> update_split_brain
     fn look_for_quarrel(&self, now: Instant, hosts: &[Host], network: &Network) {
         let masters = masters(hosts);
         let hear_each_other =
@@ -400,17 +411,18 @@ impl Book {
         self.quarrel.set(quarrel.then(|| self.quarrel.get().unwrap_or(now)));
     }
 
+    //=> check_split_brain
     fn check_quarrel(&self, seen: &lan::Step<'_>) {
         let Some(since) = self.quarrel.get().filter(|_| seen.network.loss == 0) else { return };
         let longest = self.nodes.iter().map(|node| node.conf.interval.duration()).max().unwrap_or_default();
-        // One interval to speak, one more where a master listens first.
+        // One interval for the next advert, and one more if a stalled master listens first.
         let limit = longest * 2 + seen.network.delay + seen.network.jitter + self.lateness;
         if seen.at.since(since) > limit {
-            self.end(seen.at, seen.hosts, "two masters hear each other and do not agree");
+            self.end(seen.at, seen.hosts, "a split brain persists although the masters reach each other");
         }
     }
 
-    /// What the referee has to know of a cause.
+    /// Converts the simulator's event into the referee's.
     fn cause(&self, seen: &lan::Step<'_>) -> Cause {
         match seen.cause {
             lan::Cause::Start => Cause::Start,
@@ -440,7 +452,9 @@ impl Book {
             | lan::Cause::Store
             | lan::Cause::Ordered
             | lan::Cause::LinkGone
-            | lan::Cause::RoutingGone => self.end(seen.at, seen.hosts, "told of what no node has"),
+            | lan::Cause::RoutingGone => {
+                self.end(seen.at, seen.hosts, "an event for a feature that no node uses")
+            }
         }
     }
 }
@@ -470,7 +484,7 @@ impl Witness for Book {
             && !seen.actions.is_empty()
             && self.nodes[node].turn.is_none_or(|turn| turn > seen.at))
         {
-            // Else it woke only to say that a conflict is over.
+            // Skipped only if the engine woke just to report the end of a conflict.
             self.judge(seen, cause);
         }
         self.nodes[node].turn = turn(host);
@@ -484,7 +498,7 @@ impl Witness for Book {
     }
 }
 
-/// The state of the one instance; `None` without an engine or an instance.
+/// Returns the state of the host's only instance, or `None` without an engine or an instance.
 fn state(host: &Host) -> Option<State> {
     host.engine().and_then(|engine| engine.instances().next()).map(|instance| instance.state())
 }
@@ -508,7 +522,9 @@ fn eth0() -> IfName {
     IfName::new("eth0").unwrap()
 }
 
-/// When an election goes on: that a conflict is over changes none.
+/// Returns the host's next deadline, ignoring the timer for the end of a conflict, which does not affect the
+/// election.
+//=> election_deadline
 fn turn(host: &Host) -> Option<Instant> {
     let (due, engine) = (host.deadline()?, host.engine()?);
     let first = engine.deadline()?;
@@ -520,11 +536,11 @@ fn turn(host: &Host) -> Option<Instant> {
     Some(due + turn.since(first))
 }
 
-/// What others can notice of these actions; the copies of one advert to several peers count as one.
+/// Returns the actions that peers can observe. Copies of one advert to several unicast peers count once.
 fn without_copies(actions: &[Action]) -> impl Iterator<Item = &Action> {
     let mut last = None;
     actions.iter().filter(move |action| {
-        // What a successor would have to know concerns nobody else, and that nodes disagree is for people.
+        // State saved for a successor and conflict alerts are invisible to peers.
         match action {
             Action::Vrrp(_, vrrp::Action::Remember(..) | vrrp::Action::Reject(_)) => return false,
             Action::Vrrp(_, vrrp::Action::Notify(notice))

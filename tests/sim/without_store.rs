@@ -1,5 +1,5 @@
-//! Addresses that stay, or even come, while the store is away: `on_store_loss keep` and `vrrp`. Two have them only then, and
-//! for a moment after. Also an etcd that is full or slow.
+//! `on_store_loss keep` and `vrrp`, which allow a split brain only during and shortly after an etcd outage.
+//! Also covers an etcd that is full or slow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,7 @@ const BOTH: [StoreLoss; 2] = [StoreLoss::Keep, StoreLoss::Vrrp];
 const NEVER_ENDS: Duration = secs(1_000_000);
 
 #[test]
+//=> a_master_keeps_the_vip_during_an_etcd_outage_and_regains_its_lease
 fn a_master_serves_on_while_the_store_is_away_and_has_a_lease_again_when_it_is_back() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
@@ -37,6 +38,7 @@ fn a_master_serves_on_while_the_store_is_away_and_has_a_lease_again_when_it_is_b
 }
 
 #[test]
+//=> without_etcd_a_backup_takes_over_with_vrrp_but_not_with_keep
 fn without_a_store_a_backup_stays_what_it_is_or_is_elected_as_ever() {
     let mut lan = nodes_with(StoreLoss::Keep, 1);
     lan.store.is_away = true;
@@ -49,7 +51,7 @@ fn without_a_store_a_backup_stays_what_it_is_or_is_elected_as_ever() {
     assert!(host == 1 && took < secs(3), "{host} {took:?}");
 
     let mut lan = nodes_with(StoreLoss::Vrrp, 1);
-    // When it is back it names the dead one for the time of a lease.
+    // After the election, etcd still lists the dead master for one lease TTL.
     lan.elect_leader(secs(30));
     lan.run_for(secs(5));
     lan.crash(0).unwrap();
@@ -62,6 +64,7 @@ fn without_a_store_a_backup_stays_what_it_is_or_is_elected_as_ever() {
 }
 
 #[test]
+//=> an_isolated_master_causes_a_split_brain_until_it_reconnects
 fn a_master_that_is_cut_off_serves_beside_another_one_until_it_is_back() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
@@ -92,6 +95,7 @@ fn the_kernel_takes_the_addresses_from_one_whose_processes_hang_also_without_a_s
 }
 
 #[test]
+//=> with_keep_a_master_survives_pauses_of_several_seconds
 fn a_master_that_stands_still_for_some_seconds_keeps_what_nobody_else_can_take() {
     let mut lan = nodes_with(StoreLoss::Keep, 1);
     lan.store.is_away = true;
@@ -108,6 +112,7 @@ fn a_master_that_stands_still_for_some_seconds_keeps_what_nobody_else_can_take()
 }
 
 #[test]
+//=> a_handover_is_not_reported_as_done_while_etcd_is_down
 fn nobody_is_told_that_another_node_serves_where_none_can() {
     let leave = |force| Task::EnterMaintenance { release: true, force };
     for (away, task, want, left) in [
@@ -146,18 +151,19 @@ fn a_reload_that_asks_for_a_longer_time_leaves_the_end_of_the_lease_that_is_ther
     }
 }
 
-/// What the referee holds: two have the address only while the store is of no use to somebody, or was a moment ago, and with
-/// `keep` nobody comes to have it without the store.
+/// The referee allows a split brain only while etcd is unusable for some node, and shortly afterwards. With
+/// `keep`, no node may acquire the VIP while etcd is down.
 #[test]
+//=> under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers
 fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_end_one_has() {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = number("SEED").map_or(0..number("SEEDS").unwrap_or(200), |seed| seed..seed + 1);
     let mut had_two = [false; 2];
     for (nth, on_loss) in BOTH.into_iter().enumerate() {
-        // `vrrp` gives the lease of a master that may be dead the time to end.
+        // `vrrp` waits for the lease of a possibly dead master to expire.
         let mending = if on_loss == StoreLoss::Keep { secs(10) } else { secs(16) };
         for seed in seeds.clone() {
-            // Every other one takes the address back from worse nodes.
+            // Every second seed enables preemption.
             let model = |_: usize, priority| match leased_with(on_loss, priority, "") {
                 model if seed % 2 == 0 => model,
                 model => preempting(model),
@@ -176,7 +182,7 @@ fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_e
                 }
                 was_of_use = is_of_use;
                 went_away = if lan.store.is_away { went_away.or(Some(lan.now())) } else { None };
-                // What was granted before may still come.
+                // A lease that was granted just before the outage may still take effect.
                 let since = went_away.map(|since: Instant| since + secs(2));
                 lan.witness.none_comes_since = since.filter(|_| on_loss == StoreLoss::Keep);
                 lan.run_for(ms([0, 100, 700, 2_000, 9_000][random.below(5)]));
@@ -184,7 +190,7 @@ fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_e
             }
             lan.witness.none_comes_since = None;
             if on_loss == StoreLoss::Vrrp {
-                // It does without.
+                // With `vrrp`, one node must hold the VIP even without etcd.
                 mend(&mut lan);
                 lan.store.is_away = true;
                 lan.witness.two_until = Some(lan.now() + NEVER_ENDS);
@@ -197,7 +203,7 @@ fn whatever_fails_two_have_the_address_only_while_the_store_is_away_and_in_the_e
             let (_, took) = serves_next(&mut lan);
             assert!(took <= LONGEST, "{on_loss:?} seed {seed}: {took:?}");
             lan.run_for(secs(60));
-            // By now a better node may take it back.
+            // A higher-priority node may be preempting at this moment.
             let (_, took) = serves_next(&mut lan);
             assert!(took <= secs(2), "{on_loss:?} seed {seed}: {took:?}");
             lan.run_for(secs(10));

@@ -1,5 +1,5 @@
-//! A worker that dies and is replaced: a crash is not a failover when the successor is there in time, and follows the
-//! rule for stalled when it is not.
+//! A worker that crashes and is replaced. A prompt replacement causes no failover, and a late one behaves
+//! like a stalled master.
 
 use vrrpd::config::model::HmacMode;
 use vrrpd_proto::vrrp::State;
@@ -16,6 +16,7 @@ fn settled(confs: impl IntoIterator<Item = Conf>) -> Lan {
 }
 
 #[test]
+//=> a_prompt_successor_causes_no_failover
 fn a_successor_in_time_goes_on_and_nobody_notices() {
     let confs = [
         prio(200),
@@ -52,7 +53,7 @@ fn a_successor_in_time_goes_on_and_nobody_notices() {
 
 #[test]
 fn a_late_successor_listens_first() {
-    // (own priority, stand-in, who serves in the end)
+    // (own priority, priority of the peer that takes over, final master)
     for (own, other, serves) in [(200, 100, 0), (150, 150, 1)] {
         let mut lan = Lan::off(1, [prio(own), prio(other)]);
         lan.start(0);
@@ -74,6 +75,7 @@ fn a_late_successor_listens_first() {
 }
 
 #[test]
+//=> the_successor_of_a_backup_stays_backup
 fn the_successor_of_a_backup_is_a_backup_and_tells_nobody() {
     let mut lan = settled([prio(200), prio(100)]);
     for _ in 0..5 {
@@ -90,7 +92,7 @@ fn the_successor_of_a_backup_is_a_backup_and_tells_nobody() {
 fn the_successor_of_an_owner_that_yielded_to_another_does_not_claim() {
     let mut lan = Lan::new(1, [prio(255), prio(255)]);
     lan.run_for(secs(20));
-    lan.expect(lan.masters() == [1], "the higher address serves");
+    lan.expect(lan.masters() == [1], "the higher address is MASTER");
     lan.claims.clear();
     lan.kill_worker(0);
     lan.respawn_worker(0);

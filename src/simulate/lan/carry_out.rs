@@ -1,4 +1,4 @@
-//! What a host's engine orders, carried out in memory.
+//! Executes an engine's actions against the simulated kernel, network, agents and etcd.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -15,12 +15,13 @@ use super::host::{Fact, Held, Port, free_index};
 use super::lan::Coming;
 use super::{Host, Lan, Packet, Witness};
 
-/// How long a run of a check takes.
+/// Duration of one run of a track script.
+//=> SCRIPT_DURATION
 const CHECK_RUN: Duration = Duration::from_millis(10);
 
 impl<W: Witness> Lan<W> {
-    /// Does one thing; what the kernel then tells of it comes after all of `news`.
-    pub(super) fn perform(&mut self, host: usize, action: &Action, news: &mut Vec<Fact>) {
+    /// Executes one action. Kernel notifications that result from it are appended to `notifications`.
+    pub(super) fn perform(&mut self, host: usize, action: &Action, notifications: &mut Vec<Fact>) {
         match action {
             Action::Listen(listen) => {
                 let listens = &mut self.hosts[host].listens;
@@ -30,10 +31,10 @@ impl<W: Witness> Lan<W> {
             }
             Action::Unlisten(listen) => self.hosts[host].listens.retain(|open| open != listen),
             Action::ReceiveBuffer(..) | Action::NameRemover(_) | Action::RefreshClaimFilter => {}
-            Action::MakeInterface(make) => self.hosts[host].make(make, news),
-            Action::RemoveInterface(own) => self.hosts[host].remove(own, news),
+            Action::MakeInterface(make) => self.hosts[host].make(make, notifications),
+            Action::RemoveInterface(own) => self.hosts[host].remove(own, notifications),
             Action::KeepStatics(places) => {
-                self.add_addresses(host, &places.addresses, news);
+                self.add_addresses(host, &places.addresses, notifications);
                 self.hosts[host].add_routing(&places.routing);
             }
             Action::DropStatics(places) => {
@@ -53,20 +54,21 @@ impl<W: Witness> Lan<W> {
             Action::Expire(id, at) => self.expire(host, *id, *at),
             Action::AnnounceReady(vip) => self.announce(host, vip, ClaimKind::Ready),
             Action::Vrrp(id, vrrp::Action::AddAddresses(list)) => {
-                self.add_addresses(host, list, news);
+                self.add_addresses(host, list, notifications);
                 self.limit(host, *id, list);
             }
-            Action::Vrrp(_, order) => self.perform_order(host, order, news),
+            Action::Vrrp(_, order) => self.perform_order(host, order, notifications),
         }
     }
 
-    fn perform_order(&mut self, host: usize, order: &vrrp::Action, news: &mut Vec<Fact>) {
+    //=> perform_vrrp
+    fn perform_order(&mut self, host: usize, order: &vrrp::Action, notifications: &mut Vec<Fact>) {
         let addresses = |list: &[InterfaceAddress]| -> Vec<IpAddr> {
             list.iter().map(|placed| placed.address.prefix.address()).collect()
         };
         match order {
             vrrp::Action::Send(sent) => self.send(host, sent),
-            vrrp::Action::AddAddresses(list) => self.add_addresses(host, list, news),
+            vrrp::Action::AddAddresses(list) => self.add_addresses(host, list, notifications),
             vrrp::Action::RemoveAddresses(list) => self.remove_addresses(host, list),
             vrrp::Action::AddRouting(list) => self.hosts[host].add_routing(list),
             vrrp::Action::RemoveRouting(list) => self.hosts[host].remove_routing(list),
@@ -89,7 +91,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    fn add_addresses(&mut self, host: usize, list: &[InterfaceAddress], news: &mut Vec<Fact>) {
+    fn add_addresses(&mut self, host: usize, list: &[InterfaceAddress], notifications: &mut Vec<Fact>) {
         for InterfaceAddress { interface, address } in list {
             let prefix = address.prefix;
             let new = Held { since: self.now, prefix_len: prefix.length(), of: None, until: None };
@@ -98,7 +100,7 @@ impl<W: Witness> Lan<W> {
                 held.or_insert(new);
                 self.took.push(prefix.address());
                 self.changed = self.now;
-                news.push(Fact::Address(new.told(prefix.address(), *interface)));
+                notifications.push(Fact::Address(new.told(prefix.address(), *interface)));
             }
         }
     }
@@ -154,7 +156,9 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// The segment that an advert leaves to; without an interface of its own it goes where the peer is.
+    /// Returns the segment on which an advert leaves. An advert without an interface takes the segment of its
+    /// peer.
+    //=> outgoing_segment
     fn way_out(&self, from: usize, sent: &Transmission) -> Option<usize> {
         let is_there = |segment| {
             let mut others = self.hosts.iter().enumerate().filter(|(to, _)| *to != from);
@@ -170,7 +174,7 @@ impl<W: Witness> Lan<W> {
 }
 
 impl Host {
-    /// The interface by which a packet to `destination` comes in from that segment.
+    /// Returns the interface through which a packet for `destination` arrives from `segment`.
     fn interface_for(&self, segment: usize, destination: IpAddr) -> Option<IfIndex> {
         let mut there = self.ports.iter().filter(|port| port.segment == segment && port.link.over.is_none());
         let meant = |port: &&Port| destination.is_multicast() || port.has(destination);
@@ -187,7 +191,8 @@ impl Host {
         ports.find(|port| port.segment == segment && port.link.up).map(|port| port.link.index)
     }
 
-    /// Whether a socket gets what came in by that interface.
+    /// Whether the socket `listen` receives a packet that arrived on `interface`.
+    //=> socket_receives
     pub(super) fn hears(&self, listen: Listen, interface: IfIndex, packet: &Packet) -> bool {
         let is_over = |index| {
             let over = self.port(index).and_then(|port| port.link.over);
@@ -211,8 +216,9 @@ impl Host {
         self.routing.retain(|held| !list.contains(held));
     }
 
-    /// A VMAC or an ipvlan, which is as up as the interface below it.
-    fn make(&mut self, make: &Make, news: &mut Vec<Fact>) {
+    /// Creates a VMAC or an ipvlan. Its link state is that of its parent.
+    //=> create_interface
+    fn make(&mut self, make: &Make, notifications: &mut Vec<Fact>) {
         let Some(parent) = self.port(make.parent) else { return };
         let own = &make.interface;
         let (mac, kind, address) = match own.kind {
@@ -232,16 +238,17 @@ impl Host {
         let link_local = make.link_local.and_then(|address| Prefix::new(address.into(), 64));
         let addresses = link_local.into_iter().chain(address).collect();
         let port = Port { link, segment: parent.segment, addresses };
-        news.push(Fact::Link(port.link.clone()));
-        news.extend(port.link_addresses().map(Fact::Address));
+        notifications.push(Fact::Link(port.link.clone()));
+        notifications.extend(port.link_addresses().map(Fact::Address));
         self.ports.retain(|port| port.link.index != index);
         self.ports.push(port);
     }
 
-    fn remove(&mut self, own: &OwnInterface, news: &mut Vec<Fact>) {
+    //=> remove_interface
+    fn remove(&mut self, own: &OwnInterface, notifications: &mut Vec<Fact>) {
         let Some(place) = self.ports.iter().position(|port| port.link.name == own.name) else { return };
         let index = self.ports.remove(place).link.index;
         self.held.retain(|(_, interface), _| *interface != index);
-        news.push(Fact::LinkGone(index));
+        notifications.push(Fact::LinkGone(index));
     }
 }

@@ -1,31 +1,33 @@
-//! What a simulation cannot do.
+//! Errors of the LAN simulation.
 
 use vrrpd_model::units::IfName;
 
 use super::Life;
 
-/// A wish that does not fit to the hosts that there are.
+/// A request that does not fit the simulated hosts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Hosts are numbered from 0.
+    /// No host has this number. Hosts are numbered from 0.
     #[error("there is no host {0}")]
     NoHost(usize),
-    /// More than there can be addresses for.
+    /// There are more hosts than the simulation has addresses for.
     #[error("more than {0} hosts")]
     TooManyHosts(usize),
-    /// It has no interface of that name.
+    /// The host has no interface of this name.
     #[error("host {0} has no interface {1}")]
     NoInterface(usize, IfName),
-    /// Two of its interfaces have the same name.
+    /// Two interfaces of the host have this name.
     #[error("host {0} has two interfaces {1}")]
+    //=> DuplicateInterface
     SameName(usize, IfName),
-    /// Its configuration has no `vrrp_script` of that name.
+    /// The host's configuration has no `vrrp_script` of this name.
     #[error("host {0} has no check `{1}`")]
     NoCheck(usize, String),
-    /// Its configuration has no `bfd_instance` of that name.
+    /// The host's configuration has no `bfd_instance` of this name.
     #[error("host {0} has no BFD session `{1}`")]
     NoSession(usize, String),
-    /// Not in this condition.
+    /// The operation is not possible in the host's current state.
     #[error("host {0} cannot do that while it is {1:?}")]
+    //=> WrongState
     NotNow(usize, Life),
 }

@@ -1,4 +1,8 @@
-//! What can be done to a host: power, signals, cables, somebody else's hands.
+//! Operations that a test or scenario applies to the simulated hosts: power, signals, links, commands and
+//! other faults.
+//!
+//! All of them fail with [`Error::NoHost`] for an unknown host, and with [`Error::WrongState`] if the host's
+//! state does not allow the operation.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -14,14 +18,11 @@ use super::host::Fact;
 use super::saved::SavedServices;
 use super::{Cause, Error, Host, Lan, Life, Packet, Witness};
 
-/// What comes of an interference.
+/// The result of an operation on a host.
 pub(super) type Done = Result<(), Error>;
 
 impl<W: Witness> Lan<W> {
-    /// Starts the daemon of a host where none runs, as if no other one had been there.
-    ///
-    /// # Errors
-    /// [`Error::NoHost`], [`Error::NotNow`]; the same for all that follows.
+    /// Starts a new daemon on a host where none runs. It does not resume the state of an earlier daemon.
     pub fn start(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Off, Life::Stopped, Life::WorkerDead])?;
         self.hosts[host].past.clear();
@@ -32,16 +33,17 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// SIGTERM.
+    /// Stops the daemon in an orderly way, as SIGTERM does.
     pub fn stop(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Running])?;
         self.changed = self.now;
-        // At once, or when its services have stopped.
+        // The daemon exits as soon as its services have stopped.
         self.hosts[host].is_stopping = true;
         self.tell(host, Cause::Stop, Event::Stop);
         Ok(())
     }
 
+    //=> finish_stop
     pub(super) fn has_stopped(&mut self, host: usize) {
         self.hosts[host].is_stopping = false;
         self.hosts[host].saved = SavedServices::default();
@@ -66,7 +68,7 @@ impl<W: Witness> Lan<W> {
         self.respawn_worker(host)
     }
 
-    /// The host loses power: nothing is said, nothing is left.
+    /// Cuts the host's power. It sends no final advert and loses its kernel state.
     pub fn crash(&mut self, host: usize) -> Done {
         let before = self.host_mut(host)?;
         let ports = std::mem::take(&mut before.ports).into_iter().filter(|port| port.link.over.is_none());
@@ -84,14 +86,14 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// The worker process dies; what it put in the kernel stays.
+    /// Kills the VRRP process. Its addresses and routes stay in the kernel.
     pub fn kill_worker(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Running, Life::Paused])?;
         let host = &mut self.hosts[host];
         let engine = host.engine.take();
         host.leases = engine.iter().flat_map(Engine::leases).collect();
         let past = engine.map(|engine| engine.past()).unwrap_or_default();
-        // INIT is never reported: the supervisor still has the state before it.
+        // INIT is never reported, so the supervisor still has the preceding state.
         let before = std::mem::take(&mut host.past);
         let known = |past: Past| {
             let earlier = before.iter().find(|known| known.key == past.key);
@@ -107,14 +109,14 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// The daemon dies with all its processes; what it put in the kernel stays.
+    /// Kills all processes of the daemon. Its addresses and routes stay in the kernel.
     pub fn kill_daemon(&mut self, host: usize) -> Done {
         self.kill_worker(host)?;
         self.hosts[host].sessions = None;
         Ok(())
     }
 
-    /// The supervisor starts another worker, which continues where the last one died, also with a shutdown.
+    /// Starts a new VRRP process, which resumes the state of the dead one, including a shutdown in progress.
     pub fn respawn_worker(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::WorkerDead])?;
         self.boot(host, Cause::Resume);
@@ -124,7 +126,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// SIGSTOP.
+    /// Pauses the daemon, as SIGSTOP does.
     pub fn pause(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Running])?;
         self.hosts[host].life = Life::Paused;
@@ -132,7 +134,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// The machine is suspended: nothing comes in and no clock but that of the board goes on.
+    /// Suspends the machine. It receives nothing, and its monotonic clock stops.
     pub fn suspend(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Running])?;
         self.hosts[host].life = Life::Suspended;
@@ -141,7 +143,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// Ends [`Self::suspend`] for a virtual machine whose host froze it: no clock of its own tells it.
+    /// Ends [`Self::suspend`] for a frozen virtual machine, which has no clock that reveals the pause.
     pub fn thaw(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Suspended])?;
         let thawed = &mut self.hosts[host];
@@ -153,7 +155,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// Ends [`Self::pause`] and [`Self::suspend`].
+    /// Ends [`Self::pause`] or [`Self::suspend`].
     pub fn wake(&mut self, host: usize) -> Done {
         self.expect(host, &[Life::Paused, Life::Suspended])?;
         let before = std::mem::replace(&mut self.hosts[host].life, Life::Running);
@@ -169,7 +171,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// Another configuration.
+    /// Reloads the daemon with a new configuration.
     pub fn reload(&mut self, host: usize, model: Model) -> Done {
         self.expect(host, &[Life::Running])?;
         self.changed = self.now;
@@ -181,7 +183,8 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// An operator orders something; [`Self::answers`] has what came of it.
+    /// Sends an operator command. [`Self::answers`] returns its result.
+    //=> send_command
     pub fn steer(&mut self, host: usize, order: Steer) -> Done {
         self.expect(host, &[Life::Running])?;
         self.changed = self.now;
@@ -189,12 +192,13 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// What came of orders since the last call, with their numbers; nothing of those that a worker took with it.
+    /// Removes and returns the results of finished commands, with their numbers. A command whose worker died
+    /// has no result.
     pub fn answers(&mut self, host: usize) -> Vec<(u32, Steered)> {
         self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.answers)).unwrap_or_default()
     }
 
-    /// Plugs the cable of an interface in or out.
+    /// Sets the carrier state of an interface.
     ///
     /// # Errors
     /// [`Error::NoHost`], [`Error::NoInterface`].
@@ -202,7 +206,7 @@ impl<W: Witness> Lan<W> {
         self.change_link(host, interface, |link| link.up = up)
     }
 
-    /// Gives an interface another link-layer address.
+    /// Changes the MAC address of an interface.
     ///
     /// # Errors
     /// [`Error::NoHost`], [`Error::NoInterface`].
@@ -210,7 +214,7 @@ impl<W: Witness> Lan<W> {
         self.change_link(host, interface, |link| link.mac = Some(mac))
     }
 
-    /// Decides how the runs of a check end from now on; they succeed at the beginning.
+    /// Sets the result of future runs of a track script. Scripts succeed by default.
     ///
     /// # Errors
     /// [`Error::NoHost`], [`Error::NoCheck`].
@@ -239,7 +243,8 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// Somebody removes a virtual address by hand; one that is not there is no error.
+    /// Removes a VIP, as another program would. Does nothing if the host does not hold it.
+    //=> remove_address
     pub fn take_address(&mut self, host: usize, address: IpAddr) -> Done {
         let held = &mut self.host_mut(host)?.held;
         let there: Vec<_> = held.keys().filter(|(held, _)| *held == address).copied().collect();
@@ -252,7 +257,8 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// Somebody removes a route or a rule by hand; one that is not there is no error.
+    /// Removes a route or a rule, as another program would. Does nothing if the host does not have it.
+    //=> remove_routing
     pub fn take_routing(&mut self, host: usize, routing: &Routing) -> Done {
         let held = &mut self.host_mut(host)?.routing;
         if let Some(place) = held.iter().position(|held| held == routing) {
@@ -262,7 +268,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// A packet from nowhere stands in a socket of the host, whatever the network does.
+    /// Delivers a packet directly to a socket of the host, bypassing the network.
     pub fn inject(&mut self, host: usize, listen: Listen, packet: Packet) -> Done {
         self.host_mut(host)?;
         self.receive(host, listen, &Rc::new(packet));
@@ -273,12 +279,13 @@ impl<W: Witness> Lan<W> {
         self.hosts.get_mut(host).ok_or(Error::NoHost(host))
     }
 
+    //=> require_state
     fn expect(&mut self, host: usize, lives: &[Life]) -> Done {
         let life = self.host_mut(host)?.life;
         if lives.contains(&life) { Ok(()) } else { Err(Error::NotNow(host, life)) }
     }
 
-    /// What lies over an interface goes up and down with it.
+    /// Applies `change` to an interface. Its VMACs and ipvlans follow its link state.
     fn change_link(&mut self, host: usize, name: &IfName, change: impl Fn(&mut Link)) -> Done {
         let ports = &mut self.host_mut(host)?.ports;
         let Some(port) = ports.iter_mut().find(|port| port.link.name == *name) else {
@@ -298,7 +305,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// Another worker, which reads everything that there is and begins.
+    /// Starts a VRRP process: it reads the kernel state and the saved state, and then starts its instances.
     fn boot(&mut self, host: usize, cause: Cause<'_>) {
         self.changed = self.now;
         let booted = &mut self.hosts[host];
@@ -314,7 +321,7 @@ impl<W: Witness> Lan<W> {
         services.kill_monitors();
         saved.adopt_calls(|id| services.adopt(*worker, id, self.random.chance(500)));
         booted.listens.clear();
-        // The first rules of a worker take the place of all that another one left.
+        // A new worker replaces all firewall rules of its predecessor.
         booted.blocked.clear();
         for fact in facts {
             match fact {
@@ -346,8 +353,8 @@ impl<W: Witness> Lan<W> {
         self.tell(host, cause, Event::Start(&past));
     }
 
-    /// What a daemon does before it runs a configuration: processes are counted, and there are as many as there should
-    /// be; interfaces are made.
+    /// Does what a daemon does before it applies a configuration: counts tracked processes, which always meet
+    /// their quorum here, and creates VMACs and ipvlans.
     fn prepare(&mut self, host: usize, model: &Model) {
         for process in &model.track_processes {
             let of = Arc::new(process.clone());
@@ -359,7 +366,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// What waits for a daemon that was paused is told before any timer is looked at.
+    /// Delivers the events that were queued during a pause, before any timer is handled.
     fn catch_up(&mut self, host: usize) {
         let woken = &mut self.hosts[host];
         let (facts, packets) = (std::mem::take(&mut woken.facts), std::mem::take(&mut woken.packets));
@@ -370,7 +377,7 @@ impl<W: Witness> Lan<W> {
             facts.take().into_iter().flatten().for_each(|fact| self.tell_fact(host, fact));
         }
         for (came, listen, packet) in packets {
-            // Its socket may be closed by now.
+            // An earlier event may have closed the socket.
             if self.hosts[host].listens.contains(&listen) {
                 self.tell_packet(host, listen, &packet, self.now.since(came));
             }

@@ -1,4 +1,4 @@
-//! Agents that switch simulated hosts off, or do not, whatever they say.
+//! Simulated fence agents, which may work, fail, hang or report a false success.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use super::lan::Coming;
 use super::services::Habit;
 use super::{Host, Lan, Life, Witness};
 
-/// How long an agent takes that works.
+/// Duration of a fence agent call that does not hang.
 const CALL: Duration = Duration::from_millis(500);
-/// How long a host takes to boot.
+/// Time from a reboot by a fence agent until the daemon starts.
 const BOOT: Duration = Duration::from_secs(4);
-/// Exit status of an agent that is asked how a host is which is off.
+/// Exit status of a fence agent's `status` action for a host that is powered off.
 const IS_OFF: i32 = 2;
 
-/// A call that is under way.
+/// A fence agent call in progress.
 #[derive(Clone, Debug)]
 pub(super) struct FenceCall {
     id: CallId,
@@ -41,14 +41,16 @@ impl<W: Witness> Lan<W> {
             Order::End(_, How::Politely) | Order::Late(_) if habit == Habit::Hangs => {}
             Order::End(id, _) | Order::Late(id) => {
                 fence_calls.retain(|call| call.id != *id);
-                // One that was ended is killed.
+                // A call that is cancelled or times out is killed.
                 let ended = Fact::FenceEnded(worker, *id, Outcome::Killed(9));
                 self.push(self.now, host, Coming::Fact(ended));
             }
         }
     }
 
-    /// An agent does what it does, also while the daemon that called it is dead or stopped.
+    /// Applies the effect of a fence agent call. It takes effect even if the calling daemon is paused or
+    /// dead.
+    //=> finish_fence_call
     pub(super) fn fence_agent_ends(&mut self, host: usize, worker: u32, id: CallId) {
         let Host { life, fence_calls, worker: current, .. } = &mut self.hosts[host];
         let Some(at) = fence_calls.iter().position(|call| call.id == id) else { return };
@@ -68,7 +70,7 @@ impl<W: Witness> Lan<W> {
             (_, Some(_), Task::Status) => 0,
             (_, Some(target), task) => {
                 self.shots += 1;
-                // It exists.
+                // Cannot fail, because `target` is a valid index.
                 let _ = self.crash(target);
                 if task == Task::Reboot {
                     self.push(self.now + BOOT, target, Coming::Power);
@@ -79,10 +81,11 @@ impl<W: Witness> Lan<W> {
         self.happen(host, Fact::FenceEnded(worker, id, Outcome::Exited(status)));
     }
 
-    /// A host that was switched off is switched on, if nobody has done that before.
+    /// Powers a fenced host on, unless it has been started in the meantime.
+    //=> power_on
     pub(super) fn power_comes(&mut self, host: usize) {
         if self.hosts[host].life == Life::Off {
-            // It can be.
+            // Cannot fail, because a host that is off can always be started.
             let _ = self.start(host);
         }
     }

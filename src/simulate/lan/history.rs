@@ -1,4 +1,4 @@
-//! What happened, as a list with times.
+//! An observer that records the externally visible events of all hosts, with their times.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -10,68 +10,73 @@ use vrrpd_proto::vrrp::{self, NoticeKind};
 
 use super::{Cause, Step, Witness};
 
-/// The longest history; then the oldest happenings are forgotten. One master sends as much in a day.
+/// Maximum number of entries. Older ones are dropped. One master sends about this many adverts per day.
+//=> MAX_ENTRIES
 const KEPT: usize = 100_000;
 
-/// Remembers what hosts did.
+/// A bounded log of what the hosts have done.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     happenings: VecDeque<Happening>,
 }
 
-/// Something that a host did.
+/// One event in a [`History`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> HistoryEntry
 pub struct Happening {
-    /// When.
+    /// Simulation time of the event.
     pub at: Instant,
-    /// Number of the host.
     pub host: usize,
-    /// What.
     pub what: What,
 }
 
-/// What a host can do that others notice.
+/// An externally visible action of a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> HostEvent
 pub enum What {
-    /// It began, or another worker of it.
+    /// The daemon or a replacement worker started.
+    //=> Started
     Began,
-    /// It gave everything up in good order.
+    /// The daemon stopped in an orderly way.
     Stopped,
-    /// It sent an advert, one for each unicast peer.
+    /// The host sent an advert. With unicast there is one entry per peer.
+    //=> SentAdvert
     Said {
-        /// Where the advert went.
+        /// Destination address of the advert.
         to: IpAddr,
-        /// Its priority.
         priority: WirePriority,
     },
-    /// It put an address on an interface.
+    /// The host added an address.
+    //=> AddedAddress
     Took(IpAddr),
-    /// It took an address off.
+    /// The host removed an address.
+    //=> RemovedAddress
     Released(IpAddr),
-    /// It announced an address by gratuitous ARP or unsolicited neighbour advertisement.
+    /// The host announced an address by gratuitous ARP or unsolicited neighbour advertisement.
     Announced(IpAddr),
-    /// It told the hooks of an instance or a sync group.
+    /// The host ran the notify scripts of the named instance or sync group.
+    //=> Notified
     Told(Arc<str>, NoticeKind),
-    /// A run of a check ended.
+    /// A run of a track script ended.
     Checked {
-        /// Name of its block.
+        /// Name of the `vrrp_script`.
         name: String,
-        /// Whether it succeeded.
         passed: bool,
     },
 }
 
 impl History {
-    /// The oldest first.
+    /// Returns the entries, oldest first.
     pub fn happenings(&self) -> impl Iterator<Item = &Happening> {
         self.happenings.iter()
     }
 
-    /// Forgets everything so far.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         self.happenings.clear();
     }
 
+    //=> push
     fn note(&mut self, step: &Step<'_>, what: What) {
         if self.happenings.len() >= KEPT {
             self.happenings.pop_front();
@@ -79,6 +84,7 @@ impl History {
         self.happenings.push_back(Happening { at: step.at, host: step.host, what });
     }
 
+    //=> push_action
     fn note_order(&mut self, step: &Step<'_>, order: &vrrp::Action) {
         match order {
             vrrp::Action::Send(sent) => {

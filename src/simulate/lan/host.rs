@@ -1,4 +1,4 @@
-//! One host: an engine, interfaces, and a kernel that remembers what it was told to hold.
+//! A simulated host: its engine, its interfaces, and the state of its kernel and supervisor.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -22,50 +22,50 @@ use super::services::Services;
 use super::sessions::Carried;
 use super::{Error, Packet};
 
-/// Number of the first interface; 1 is the loopback interface of a real host.
+/// Index of a host's first interface. On a real host, 1 is the loopback interface.
 const FIRST_INDEX: IfIndex = IfIndex::new(2).expect("2 is not 0");
 
-/// Hosts that one LAN can have addresses for here.
+/// Maximum number of hosts, limited by the /24 from which they get their default addresses.
+//=> MAX_HOSTS
 pub(super) const MOST_HOSTS: usize = 254;
 
-/// What a host is made of.
+/// The description of a simulated host.
 #[derive(Clone, Debug)]
 pub struct Machine {
-    /// Its configuration.
+    /// The configuration that the host runs.
     pub model: Model,
-    /// Its interfaces.
     pub interfaces: Vec<Interface>,
 }
 
-/// An Ethernet interface and where it is plugged in.
+/// An Ethernet interface of a [`Machine`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interface {
-    /// Its name.
     pub name: IfName,
-    /// Number of the segment: all interfaces with the same one are on one LAN.
+    /// Number of the network segment. Interfaces with the same number are on one LAN.
     pub segment: usize,
-    /// The host's own addresses on it.
+    /// The host's own addresses on this interface.
     pub addresses: Vec<Prefix>,
 }
 
-/// What a host can be.
+/// The run state of a simulated host and its daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> HostState
 pub enum Life {
-    /// Without power: holds nothing.
+    /// The host is powered off and holds no addresses.
     Off,
-    /// As it should be.
+    /// The daemon runs normally.
     Running,
-    /// Like SIGSTOP: time passes, the kernel goes on, the daemon does not.
+    /// The daemon is paused, as by SIGSTOP, while the kernel and the clock continue.
     Paused,
-    /// The whole machine stands still, and its monotonic clock with it.
+    /// The whole machine is suspended, and its monotonic clock has stopped.
     Suspended,
-    /// The worker is gone and the kernel keeps what it put there.
+    /// The VRRP process is dead, and its addresses are still in the kernel.
     WorkerDead,
-    /// Stopped in good order.
+    /// The daemon has stopped in an orderly way.
     Stopped,
 }
 
-/// An interface that exists.
+/// An interface in the simulated kernel, with the segment it is connected to.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
     pub(super) link: Link,
@@ -73,8 +73,9 @@ pub(super) struct Port {
     pub(super) addresses: Vec<Prefix>,
 }
 
-/// What the kernel tells besides packets.
+/// An input for the VRRP process other than an advert or a timer.
 #[derive(Clone, Debug)]
+//=> Input
 pub(super) enum Fact {
     Link(Link),
     LinkGone(IfIndex),
@@ -87,22 +88,24 @@ pub(super) enum Fact {
     ServiceEnded(u32, CallId, CallResult),
     /// The path and the new value of a tracked file.
     File(String, i32),
-    /// Of which worker, which check, and whether it succeeded.
+    /// A track script has exited: the worker that started it, the script, and whether it succeeded.
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
-    /// Of which worker.
+    /// An etcd response for the worker with this number.
     StoreAnswered(u32, Answer),
-    /// The same of an agent that was to switch a host off.
+    /// A fence agent has exited: the worker that waits for it, the call and the outcome.
     FenceEnded(u32, CallId, Outcome),
 }
 
-/// A virtual address in the kernel.
+/// A VIP or static address in the simulated kernel.
 #[derive(Clone, Copy, Debug)]
+//=> HeldAddress
 pub(super) struct Held {
     pub(super) since: Instant,
     pub(super) prefix_len: u8,
-    /// For whom it was put there, if that one has a lease.
+    /// The instance that added the address, if that instance has a lease.
+    //=> instance
     pub(super) of: Option<InstanceId>,
-    /// When the kernel removes it by itself.
+    /// When the address's lifetime ends and the kernel removes it.
     pub(super) until: Option<Instant>,
 }
 
@@ -110,6 +113,7 @@ pub(super) struct Held {
 #[derive(Debug)]
 pub struct Host {
     pub(super) model: Model,
+    //=> state
     pub(super) life: Life,
     pub(super) engine: Option<Engine>,
     pub(super) ports: Vec<Port>,
@@ -117,51 +121,55 @@ pub struct Host {
     pub(super) routing: Vec<Routing>,
     pub(super) blocked: BTreeSet<IpAddr>,
     pub(super) listens: Vec<Listen>,
-    /// What came in while the daemon was paused, and when.
+    /// Packets that arrived while the daemon was paused, with their arrival times.
     pub(super) packets: VecDeque<(Instant, Listen, Rc<Packet>)>,
+    //=> queued_inputs
     pub(super) facts: VecDeque<Fact>,
-    /// Left by a worker that died.
+    /// The instance states that a dead worker has left for its successor.
+    //=> resume_states
     pub(super) past: Vec<Past>,
-    /// What operators have ordered, as its supervisor keeps it.
+    /// Switchovers and maintenance in effect, as the supervisor stores them.
     pub(super) duties: Vec<(InstanceKey, Ordered)>,
     /// The unmanaged services, which the supervisor keeps on disk.
     pub(super) unmanaged: Unmanaged,
-    /// What came of orders, with their numbers.
+    /// Results of operator commands, with their numbers.
     pub(super) answers: Vec<(u32, Steered)>,
-    /// Deadline of the engine, and when the daemon will really wake for it.
+    /// The engine's deadline, and the slightly later time at which the daemon will wake for it.
     pub(super) wake: Option<(Instant, Instant)>,
-    /// Names of the checks that fail.
+    /// Names of the track scripts that fail.
     pub(super) failing: BTreeSet<String>,
     /// Values of tracked files, by path.
     pub(super) files: BTreeMap<String, i32>,
     pub(super) services: Services,
     pub(super) saved: SavedServices,
     pub(super) fence_calls: Vec<FenceCall>,
-    /// When the addresses of instances with a lease are to be gone.
+    /// For each instance with a lease, the time by which its addresses must have expired.
     pub(super) expiries: Vec<(InstanceId, Instant)>,
-    /// What a worker that died had of the store.
+    /// The leases that a dead worker has left for its successor.
     pub(super) leases: Vec<KnownLease>,
-    /// It ends when its services have stopped.
+    /// The daemon is shutting down, and exits when its services have stopped.
     pub(super) is_stopping: bool,
     /// The supervisor was killed: a new daemon takes over when this worker has exited.
     pub(super) restart_pending: bool,
     /// Store requests that were sent before this time, by the host's clock, get no response: the store process was dead.
     pub(super) store_process_since: Instant,
-    /// BFD with other hosts; `None` while no process speaks it.
+    /// The BFD sessions with other simulated hosts, or `None` while no BFD process runs.
     pub(super) sessions: Option<Sessions>,
-    /// What came in for them while the daemon was paused.
+    /// BFD packets that arrived while the daemon was paused.
     pub(super) session_packets: Vec<Carried>,
-    /// Names of the sessions without a path.
+    /// Names of the BFD sessions whose path is down.
+    //=> broken_sessions
     pub(super) pathless: BTreeSet<String>,
-    /// Number of its worker: what an earlier one started is gone with it.
+    /// Generation number of the VRRP process. Results for an earlier generation are discarded.
     pub(super) worker: u32,
-    /// How far its monotonic clock is behind.
+    /// Total time spent suspended, by which the host's monotonic clock lags the simulation clock.
+    //=> clock_lag
     pub(super) asleep: Duration,
     pub(super) suspended_at: Instant,
 }
 
 impl Host {
-    /// Host `number`, which is off.
+    /// Creates host `number` in the powered-off state.
     pub(super) fn new(number: usize, machine: Machine) -> Result<Self, Error> {
         let mut ports: Vec<Port> = Vec::with_capacity(machine.interfaces.len());
         for Interface { name, segment, addresses } in machine.interfaces {
@@ -177,7 +185,7 @@ impl Host {
         Ok(Self::off(machine.model, ports))
     }
 
-    /// A host without power.
+    /// Returns a powered-off host with these interfaces.
     pub(super) fn off(model: Model, ports: Vec<Port>) -> Self {
         Self {
             model,
@@ -214,12 +222,12 @@ impl Host {
         }
     }
 
-    /// The configuration that it runs, or will.
+    /// Returns the configuration that the host runs, or will run when started.
     pub fn model(&self) -> &Model {
         &self.model
     }
 
-    /// What operators have ordered that holds.
+    /// Returns the switchovers and maintenance in effect.
     pub fn duties(&self) -> &[(InstanceKey, Ordered)] {
         &self.duties
     }
@@ -229,34 +237,36 @@ impl Host {
         &self.answers
     }
 
-    /// What it is at this moment.
+    /// Returns the run state of the host.
+    //=> state
     pub fn life(&self) -> Life {
         self.life
     }
 
-    /// Its rules, with the states and priorities of the instances; `None` when no worker is there.
+    /// Returns the host's engine, or `None` if no VRRP process runs.
     pub fn engine(&self) -> Option<&Engine> {
         self.engine.as_ref()
     }
 
-    /// When its engine is due, by the clock of the simulation.
+    /// Returns the engine's next deadline on the simulation clock.
     pub fn deadline(&self) -> Option<Instant> {
         self.engine.as_ref().and_then(Engine::deadline).map(|deadline| deadline + self.asleep)
     }
 
-    /// The virtual and static addresses that it holds, in order.
+    /// Returns the VIPs and static addresses that the host holds, in ascending order.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.held.keys().map(|(address, _)| *address)
     }
 
-    /// Since when it holds an address; its own ones are there from the beginning, but not without power.
+    /// Returns since when the host has `address`. For its own addresses that is [`Instant::ZERO`], unless it
+    /// is powered off.
     pub fn holds_since(&self, address: IpAddr) -> Option<Instant> {
         let held = self.held.iter().filter(|((held, _), _)| *held == address).map(|(_, held)| held.since);
         let is_own = self.life != Life::Off && self.ports.iter().any(|port| port.has(address));
         held.min().or(is_own.then_some(Instant::ZERO))
     }
 
-    /// The services that run here, or may.
+    /// Returns the services that are running or partly started.
     pub fn services(&self) -> impl Iterator<Item = &str> {
         self.services.active()
     }
@@ -286,22 +296,22 @@ impl Host {
         self.is_stopping
     }
 
-    /// Routes and rules that it holds.
+    /// Returns the routes and rules that the daemon has installed.
     pub fn routing(&self) -> &[Routing] {
         &self.routing
     }
 
-    /// Addresses to and from which it drops packets.
+    /// Returns the addresses whose packets the firewall drops.
     pub fn blocked(&self) -> &BTreeSet<IpAddr> {
         &self.blocked
     }
 
-    /// Where it receives.
+    /// Returns the open VRRP sockets.
     pub fn listens(&self) -> &[Listen] {
         &self.listens
     }
 
-    /// What its kernel says of its interfaces.
+    /// Returns the state of each interface.
     pub fn links(&self) -> impl Iterator<Item = &Link> {
         self.ports.iter().map(|port| &port.link)
     }
@@ -310,7 +320,8 @@ impl Host {
         self.ports.iter().find(|port| port.link.index == index)
     }
 
-    /// Everything that a worker reads before it begins.
+    /// Returns the links and addresses that a starting worker reads from the kernel.
+    //=> initial_inputs
     pub(super) fn facts_at_start(&self) -> Vec<Fact> {
         let links = self.ports.iter().map(|port| Fact::Link(port.link.clone()));
         let own = self.ports.iter().flat_map(Port::link_addresses);
@@ -332,6 +343,7 @@ impl Port {
 }
 
 impl Held {
+    //=> to_link_address
     pub(super) fn told(self, address: IpAddr, interface: IfIndex) -> LinkAddress {
         link_address(interface, address, self.prefix_len)
     }
@@ -341,7 +353,7 @@ fn link_address(interface: IfIndex, address: IpAddr, prefix_len: u8) -> LinkAddr
     LinkAddress { interface, address, prefix_len, secondary: false, tentative: false }
 }
 
-/// A number that no interface has had.
+/// Returns an interface index above all those in use.
 pub(super) fn free_index(ports: &[Port]) -> IfIndex {
     let last = ports.iter().map(|port| port.link.index.get()).max();
     last.and_then(|last| IfIndex::new(last.saturating_add(1))).unwrap_or(FIRST_INDEX)

@@ -1,4 +1,4 @@
-//! The hosts, the clock and everything that is still to happen.
+//! The simulation loop: the hosts, the virtual clock and the queue of future events.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -18,35 +18,41 @@ use super::sessions::{Carried, Ends, ends};
 use super::store::Store;
 use super::{Cause, Error, History, Host, Life, Machine, Network, Packet, Random, Step, Witness};
 
-/// When a simulation begins: nothing in it is older than its clock.
+/// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
+//=> START_TIME
 const BEGINNING: Duration = Duration::from_secs(1_000);
-/// What one socket holds before the kernel drops packets.
+/// Number of packets that a socket queues before the kernel drops more.
 const SOCKET: usize = 256;
 
-/// Simulated hosts and all that connects them.
+/// Simulated hosts, the network between them, and an etcd.
 pub struct Lan<W = History> {
-    /// What happens to packets.
+    /// Delay, loss and partitions of the network.
     pub network: Network,
-    /// All chance comes from here.
+    /// The only source of randomness in the simulation.
     pub random: Random,
-    /// Daemons wake up to this late.
+    /// Maximum random delay with which a daemon wakes for a timer.
     pub lateness: Duration,
-    /// Sees every event.
+    /// Is called after every event of every host.
+    //=> observer
     pub witness: W,
-    /// Where leases are.
+    /// The simulated etcd.
     pub store: Store,
-    /// What all agents do that are to switch hosts off.
+    /// How all fence agents behave.
     pub fence_agents: Habit,
-    /// How many hosts they have.
+    /// How many times a fence agent has powered a host off.
+    //=> fence_count
     pub shots: u32,
     pub(super) hosts: Vec<Host>,
     pub(super) now: Instant,
-    /// When a state or an address changed last, or somebody interfered.
+    /// Time of the last change of a state or an address, or of the last injected fault.
     pub(super) changed: Instant,
-    /// Addresses that the event of the moment made a host take and release.
+    /// Addresses that the current event has added. The next field has those it has removed.
+    //=> added
     pub(super) took: Vec<IpAddr>,
+    //=> removed
     pub(super) released: Vec<IpAddr>,
-    /// Of the BFD sessions of each host.
+    /// For each host, the other ends of its BFD sessions.
+    //=> bfd_peers
     pub(super) ends: Vec<Ends>,
     queue: BinaryHeap<Reverse<Pending>>,
     order: u64,
@@ -56,9 +62,9 @@ pub struct Lan<W = History> {
 /// A host that holds an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Holder {
-    /// Its number.
+    /// Number of the host.
     pub host: usize,
-    /// Since when.
+    /// When the host added the address.
     pub since: Instant,
 }
 
@@ -69,24 +75,27 @@ struct Pending {
     what: Coming,
 }
 
+//=> Scheduled
 pub(super) enum Coming {
-    /// By this interface.
+    /// An advert arrives on this interface.
     Packet(IfIndex, Rc<Packet>),
     Session(Carried),
+    //=> Input
     Fact(Fact),
-    /// A question reaches the store, of which worker, asked at that time of its clock.
+    /// A request reaches etcd, with the worker that sent it and the send time on that host's clock.
+    //=> StoreRequest
     Question(Box<ToStore>, u32, Instant),
-    /// The time of an address is over.
+    /// The lifetime of an address may have ended.
     Expiry(IpAddr, IfIndex),
-    /// An agent that this worker called has done its work on another host.
+    /// A fence agent that this worker called finishes.
     Fence(u32, CallId),
     /// The agent job with this number is finished.
     Agent(u64),
-    /// The host is switched on.
+    /// The host is powered on after a reboot by a fence agent.
     Power,
 }
 
-/// What a host does by itself.
+/// A timer of the host with this number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
     Engine(usize),
@@ -114,10 +123,11 @@ impl Ord for Pending {
 }
 
 impl<W: Witness> Lan<W> {
-    /// Hosts that are all off, numbered from 0 in their order.
+    /// Creates a LAN of powered-off hosts, numbered from 0 in the given order.
     ///
     /// # Errors
-    /// [`Error::TooManyHosts`], or [`Error::SameName`] for two interfaces of a host.
+    /// [`Error::TooManyHosts`], or [`Error::DuplicateInterface`] if two interfaces of a host have the same
+    /// name.
     pub fn new(machines: Vec<Machine>, seed: u64, witness: W) -> Result<Self, Error> {
         if machines.len() > MOST_HOSTS {
             return Err(Error::TooManyHosts(MOST_HOSTS));
@@ -145,28 +155,28 @@ impl<W: Witness> Lan<W> {
         })
     }
 
-    /// The time of the simulation.
+    /// Returns the current simulation time.
     pub fn now(&self) -> Instant {
         self.now
     }
 
-    /// The hosts by their numbers.
+    /// Returns the hosts, indexed by their numbers.
     pub fn hosts(&self) -> &[Host] {
         &self.hosts
     }
 
-    /// Who holds an address. There is more than one as long as two masters do not hear each other.
+    /// Returns the hosts that have `address`. There are several during a split brain.
     pub fn holders(&self, address: IpAddr) -> Vec<Holder> {
         let holder = |(host, of): (usize, &Host)| Some(Holder { host, since: of.holds_since(address)? });
         self.hosts.iter().enumerate().filter_map(holder).collect()
     }
 
-    /// Lets time pass until `end`.
+    /// Runs the simulation until `end`.
     pub fn run_until(&mut self, end: Instant) {
         loop {
             let timer = self.first_timer();
             let coming = self.queue.peek().map(|Reverse(pending)| pending.at);
-            // What came in at the same moment is told before a timer.
+            // An event that arrives at the same instant as a timer is handled first.
             match (coming, timer) {
                 (Some(at), _) if at <= end && timer.is_none_or(|(due, _)| at <= due) => self.arrivals(),
                 (_, Some((due, timer))) if due <= end => {
@@ -182,27 +192,27 @@ impl<W: Witness> Lan<W> {
         self.now = self.now.max(end);
     }
 
-    /// Lets that much time pass.
+    /// Runs the simulation for `time`.
     pub fn run_for(&mut self, time: Duration) {
         self.run_until(self.now + time);
     }
 
-    /// Runs until no state and no address has changed for longer than any host waits for anything, but no longer than
-    /// `limit`; answers when the last change was, or `None` when there still are some.
+    /// Runs until no state or address has changed for longer than the longest timer of any host, but at most
+    /// for `limit`. Returns the time of the last change, or `None` if the hosts did not settle.
     ///
-    /// What is done to [`Self::network`] is no change by itself.
+    /// Modifying [`Self::network`] does not count as a change.
     pub fn settle(&mut self, limit: Duration) -> Option<Instant> {
         let (start, end) = (self.now, self.now + limit);
-        let patience = self.hosts.iter().map(|host| longest_wait(host.model())).max().unwrap_or_default();
+        let quiet_period = self.hosts.iter().map(|host| longest_wait(host.model())).max().unwrap_or_default();
         loop {
-            let calm = self.changed.max(start) + patience;
-            if calm <= self.now {
+            let settled_at = self.changed.max(start) + quiet_period;
+            if settled_at <= self.now {
                 return Some(self.changed);
             }
             if self.now >= end {
                 return None;
             }
-            self.run_until(calm.min(end));
+            self.run_until(settled_at.min(end));
         }
     }
 
@@ -215,6 +225,7 @@ impl<W: Witness> Lan<W> {
         self.hosts.iter().enumerate().flat_map(timers).min()
     }
 
+    //=> handle_next_scheduled
     fn arrivals(&mut self) {
         let Some(Reverse(pending)) = self.queue.pop() else { return };
         self.now = self.now.max(pending.at);
@@ -230,7 +241,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// A packet comes in by an interface: each socket that it is for gets it.
+    /// Delivers a packet that arrived on `interface` to every matching socket.
     fn arrive(&mut self, host: usize, interface: IfIndex, packet: &Rc<Packet>) {
         if !self.hosts[host].port(interface).is_some_and(|port| port.link.up) {
             return;
@@ -244,7 +255,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// A packet is in a socket.
+    /// Delivers a packet to one socket, or queues it while the daemon is paused.
     pub(super) fn receive(&mut self, host: usize, listen: Listen, packet: &Rc<Packet>) {
         let Host { life, packets, .. } = &mut self.hosts[host];
         match life {
@@ -259,7 +270,8 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// The kernel of a host has something to tell.
+    /// Delivers an input to the VRRP process, or queues it while the daemon is paused.
+    //=> deliver
     pub(super) fn happen(&mut self, host: usize, fact: Fact) {
         match self.hosts[host].life {
             Life::Paused => self.hosts[host].facts.push_back(fact),
@@ -268,18 +280,22 @@ impl<W: Witness> Lan<W> {
         }
     }
 
+    //=> dispatch_packet
     pub(super) fn tell_packet(&mut self, host: usize, listen: Listen, packet: &Packet, waited: Duration) {
         let cause = Cause::Packet { listen, packet, waited };
         self.tell(host, cause, Event::Packet(listen, packet.datagram(waited)));
     }
 
+    //=> dispatch_input
     pub(super) fn tell_fact(&mut self, host: usize, fact: Fact) {
         match fact {
             Fact::Link(link) => self.tell(host, Cause::Link(&link), Event::Link(link.clone())),
             Fact::LinkGone(index) => self.tell(host, Cause::LinkGone, Event::LinkGone(index)),
-            Fact::Address(told) => self.tell(host, Cause::Address(told.address), Event::Address(told)),
-            Fact::AddressGone(told) => {
-                self.tell(host, Cause::AddressGone(told.address), Event::AddressGone(told));
+            Fact::Address(address) => {
+                self.tell(host, Cause::Address(address.address), Event::Address(address))
+            }
+            Fact::AddressGone(address) => {
+                self.tell(host, Cause::AddressGone(address.address), Event::AddressGone(address));
             }
             Fact::RoutingGone(gone) => self.tell(host, Cause::RoutingGone, Event::RoutingGone(gone)),
             Fact::Claimed(interface, claim) => {
@@ -307,7 +323,8 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// Tells one host one thing, does what it orders, and lets the witness look.
+    /// Passes one event to a host's engine, executes the resulting actions, and calls the observer.
+    //=> dispatch
     pub(super) fn tell(&mut self, host: usize, cause: Cause<'_>, event: Event<'_>) {
         let Host { engine: Some(engine), asleep, answers, duties, unmanaged, saved, .. } =
             &mut self.hosts[host]
@@ -326,9 +343,9 @@ impl<W: Witness> Lan<W> {
         }
         self.took.clear();
         self.released.clear();
-        let mut news = Vec::new();
+        let mut notifications = Vec::new();
         for action in &actions {
-            self.perform(host, action, &mut news);
+            self.perform(host, action, &mut notifications);
         }
         self.plan(host);
         self.witness.saw(&Step {
@@ -346,11 +363,12 @@ impl<W: Witness> Lan<W> {
         if self.hosts[host].is_stopping && self.hosts[host].engine.as_ref().is_some_and(Engine::finished) {
             self.has_stopped(host);
         }
-        // The kernel tells of what was put there.
-        news.into_iter().for_each(|fact| self.tell_fact(host, fact));
+        // Deliver the kernel's notifications about those actions.
+        notifications.into_iter().for_each(|fact| self.tell_fact(host, fact));
     }
 
-    /// When the daemon will wake: a little late, as on a busy host.
+    /// Schedules the host's next wake-up, with a random delay as on a busy machine.
+    //=> schedule_wake
     pub(super) fn plan(&mut self, host: usize) {
         let host = &mut self.hosts[host];
         let deadline = host.engine.as_ref().and_then(Engine::deadline).map(|deadline| deadline + host.asleep);

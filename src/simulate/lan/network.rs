@@ -1,30 +1,30 @@
-//! Who reaches whom, and what happens to a packet on its way.
+//! Reachability between simulated hosts, and packet delay, loss and duplication.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Random;
 
-/// The segments that the interfaces of the hosts are on.
+/// The network segments that connect the hosts' interfaces.
 #[derive(Clone, Debug)]
 pub struct Network {
-    /// Of a thousand packets, how many get lost.
+    /// Packets lost per thousand.
     pub loss: u64,
-    /// Of a thousand packets, how many come twice.
+    /// Packets duplicated per thousand.
     pub duplication: u64,
-    /// How long a packet takes.
+    /// Minimum transit time of a packet.
     pub delay: Duration,
-    /// Added to the delay at random, so packets may overtake each other.
+    /// Maximum random addition to the delay, which can reorder packets.
     pub jitter: Duration,
     /// Gratuitous ARP and neighbour advertisements are not delivered, as in a cloud network.
     pub drops_announcements: bool,
     hosts: usize,
-    /// Segment, sender, receiver.
+    /// The interrupted paths, as segment, sender and receiver.
     cuts: BTreeSet<(usize, usize, usize)>,
 }
 
 impl Network {
-    /// Loses nothing; a packet takes 0.1 ms.
+    /// Returns a lossless network with a delay of 0.1 ms.
     pub(super) fn new(hosts: usize) -> Self {
         Self {
             loss: 0,
@@ -37,17 +37,18 @@ impl Network {
         }
     }
 
-    /// What host `from` sends on `segment` no longer reaches host `to`; the other way is not touched.
+    /// Drops packets from host `from` to host `to` on `segment`. The opposite direction is not affected.
     pub fn cut(&mut self, segment: usize, from: usize, to: usize) {
         self.cuts.insert((segment, from, to));
     }
 
-    /// Mends that way.
+    /// Undoes [`Self::cut`].
+    //=> restore
     pub fn mend(&mut self, segment: usize, from: usize, to: usize) {
         self.cuts.remove(&(segment, from, to));
     }
 
-    /// Only hosts that stand together in one of `islands` reach each other on `segment`.
+    /// Partitions `segment`, so that only hosts within the same one of `islands` reach each other.
     pub fn partition(&mut self, segment: usize, islands: &[&[usize]]) {
         self.cuts.retain(|(other, ..)| *other != segment);
         let together = |a, b| islands.iter().any(|island| island.contains(&a) && island.contains(&b));
@@ -56,17 +57,18 @@ impl Network {
         self.cuts.extend(apart.map(|(from, to)| (segment, from, to)));
     }
 
-    /// Mends everything that was cut.
+    /// Restores all interrupted paths.
     pub fn heal(&mut self) {
         self.cuts.clear();
     }
 
-    /// Whether nothing is cut on that way.
+    /// Whether packets from host `from` reach host `to` on `segment`.
     pub fn reaches(&self, segment: usize, from: usize, to: usize) -> bool {
         !self.cuts.contains(&(segment, from, to))
     }
 
-    /// How long each copy of a packet takes that is sent now; none when it is lost.
+    /// Draws the transit times of one packet: none if it is lost, two if it is duplicated.
+    //=> transit_times
     pub(super) fn journeys(&self, random: &mut Random) -> [Option<Duration>; 2] {
         let first = (!random.chance(self.loss)).then(|| self.delay + random.up_to(self.jitter));
         let second = first.filter(|_| random.chance(self.duplication));

@@ -1,4 +1,4 @@
-//! A VRRP packet on the wire.
+//! A VRRP packet in the simulated network.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -7,30 +7,29 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::packet::authentication_header::{IP_HEADER, LEN};
 use vrrpd_proto::packet::{Advert, Authentication, ChecksumForm, Datagram, SealedPacket};
 
-/// TTL of what leaves without one of its own.
+/// The kernel's default TTL, for packets whose sender sets none.
+//=> DEFAULT_HOP_LIMIT
 const USUAL_HOP_LIMIT: u8 = 64;
 
-/// The bytes of a packet, with what its sender meant by them.
+/// The encoded bytes of an advert, together with its decoded form.
 #[derive(Clone, Debug)]
 pub struct Packet {
-    /// What it says, known without reading it.
+    /// The advert that the sender encoded, for observers.
     pub advert: Advert,
-    /// When it was sent.
+    /// When the packet was sent.
     pub sent: Instant,
-    /// Source address.
     pub source: IpAddr,
-    /// Destination address.
     pub destination: IpAddr,
     /// TTL or hop limit.
     pub hop_limit: Option<u8>,
-    /// The VRRP message.
+    /// The encoded VRRP message.
     pub payload: Vec<u8>,
-    /// IP header and authentication header, where there is the second.
+    /// The IP header and the authentication header, for packets with AH authentication.
     pub headers: Option<([u8; IP_HEADER], [u8; LEN])>,
 }
 
 impl Packet {
-    /// `advert` as a daemon sends it.
+    /// Encodes `advert` as a daemon would send it.
     pub fn new(
         advert: Advert,
         authentication: &Authentication,
@@ -47,7 +46,8 @@ impl Packet {
         packet
     }
 
-    /// The headers before the message, where the authentication is one of them.
+    /// Returns the IP header and the authentication header if `authentication` is AH.
+    //=> ah_headers
     fn sealed_by(&self, authentication: &Authentication) -> Option<([u8; IP_HEADER], [u8; LEN])> {
         let (Authentication::Header(seal), IpAddr::V4(from), IpAddr::V4(to)) =
             (authentication, self.source, self.destination)
@@ -55,7 +55,8 @@ impl Packet {
             return None;
         };
         let mut whole = vec![0; IP_HEADER + LEN];
-        (whole[0], whole[8]) = (0x45, self.hop_limit.unwrap_or(USUAL_HOP_LIMIT));
+        whole[0] = 0x45;
+        whole[8] = self.hop_limit.unwrap_or(USUAL_HOP_LIMIT);
         whole[12..16].copy_from_slice(&from.octets());
         whole[16..20].copy_from_slice(&to.octets());
         whole.extend(&self.payload);
@@ -64,7 +65,7 @@ impl Packet {
         Some((*ip, *rest.first_chunk()?))
     }
 
-    /// As a socket gives it to a daemon that reads it after it `waited` there.
+    /// Returns the packet as a daemon reads it from a socket in which it was queued for `waited`.
     pub(super) fn datagram(&self, waited: Duration) -> Datagram<'_> {
         Datagram {
             hop_limit: self.hop_limit,

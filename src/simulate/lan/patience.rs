@@ -1,4 +1,4 @@
-//! How long a host may wait before it does something by itself.
+//! An upper bound for the timers of a configuration, used to decide when a simulation has settled.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use vrrpd_model::config::{BfdInstance, Model, Preemption, VrrpInstance, VrrpScri
 use vrrpd_model::units::Priority;
 use vrrpd_model::units::master_down;
 
-/// Longer than anything that the configuration lets instances wait for: a start, the end of a master, patience with a
-/// worse one, checks, delayed links and processes, BFD sessions.
+/// Returns a time longer than any chain of waits in `model`: startup delay, master down interval, preempt
+/// delay, track scripts, link and process delays, BFD detection and lease TTL.
 pub(super) fn longest_wait(model: &Model) -> Duration {
     let instances = model.instances.iter().map(|instance| of_instance(instance)).max();
     let checks = model.scripts.iter().map(of_check).max();
@@ -19,18 +19,20 @@ pub(super) fn longest_wait(model: &Model) -> Duration {
     model.global.startup_delay + waits.sum::<Duration>()
 }
 
-/// Twice, for a master that falls silent just after it was heard; an owner waits least, so the lowest priority counts.
+/// Returns the longest wait of an instance. It allows two master down intervals at the lowest priority, for a
+/// master that falls silent just after an advert.
 fn of_instance(instance: &VrrpInstance) -> Duration {
     let lowest = Priority::clamped(1);
     let down = master_down(lowest, instance.advert_interval, instance.down_timer_adverts);
-    let patience = match instance.preemption {
+    let preempt_delay = match instance.preemption {
         Preemption::Delayed(delay) => delay,
         Preemption::Immediate | Preemption::Never => Duration::ZERO,
     };
-    down.saturating_mul(2) + patience
+    down.saturating_mul(2) + preempt_delay
 }
 
-/// To come up again takes some packets at the interval of one that is down.
+/// Returns the longest wait of a BFD session, which needs several packets at its idle interval to come up
+/// again.
 fn of_session(session: &BfdInstance) -> Duration {
     let slowest = session.idle_tx.max(session.min_tx).max(session.min_rx);
     slowest * u32::from(session.multiplier.get().max(5))

@@ -21,6 +21,7 @@ const NOT_RUNNING: i32 = 7;
 
 /// How an agent behaves when it is called.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+//=> AgentBehavior
 pub enum Habit {
     /// Performs the action in 200 ms.
     #[default]
@@ -30,8 +31,10 @@ pub enum Habit {
     /// Ignores `SIGTERM` and never exits by itself.
     Hangs,
     /// Exits with status 0 without completing the action.
+    //=> FalseSuccess
     Lies,
     /// Performs the action in 2 s.
+    //=> Sluggish
     Dawdles,
     /// Performs the action in this time.
     Slow(Duration),
@@ -67,6 +70,7 @@ enum Activity {
 struct Job {
     service: String,
     task: Task,
+    //=> behavior
     habit: Habit,
     /// The worker that waits for the agent, and its ID for the call. `None` once the agent has been killed.
     caller: Option<(u32, CallId)>,
@@ -78,6 +82,7 @@ struct Job {
 #[derive(Debug, Default)]
 pub(super) struct Services {
     active: BTreeMap<String, Activity>,
+    //=> behaviors
     habits: BTreeMap<(String, Task), Habit>,
     /// Keyed by a number that is never reused on this host.
     jobs: BTreeMap<u64, Job>,

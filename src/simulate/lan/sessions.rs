@@ -1,4 +1,4 @@
-//! BFD between the hosts: the real rules of both ends, whose packets the same network carries.
+//! Pairs the BFD sessions of the simulated hosts. Both ends run the real BFD state machine.
 
 use std::collections::BTreeMap;
 
@@ -11,23 +11,27 @@ use super::faults::Done;
 use super::lan::Coming;
 use super::{Cause, Error, Host, Lan, Life, Witness};
 
-/// What one socket holds before the kernel drops packets.
 const SOCKET: usize = 256;
-/// Hop limit of a packet that no router has touched.
+/// TTL of a BFD packet that has crossed no router.
+//=> SINGLE_HOP_TTL
 const UNTOUCHED: u8 = 255;
 
-/// The sessions of a host whose other end is a host too, by name; that one's number and its name of it. `None` where it has
-/// been taken away. All others are with somebody else, a router say, and up unless told otherwise.
+/// Maps the name of a BFD session to the host and the session name at its other end, or to `None` if a reload
+/// has removed that end. Sessions that are not listed lead to an external router, and are up unless their
+/// path is set down.
+//=> BfdPeers
 pub(super) type Ends = BTreeMap<String, Option<(usize, String)>>;
 
-/// A packet of a session on its way, with the name that the receiver has for it.
+/// A BFD packet in transit, with the receiver's name for the session.
 #[derive(Debug)]
+//=> BfdPacket
 pub(super) struct Carried {
     session: String,
     bytes: [u8; LENGTH],
 }
 
-/// Finds the ends that belong together. `before` are those of an earlier configuration.
+/// Pairs the BFD sessions of all hosts. `before` is the pairing before the last reload.
+//=> pair_sessions
 pub(super) fn ends(hosts: &[Host], before: &[Ends]) -> Vec<Ends> {
     let mut all: Vec<Ends> = vec![Ends::new(); hosts.len()];
     for (host, one) in hosts.iter().enumerate() {
@@ -55,7 +59,8 @@ pub(super) fn ends(hosts: &[Host], before: &[Ends]) -> Vec<Ends> {
     all
 }
 
-/// Whether the neighbour of `one` may be the host with this configuration: an address that it watches itself is not its own.
+/// Whether the neighbor of session `one` can be the host with `model` and the session `other`. An address
+/// that a host has as a neighbor is not its own.
 fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
     let watches = model.bfd_instances.iter().any(|session| session.neighbor == one.neighbor);
     !watches && other.source.is_none_or(|source| source == one.neighbor)
@@ -67,7 +72,7 @@ fn scope_of(index: usize) -> Scope {
 }
 
 impl Host {
-    /// When a session of it is due; none is while it stands still.
+    /// Returns the next BFD deadline on the simulation clock, or `None` while the BFD process does not run.
     pub(super) fn session_deadline(&self) -> Option<Instant> {
         let speaks = matches!(self.life, Life::Running | Life::WorkerDead);
         let deadline = self.sessions.as_ref().filter(|_| speaks)?.deadline();
@@ -76,7 +81,7 @@ impl Host {
 }
 
 impl<W: Witness> Lan<W> {
-    /// Decides whether a session has a path from now on, whatever the network does; it has at the beginning.
+    /// Sets whether the path of a BFD session works, independently of the network. Paths work by default.
     ///
     /// # Errors
     /// [`Error::NoHost`], [`Error::NoSession`].
@@ -97,7 +102,8 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    /// The process that speaks BFD on a host begins, or has another configuration.
+    /// Starts the BFD process of a host, or gives it the host's new configuration.
+    //=> configure_bfd
     pub(super) fn speak(&mut self, host: usize) {
         let ends = &self.ends[host];
         let blocks = self.hosts[host].model.bfd_instances.iter();
@@ -118,13 +124,14 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// It ends in good order: the neighbours hear of it.
+    /// Stops the BFD process of a host, which notifies its neighbors.
+    //=> stop_bfd
     pub(super) fn fall_silent(&mut self, host: usize) {
         self.order_sessions(host, |sessions, now, out| sessions.end_others(now, &[], out));
         self.hosts[host].sessions = None;
     }
 
-    /// Another configuration may have other ends.
+    /// Pairs the BFD sessions again after a reload.
     pub(super) fn match_sessions(&mut self) {
         self.ends = ends(&self.hosts, &self.ends);
         for host in 0..self.hosts.len() {
@@ -134,7 +141,8 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// The worker hears of each session, as after its start.
+    /// Sends the state of every BFD session to the VRRP process, as after its start.
+    //=> report_sessions
     pub(super) fn tell_sessions(&mut self, host: usize) {
         let speaker = &self.hosts[host];
         let all = speaker.sessions.iter().flat_map(|sessions| sessions.all());
@@ -147,6 +155,7 @@ impl<W: Witness> Lan<W> {
         news.into_iter().for_each(|(name, up)| self.tell_session(host, name, up));
     }
 
+    //=> report_session
     fn tell_session(&mut self, host: usize, name: String, up: bool) {
         let sent = self.now - self.hosts[host].asleep;
         let news = News { name: name.clone(), up, sent };
@@ -159,6 +168,7 @@ impl<W: Witness> Lan<W> {
         });
     }
 
+    //=> run_sessions
     fn order_sessions(&mut self, host: usize, act: impl FnOnce(&mut Sessions, Instant, &mut Vec<Ordered>)) {
         let speaker = &mut self.hosts[host];
         let Some(sessions) = &mut speaker.sessions else { return };
@@ -174,6 +184,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
+    //=> send_bfd
     fn carry(&mut self, from: usize, name: &str, packet: &Packet) {
         let Some(Some((to, session))) = self.ends[from].get(name).cloned() else { return };
         let is_cut = self.hosts[from].pathless.contains(name) || self.hosts[to].pathless.contains(&session);
@@ -186,7 +197,8 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// By any segment that both are on; hosts that share none have routers between them.
+    /// Whether two hosts reach each other on a shared segment. Hosts that share none are assumed to be
+    /// connected by routers.
     fn is_connected(&self, from: usize, to: usize) -> bool {
         let ports = |host: usize| self.hosts[host].ports.iter();
         let shared = ports(from).flat_map(|port| {
@@ -199,7 +211,7 @@ impl<W: Witness> Lan<W> {
             })
     }
 
-    /// A packet of a session is in the socket.
+    /// Delivers a BFD packet, or queues it while the daemon is paused.
     pub(super) fn session_arrives(&mut self, host: usize, carried: Carried) {
         let Host { life, session_packets, .. } = &mut self.hosts[host];
         match life {
@@ -209,6 +221,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
+    //=> receive_bfd
     pub(super) fn hear_session(&mut self, host: usize, carried: &Carried) {
         let sessions = self.hosts[host].sessions.iter().flat_map(|sessions| sessions.all());
         let mut blocks = sessions.map(|session| session.config()).enumerate();

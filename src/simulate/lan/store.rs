@@ -1,4 +1,5 @@
-//! A store with leases for a whole LAN, which loses answers, gives them late, loses its leader, and forgets nothing.
+//! A simulated etcd with leases. It can lose or delay requests and responses and lose its leader, but never
+//! loses data.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,53 +13,60 @@ use super::host::Fact;
 use super::lan::Coming;
 use super::{Error, Host, Lan, Life, Witness};
 
-/// How long one question may be under way and still have an effect.
+/// Maximum transit time of a delayed request.
+//=> MAX_REQUEST_DELAY
 const LATEST: Duration = Duration::from_secs(4);
-/// How long a request that somebody leaves is known.
+/// How long etcd keeps a node's request to take over a lease.
+//=> CHALLENGE_TTL
 const REQUEST: Duration = Duration::from_secs(4);
-/// How long before the end of a lease the kernel is to have removed its addresses.
+/// How long before the end of a lease its addresses are due to expire.
+//=> EXPIRY_MARGIN
 const BEFORE: Duration = Duration::from_millis(1_200);
-/// How late the kernel may be.
+/// Maximum delay with which the kernel removes an expired address.
+//=> MAX_EXPIRY_DELAY
 const LATE: Duration = Duration::from_millis(1_070);
 
 /// How long a worker waits before it replaces a store process that has died.
 const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 
-/// What the hosts ask when they are to have a lease.
+/// The simulated etcd cluster that all hosts share.
 #[derive(Debug, Default)]
 pub struct Store {
-    /// Of a thousand questions, how many get lost, or their answers, or come late.
+    /// Per thousand, how many requests are delayed, how many are lost, and how many responses are lost.
+    //=> loss
     pub trouble: u64,
-    /// Hosts that do not reach it.
+    /// Hosts that cannot reach etcd.
     pub cut: Vec<usize>,
-    /// Nobody reaches it.
+    /// No host can reach etcd.
+    //=> is_down
     pub is_away: bool,
     /// The NOSPACE alarm is active: leases are renewed and revoked, but none is granted.
     pub is_full: bool,
     /// Extra time that every query takes.
     pub latency: Duration,
-    /// Until when it elects a leader.
+    /// End of the leader election in progress.
     electing_until: Option<Instant>,
-    /// With their ends, and for how long each was granted.
+    /// The leases, with their expiry times and TTLs.
     leases: Vec<(LeaseId, Instant, Duration)>,
-    /// Takeover, lease, node.
+    /// The holder keys, as takeover name, lease and node.
     holders: Vec<(String, LeaseId, String)>,
-    /// The same of nodes that may still run something.
+    /// The fencing records of nodes that may still run services, by takeover name.
     marks: Vec<(String, Mark)>,
-    /// Takeover, and who asks for it until when.
+    /// Requests to take over a lease, as takeover name, challenger and expiry time.
     requests: Vec<(String, Asker, Instant)>,
-    /// Who has a lease is a vrrpd that knows nothing of requests.
+    /// Imitates a lease holder of an older version, which ignores requests to take over.
     pub ignores_requests: bool,
 }
 
 impl Store {
-    /// Whether it answers every host, and in time.
+    /// Whether etcd currently responds to every host without loss or delay.
+    //=> is_healthy
     pub fn serves_all(&self, now: Instant) -> bool {
         let elects = self.electing_until.is_some_and(|until| until > now);
         !self.is_away && !self.is_full && !elects && self.cut.is_empty() && self.trouble == 0
     }
 
-    /// What it answers; time goes by for everybody but a frozen host.
+    /// Executes one request at the simulation time `now`.
     fn answer(&mut self, now: Instant, asked: &ToStore) -> Finding {
         self.leases.retain(|(_, ends, _)| *ends > now);
         self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(known, ..)| known == lease));
@@ -75,7 +83,7 @@ impl Store {
                 self.leases.retain(|(known, ..)| *known != id);
                 Finding::Free
             }
-            // Who takes it twice finds itself, and renews it. That changes no time that was granted.
+            // Acquiring a lease that the node already holds renews it with its original TTL.
             Question::Renew(id) | Question::Take(id) if holder.is_some_and(|(_, lease, _)| *lease == id) => {
                 let lease = self.leases.iter_mut().find(|(known, ..)| *known == id);
                 lease.map_or(Finding::Free, |(_, ends, ttl)| {
@@ -131,7 +139,8 @@ impl Store {
     }
 }
 
-/// The best node that asks for it.
+/// Returns the highest-priority challenger for the takeover of this request.
+//=> best_challenger
 fn best(requests: &[(String, Asker, Instant)], asked: &ToStore) -> Option<Asker> {
     let theirs = requests.iter().filter(|(takeover, ..)| *takeover == asked.takeover);
     theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.claim.priority, asker.address))
@@ -146,7 +155,8 @@ impl Store {
 }
 
 impl<W: Witness> Lan<W> {
-    /// The store loses its leader. Nobody is answered for so long; leases begin anew then.
+    /// Starts an etcd leader election, during which no request is answered. All leases get a new TTL
+    /// afterwards.
     pub fn elect_leader(&mut self, time: Duration) {
         let ends = self.now + time;
         self.store.electing_until = Some(ends);
@@ -167,6 +177,7 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
+    //=> send_store_request
     pub(super) fn ask_store(&mut self, host: usize, asked: &ToStore) {
         let Host { worker, asleep, store_process_since, .. } = self.hosts[host];
         let sent = self.now - asleep;
@@ -192,12 +203,13 @@ impl<W: Witness> Lan<W> {
         self.push(self.now + asked.timeouts.total(), host, Coming::Fact(silence));
     }
 
+    //=> handle_store_request
     pub(super) fn store_hears(&mut self, host: usize, asked: &ToStore, worker: u32, sent: Instant) {
         if self.store.is_away || self.store.cut.contains(&host) {
             return;
         }
         if let Some(until) = self.store.electing_until.filter(|until| *until > self.now) {
-            // It may be heard when there is a leader again.
+            // The request may still be executed after the election.
             let again = Coming::Question(Box::new(asked.clone()), worker, sent);
             return if self.random.chance(500) {
                 self.push(until, host, again)
@@ -211,7 +223,9 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// The addresses of an instance are to be gone by then, whoever looks after them.
+    /// Sets the time by which the kernel must remove the addresses of an instance, even if its worker is
+    /// dead.
+    //=> set_expiry
     pub(super) fn expire(&mut self, host: usize, id: InstanceId, at: Option<Instant>) {
         let Host { expiries, asleep, .. } = &mut self.hosts[host];
         expiries.retain(|(known, _)| *known != id);
@@ -219,7 +233,8 @@ impl<W: Witness> Lan<W> {
         self.set_lifetimes(host, id);
     }
 
-    /// These addresses were put in place for it. What was there before it had a lease is not remembered.
+    /// Applies the instance's expiry time, if it has one, to these newly added addresses.
+    //=> apply_expiry
     pub(super) fn limit(&mut self, host: usize, id: InstanceId, list: &[InterfaceAddress]) {
         if !self.hosts[host].expiries.iter().any(|(known, _)| *known == id) {
             return;
@@ -233,7 +248,7 @@ impl<W: Witness> Lan<W> {
 
     fn set_lifetimes(&mut self, host: usize, id: InstanceId) {
         let until = self.hosts[host].expiries.iter().find(|(known, _)| *known == id).map(|(_, at)| {
-            // The kernel counts in whole seconds.
+            // Address lifetimes are whole seconds.
             let left = at.since(self.now).saturating_sub(BEFORE).as_secs();
             self.now + Duration::from_secs(left) + self.random.up_to(LATE)
         });
@@ -249,7 +264,7 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    /// The kernel removes an address unless it has another time by now.
+    /// Removes an address whose lifetime has ended, unless the lifetime has been extended.
     pub(super) fn address_expires(&mut self, host: usize, address: IpAddr, interface: IfIndex) {
         let Host { held, life, .. } = &mut self.hosts[host];
         let place = (address, interface);

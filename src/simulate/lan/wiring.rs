@@ -1,4 +1,4 @@
-//! Hosts out of configurations alone: which interfaces they must have, who is on one LAN, and which addresses are theirs.
+//! Derives simulated hosts from configurations alone: their interfaces, network segments and own addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -8,11 +8,12 @@ use vrrpd_model::units::{Family, IfName};
 use super::host::MOST_HOSTS;
 use super::{Error, Interface, Machine};
 
-/// Hosts that run these configurations.
+/// Returns one host for each configuration.
 ///
-/// Interfaces that serve the same virtual router with the same addresses are on one LAN, whatever they are called; of the
-/// others those with the same name. A host has the source addresses that it configures and those by which all its unicast
-/// peers know it; where there is none, the host that comes later in the list has the higher address.
+/// Interfaces that run the same virtual router (same VRID and a common VIP) share a segment, whatever their
+/// names. Other interfaces share a segment if they have the same name. A host gets its configured source
+/// addresses, and the address that all its unicast peers list for it. Otherwise it gets a default address,
+/// which is higher for hosts later in the list.
 ///
 /// # Errors
 /// [`Error::TooManyHosts`].
@@ -39,7 +40,8 @@ pub fn wire(models: impl IntoIterator<Item = Model>) -> Result<Vec<Machine>, Err
     Ok(machines)
 }
 
-/// Every interface that the configuration speaks of and does not make itself.
+/// Returns every interface that the configuration refers to and does not create itself.
+//=> interface_names
 fn names(model: &Model) -> Vec<IfName> {
     let made: Vec<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
     let of_instance = |instance: &VrrpInstance| {
@@ -60,13 +62,15 @@ fn names(model: &Model) -> Vec<IfName> {
     names
 }
 
-/// The interface that an instance speaks by; unicast needs none, but its host has one.
+/// Returns the interface on which an instance sends. A unicast instance that names none gets `eth0`.
+//=> interface_of
 fn home(instance: &VrrpInstance) -> Option<IfName> {
     let named = instance.interface.as_ref().or(instance.vrf.as_ref());
     named.cloned().or_else(|| IfName::new("eth0"))
 }
 
-/// Where a host before this one serves the same, or has an interface of the same name.
+/// Returns the segment on which an earlier host runs the same virtual router, or else has an interface of the
+/// same name.
 fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize> {
     let on = |name: &IfName, model: &Model| -> Vec<_> {
         let there = model.instances.iter().filter(|instance| home(instance).as_ref() == Some(name));
@@ -96,12 +100,12 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
         let known = instance.source.or_else(|| known_to_peers(instance, number, models));
         addresses.extend(known.filter(|address| !addresses.contains(address)));
     }
-    // A host has addresses of both families.
+    // Every host has an address of each family.
     for family in [Family::V4, Family::V6] {
         if !addresses.iter().any(|address| address.is_ipv4() == (family == Family::V4)) {
             addresses.push(match family {
                 Family::V4 => Ipv4Addr::new(169, 254, 0, host).into(),
-                // As made of a hardware address: fe80::1 may be a virtual one.
+                // Use the EUI-64 form, because fe80::1 may be a VIP.
                 Family::V6 => Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0xff, 0xfe00, host.into()).into(),
             });
         }
@@ -110,7 +114,7 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
     addresses.iter().filter_map(|address| Prefix::new(*address, length(address))).collect()
 }
 
-/// The one address that every other host has among the peers of this virtual router, and this host has not.
+/// Returns the address that every other host lists as a peer of this virtual router, and this host does not.
 fn known_to_peers(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
     let own = peers(instance)?;
     let others = models.iter().enumerate().filter(|(other, _)| *other != number);

@@ -1,4 +1,4 @@
-//! Who sees every event of a simulation, and what there is to see.
+//! The interface through which tests and scenarios observe every event of a simulation.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,91 +9,92 @@ use vrrpd_proto::track::Link;
 
 use super::{Host, Network, Packet};
 
-/// Looks on.
+/// Observes a simulation.
+//=> Observer
 pub trait Witness {
-    /// A host was told something and has done what its engine ordered.
+    /// Called after a host has handled an event and its actions have been executed.
+    //=> observe
     fn saw(&mut self, step: &Step<'_>);
 }
 
-/// One event and all that came of it.
+/// One event of one host, with its consequences.
 #[derive(Clone, Copy)]
 pub struct Step<'a> {
-    /// When.
+    /// Simulation time of the event.
     pub at: Instant,
-    /// Number of the host that was told.
+    /// Number of the host that handled the event.
     pub host: usize,
-    /// What it was told.
     pub cause: Cause<'a>,
-    /// What its engine ordered.
+    /// The actions that the host's engine returned.
     pub actions: &'a [Action],
-    /// Addresses that it did not hold before.
+    /// Addresses that this step added to the host.
+    //=> added
     pub took: &'a [IpAddr],
-    /// Addresses that it held before.
+    /// Addresses that this step removed from the host.
+    //=> removed
     pub released: &'a [IpAddr],
-    /// All hosts, after it was done.
+    /// All hosts, in their state after the step.
     pub hosts: &'a [Host],
-    /// What connects them.
     pub network: &'a Network,
 }
 
-/// What a host was told.
+/// The event that caused a [`Step`].
 #[derive(Clone, Copy, Debug)]
 pub enum Cause<'a> {
-    /// What there is, before it begins or takes another configuration.
+    /// The worker reads existing state, before it starts or applies a new configuration.
+    //=> Setup
     Gathering,
-    /// To begin.
+    /// The daemon starts.
     Start,
-    /// To go on where a worker died.
+    /// A new worker resumes the state of a dead one.
     Resume,
-    /// A deadline has passed.
+    /// The engine's deadline has passed.
     Due,
-    /// A packet came in.
+    /// An advert was received.
     Packet {
-        /// The socket.
+        /// The socket that received the packet.
         listen: Listen,
-        /// The packet.
         packet: &'a Packet,
-        /// How long it waited for a daemon that did not run.
+        /// How long the packet was queued while the daemon was paused.
         waited: Duration,
     },
-    /// An interface exists or changed.
+    /// An interface was added or changed.
     Link(&'a Link),
-    /// An interface is gone.
+    /// An interface was deleted.
     LinkGone,
-    /// An address exists.
+    /// An address was added.
     Address(IpAddr),
-    /// Somebody removed an address.
+    /// Another program or the kernel removed an address.
     AddressGone(IpAddr),
-    /// Somebody removed a route or a rule.
+    /// Another program removed a route or a rule.
     RoutingGone,
-    /// The machine was suspended.
+    /// The machine woke from suspend.
     Slept,
-    /// A run of a check ended.
+    /// A run of a track script ended.
     Check {
-        /// Name of its block.
+        /// Name of the `vrrp_script`.
         name: &'a str,
-        /// Whether it succeeded.
         passed: bool,
     },
     /// A tracked file has changed.
     File,
-    /// How a BFD session is, changed or not.
+    /// The state of a BFD session was reported, whether or not it has changed.
     Session {
-        /// Name of its block.
+        /// Name of the `bfd_instance`.
         name: &'a str,
-        /// Whether it is up.
         up: bool,
     },
-    /// A call of an agent ended.
+    /// A resource agent or fence agent exited.
     Service,
     /// A peer announced a VIP that a switchover is moving.
     Announcement,
-    /// The store has answered.
+    /// A response from etcd arrived.
     Store,
-    /// An operator ordered something.
+    /// An operator sent a command.
+    //=> Command
     Ordered,
-    /// There is another configuration.
+    /// The configuration was reloaded.
     Reload,
-    /// To give everything up.
+    /// The daemon was asked to stop.
     Stop,
 }

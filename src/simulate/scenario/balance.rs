@@ -1,5 +1,7 @@
-//! Which real servers get traffic: each node balances by its file for as long as it runs, and clients reach the one that has
-//! the address.
+//! Simulates the virtual servers of a scenario, to find out which real servers get traffic.
+//!
+//! Each running node balances according to its own configuration, and clients reach the node that holds the
+//! VIP.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
@@ -16,68 +18,80 @@ use super::event::{Event, What};
 use super::record::{Owners, Record};
 use super::time::Time;
 
-/// How long a look takes that finds everything well.
+/// Duration of a health check that succeeds.
+//=> CHECK_DURATION
 const LOOK: Duration = Duration::from_millis(10);
-/// When a node starts: nothing in a trial is older than its clock.
+/// Initial value of a balancer's clock. It is not zero, so that times in the past can be represented.
+//=> START_TIME
 const BEGINNING: Duration = Duration::from_secs(1_000);
 
-/// Who gets traffic from which moment on.
+/// The real servers that get traffic, from each of these times on.
+//=> Timeline
 type Served = Vec<(Time, Vec<String>)>;
 
-/// A virtual server, and who got its traffic from which moment on: nodes that direct it, real servers that get it.
+/// The timeline of a virtual server: from each time on, the nodes that clients reach and the real servers
+/// that get traffic.
 #[derive(Clone, Debug)]
+//=> ServerTimeline
 pub(super) struct Balanced {
     pub(super) name: String,
+    //=> changes
     pub(super) turns: Vec<(Time, Vec<usize>, Vec<String>)>,
 }
 
-/// A virtual server of some nodes.
+/// A virtual server that one or more nodes configure.
+//=> SharedServer
 struct Directed {
-    /// By which clients find it.
+    /// The virtual server's IP address, unless it is a group or a firewall mark.
     address: Option<IpAddr>,
-    /// Nodes, and its places in their configurations.
+    /// Each node that has the virtual server, with its index in that node's configuration.
+    //=> indices
     places: Vec<(usize, usize)>,
 }
 
-/// What happens to the balancing of a node.
+/// An event that affects the balancer of a node.
 #[derive(Clone, Debug)]
+//=> Input
 enum Turn {
     Starts,
-    /// Its daemon dies; the kernel goes on.
+    /// The daemon is killed, and its IPVS table stays in the kernel.
     Crashes,
     Ends,
     Freezes,
+    //=> Resumes
     GoesOn,
     Holds(IpAddr, bool),
     Session(String, bool),
     Server(SocketAddr, bool),
 }
 
-/// What is left of a node's balancing, and what it balances.
+/// The balancer of one node, with its environment.
 struct Director<'m> {
     model: &'m Model,
     now: Instant,
     balancer: Option<Balancer>,
     is_frozen: bool,
-    /// What the kernel holds of a daemon that died.
+    /// The IPVS table that a killed daemon has left.
     table: Vec<TableEntry>,
-    /// Looks that go on, with what they will find.
+    /// Health checks in progress, by completion time, with whether they will succeed.
+    //=> checks
     looks: BTreeMap<(Instant, CheckId), bool>,
     dead: BTreeSet<SocketAddr>,
     held: BTreeSet<IpAddr>,
     /// Whether each BFD session is up.
     sessions: BTreeMap<String, bool>,
-    /// For each virtual server who gets traffic since when; nobody while the node has no table.
+    /// The timeline of each virtual server. It lists no real servers while the node has no IPVS table.
+    //=> timelines
     served: Vec<Served>,
 }
 
-/// The real servers of these configurations, as `--server` and `--expect` name them.
+/// Returns the addresses of all real servers in these configurations, as `--server` and `--expect` name them.
 pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTreeSet<SocketAddr> {
     let titles = models.flat_map(|model| rules::titles(model).collect::<Vec<_>>());
     titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect::<BTreeSet<_>>()
 }
 
-/// Plays the virtual servers of all nodes.
+/// Runs the balancers of all nodes, and returns the timeline of each virtual server.
 pub(super) fn balance(
     models: &[Model],
     events: &[Event],
@@ -95,9 +109,9 @@ pub(super) fn balance(
         turns.extend(here.map(|session| (session.at, Turn::Session(session.name.clone(), session.up))));
         turns.sort_by_key(|(at, _)| *at);
         let mut director = Director::new(model);
-        for (at, turn) in &turns {
+        for (at, input) in &turns {
             director.run_until(*at);
-            director.take(turn);
+            director.take(input);
         }
         director.run_until(length);
         served.push(director.served);
@@ -122,7 +136,8 @@ pub(super) fn balance(
     all.collect()
 }
 
-/// What an event means to a node, which may be nothing.
+/// Returns the balancer inputs that a scenario event causes on `node`, if any.
+//=> inputs_of
 fn turns_of(event: &Event, node: usize) -> Vec<(Time, Turn)> {
     let (begin, end) = match &event.what {
         What::Kill(whose) | What::Stop(whose) if *whose == node => (Turn::Ends, Turn::Starts),
@@ -136,7 +151,9 @@ fn turns_of(event: &Event, node: usize) -> Vec<(Time, Turn)> {
     [Some((event.at, begin)), event.until.map(|at| (at, end))].into_iter().flatten().collect()
 }
 
-/// What clients find: the tables of the nodes that have the address. Where no instance has it, all nodes direct.
+/// Merges the nodes' timelines into what clients see: the tables of the nodes that hold the VIP, or of all
+/// nodes if no instance manages that address.
+//=> merge_timelines
 fn together(
     owners: Option<&Owners>,
     tables: &HashMap<usize, &Served>,
@@ -184,8 +201,9 @@ impl<'m> Director<'m> {
         }
     }
 
-    fn take(&mut self, turn: &Turn) {
-        match turn {
+    //=> apply
+    fn take(&mut self, input: &Turn) {
+        match input {
             Turn::Starts if !self.served.is_empty() => {
                 let table = std::mem::take(&mut self.table);
                 self.balancer = Some(Balancer::new(self.model, &table, self.now));
@@ -229,18 +247,18 @@ impl<'m> Director<'m> {
     fn run_until(&mut self, end: Time) {
         let end = Instant::ZERO + BEGINNING + end.0;
         while let Some(balancer) = self.balancer.as_ref().filter(|_| !self.is_frozen) {
-            let look = self.looks.first_key_value().map(|((at, _), _)| *at);
-            let Some(next) = balancer.deadline().into_iter().chain(look).min().filter(|next| *next <= end)
+            let check = self.looks.first_key_value().map(|((at, _), _)| *at);
+            let Some(next) = balancer.deadline().into_iter().chain(check).min().filter(|next| *next <= end)
             else {
                 break;
             };
             self.now = self.now.max(next);
             let ended = self.looks.first_key_value().filter(|((at, _), _)| *at <= next);
-            if let Some((look, passes)) = ended.map(|(look, passes)| (*look, *passes)) {
-                self.looks.remove(&look);
+            if let Some((check, passes)) = ended.map(|(check, passes)| (*check, *passes)) {
+                self.looks.remove(&check);
                 let failed = || Outcome::Failed("it does not answer".to_owned());
                 let found = if passes { Outcome::Passed { weight: None } } else { failed() };
-                self.tell(rules::Event::Checked(look.1, found));
+                self.tell(rules::Event::Checked(check.1, found));
             } else {
                 self.tell(rules::Event::Due);
             }
@@ -248,6 +266,7 @@ impl<'m> Director<'m> {
         self.now = self.now.max(end);
     }
 
+    //=> dispatch
     fn tell(&mut self, event: rules::Event) {
         let Some(balancer) = &mut self.balancer else { return };
         let mut orders = Vec::new();
@@ -274,6 +293,7 @@ impl<'m> Director<'m> {
         }
     }
 
+    //=> record
     fn note(&mut self, receivers: Vec<Vec<String>>) {
         let at = Time(self.now.since(Instant::ZERO + BEGINNING));
         for (served, now) in self.served.iter_mut().zip(receivers) {
@@ -284,7 +304,8 @@ impl<'m> Director<'m> {
     }
 }
 
-/// How long a look waits for somebody who does not answer.
+/// Returns the time after which a health check of an unresponsive server fails.
+//=> check_timeout
 fn patience(probe: &Probe) -> Duration {
     match &probe.kind {
         ProbeKind::Misc { timeout, .. } => *timeout,

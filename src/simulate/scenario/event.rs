@@ -1,4 +1,4 @@
-//! What is to happen to the nodes, in the words of the command line: `a@5s`, `a-b@10s+4s`, `chk=fail@b@20s`.
+//! Parses the events of a scenario from their command-line form: `a@5s`, `a-b@10s+4s`, `chk=fail@b@20s`.
 
 use std::net::SocketAddr;
 
@@ -6,29 +6,29 @@ use vrrpd_model::text::nearest;
 
 use super::time::Time;
 
-/// The options that make something happen.
+/// The command-line option that specifies an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// `--kill`: a node loses power.
     Kill,
-    /// `--crash`: its daemon dies with all processes, and leaves the addresses where they are.
+    /// `--crash`: all daemon processes of a node are killed, and its addresses stay.
     Crash,
-    /// `--stop`: its daemon is stopped in good order.
+    /// `--stop`: the daemon of a node stops in an orderly way.
     Stop,
-    /// `--freeze`: the machine stands still.
+    /// `--freeze`: a node is suspended.
     Freeze,
-    /// `--cut`: two nodes do not hear each other.
+    /// `--cut`: two nodes cannot reach each other.
     Cut,
-    /// `--script`: a check has another result.
+    /// `--script`: the result of a track script changes.
     Script,
-    /// `--bfd`: a BFD session has no path.
+    /// `--bfd`: the path of a BFD session fails or recovers.
     Bfd,
-    /// `--server`: a real server does not answer.
+    /// `--server`: a real server stops or starts responding.
     Server,
 }
 
 impl Kind {
-    /// The option.
+    /// Returns the option's name, such as `--kill`.
     pub(super) fn option(self) -> &'static str {
         match self {
             Self::Kill => "--kill",
@@ -43,8 +43,9 @@ impl Kind {
     }
 }
 
-/// What happens, to nodes by their numbers.
+/// The effect of an event. Nodes are given by their numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Effect
 pub(super) enum What {
     Kill(usize),
     Crash(usize),
@@ -61,7 +62,7 @@ pub(super) enum What {
         name: String,
         up: bool,
     },
-    /// To one node, or to all.
+    /// A real server responds or not, as seen from one node or from all.
     Server {
         node: Option<usize>,
         real: SocketAddr,
@@ -69,22 +70,22 @@ pub(super) enum What {
     },
 }
 
-/// An event with its time.
+/// A parsed scenario event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Event {
+    //=> effect
     pub(super) what: What,
     pub(super) at: Time,
-    /// When it is over: the node is started, the cable mended, the check as before.
+    /// When the event is undone: the node starts again, the link is restored, or the script returns its
+    /// earlier result.
     pub(super) until: Option<Time>,
 }
 
 impl Event {
-    /// Understands one; `nodes` are the names that there are.
-    ///
-    /// # Errors
-    /// What is wrong with it.
-    pub(super) fn read(kind: Kind, words: &str, nodes: &[String]) -> Result<Self, String> {
-        let wrong = |why: String| format!("{} {words}: {why}", kind.option());
+    /// Parses the argument of an event option. `nodes` lists the valid node names.
+    //=> parse
+    pub(super) fn read(kind: Kind, argument: &str, nodes: &[String]) -> Result<Self, String> {
+        let wrong = |why: String| format!("{} {argument}: {why}", kind.option());
         let form = match kind {
             Kind::Cut => "NODE-NODE@TIME[+TIME]",
             Kind::Script => "CHECK=fail|ok@NODE@TIME[+TIME]",
@@ -92,22 +93,23 @@ impl Event {
             Kind::Server => "ADDRESS:PORT=fail|ok[@NODE]@TIME[+TIME]",
             _ => "NODE@TIME[+TIME]",
         };
-        let (whom, when) = words.rsplit_once('@').ok_or_else(|| wrong(format!("expected {form}")))?;
+        let (target, when) = argument.rsplit_once('@').ok_or_else(|| wrong(format!("expected {form}")))?;
         let (at, lasting) = when.split_once('+').map_or((when, None), |(at, span)| (at, Some(span)));
         let at = Time::read(at).map_err(wrong)?;
         let lasting = lasting.map(Time::read).transpose().map_err(wrong)?;
         let node = |name: &str| number_of(name, nodes).map_err(wrong);
         let what = match kind {
-            Kind::Kill => What::Kill(node(whom)?),
-            Kind::Crash => What::Crash(node(whom)?),
-            Kind::Stop => What::Stop(node(whom)?),
-            Kind::Freeze => What::Freeze(node(whom)?),
+            Kind::Kill => What::Kill(node(target)?),
+            Kind::Crash => What::Crash(node(target)?),
+            Kind::Stop => What::Stop(node(target)?),
+            Kind::Freeze => What::Freeze(node(target)?),
             Kind::Cut => {
-                let (one, other) = pair(whom, nodes).map_err(wrong)?;
+                let (one, other) = pair(target, nodes).map_err(wrong)?;
                 What::Cut(one, other)
             }
             Kind::Script | Kind::Bfd => {
-                let parts = whom.rsplit_once('@').and_then(|(check, of)| Some((check.rsplit_once('=')?, of)));
+                let parts =
+                    target.rsplit_once('@').and_then(|(check, of)| Some((check.rsplit_once('=')?, of)));
                 let ((name, result), of) = parts.ok_or_else(|| wrong(format!("expected {form}")))?;
                 let (node, name) = (node(of)?, name.to_owned());
                 match kind {
@@ -116,7 +118,7 @@ impl Event {
                 }
             }
             Kind::Server => {
-                let (real, rest) = whom.split_once('=').ok_or_else(|| wrong(format!("expected {form}")))?;
+                let (real, rest) = target.split_once('=').ok_or_else(|| wrong(format!("expected {form}")))?;
                 let (result, of) =
                     rest.split_once('@').map_or((rest, None), |(result, of)| (result, Some(of)));
                 let real = real.parse().map_err(|_| wrong(format!("`{real}` is no ADDRESS:PORT")))?;
@@ -144,10 +146,7 @@ fn is_up(state: &str) -> Result<bool, String> {
     }
 }
 
-/// The number of the node of this name.
-///
-/// # Errors
-/// There is none, with the one that was meant.
+/// Returns the number of the node with this name. The error suggests a similar name.
 pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, String> {
     nodes.iter().position(|node| node == name).ok_or_else(|| {
         let meant = nearest(name, nodes.iter().map(String::as_str));
@@ -159,10 +158,11 @@ pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, String> {
     })
 }
 
-/// Names may have hyphens themselves.
-fn pair(words: &str, nodes: &[String]) -> Result<(usize, usize), String> {
+/// Parses `NODE-NODE`, where the node names may contain hyphens themselves.
+//=> parse_pair
+fn pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), String> {
     let known = |name: &str| nodes.iter().position(|node| node == name);
-    let splits = words.match_indices('-').map(|(at, _)| (&words[..at], &words[at + 1..]));
+    let splits = argument.match_indices('-').map(|(at, _)| (&argument[..at], &argument[at + 1..]));
     match splits.clone().find_map(|(one, other)| Some((known(one)?, known(other)?))) {
         Some((one, other)) if one == other => Err("a node hears itself".to_owned()),
         Some(pair) => Ok(pair),
@@ -225,13 +225,14 @@ mod tests {
                 None,
             ),
         ];
-        for (kind, words, what, at, until) in cases {
+        for (kind, argument, what, at, until) in cases {
             let event = Event { what, at: seconds(at), until: until.map(seconds) };
-            assert_eq!(Event::read(kind, words, &names()), Ok(event), "{words}");
+            assert_eq!(Event::read(kind, argument, &names()), Ok(event), "{argument}");
         }
     }
 
     #[test]
+    //=> errors_name_the_option_and_its_argument
     fn what_cannot_be_is_named_with_its_option() {
         let cases = [
             (Kind::Kill, "a", "--kill a: expected NODE@TIME[+TIME]"),
@@ -244,8 +245,8 @@ mod tests {
             (Kind::Bfd, "wan=fail@a@5s", "--bfd wan=fail@a@5s: `fail` is neither up nor down"),
             (Kind::Script, "chk=bad@a@5s", "--script chk=bad@a@5s: `bad` is neither ok nor fail"),
         ];
-        for (kind, words, complaint) in cases {
-            assert_eq!(Event::read(kind, words, &names()).unwrap_err(), complaint);
+        for (kind, argument, message) in cases {
+            assert_eq!(Event::read(kind, argument, &names()).unwrap_err(), message);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a trial must show, in the words of the command line: `one-owner`, `unserved<5s`, `master=b@30.5s`,
+//! Parses and evaluates the `--expect` options of a scenario: `one-owner`, `unserved<5s`, `master=b@30.5s`,
 //! `traffic=10.0.0.5:80@30s`, `no-server<5s`.
 
 use std::net::SocketAddr;
@@ -13,18 +13,19 @@ use super::report::{Address, Change, Judgement, Traffic, VirtualServer};
 use super::run::no_server;
 use super::time::Time;
 
-/// Two nodes have an address for this long while it is handed over: until the old master hears the advert of the new one,
-/// and a little more on a machine that is busy.
+/// Overlap that `one-owner` tolerates. In a handover both nodes hold the VIP until the old master receives
+/// the new master's advert, and slightly longer on a busy machine.
 const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
 
-/// States that can be expected.
+/// The states that an expectation can name.
 const STATES: [&str; 3] = ["master", "backup", "fault"];
 
-/// One that can be judged.
+/// A parsed `--expect` option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Expectation {
+    //=> text
     words: String,
-    /// `None`: of all.
+    /// The instance that the expectation is about, or `None` for all instances.
     instance: Option<String>,
     what: Expected,
 }
@@ -38,20 +39,18 @@ enum Expected {
         node: usize,
         at: Time,
     },
-    /// A real server gets traffic.
+    /// The real server gets traffic at this time.
     Traffic {
         real: SocketAddr,
         at: Time,
     },
-    /// Clients who reach a virtual server find a real one, but for so long.
+    /// No reachable virtual server is without real servers for this long.
     NoServer(Time),
 }
 
 impl Expectation {
-    /// Understands one of nodes with these names and configurations, for a trial of that length.
-    ///
-    /// # Errors
-    /// What is wrong with it.
+    /// Parses an expectation for a scenario with these node names, configurations and length.
+    //=> parse
     pub(super) fn read<'m>(
         words: &str,
         nodes: &[String],
@@ -64,7 +63,7 @@ impl Expectation {
             models.flat_map(|model| &model.instances).map(|instance| instance.name.as_str()).collect();
         names.sort_unstable();
         names.dedup();
-        // Names of instances may have dots.
+        // Instance names may contain dots, so the longest match wins.
         let named =
             names.iter().filter(|name| words.starts_with(&format!("{name}."))).max_by_key(|name| name.len());
         let rest = named.map_or(words, |name| &words[name.len() + 1..]);
@@ -116,7 +115,8 @@ impl Expectation {
         Ok(Self { words: words.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
     }
 
-    /// Whether it is met, and what was found.
+    /// Evaluates the expectation against the results of a scenario.
+    //=> evaluate
     pub(super) fn judge(
         &self,
         changes: &[Change],
@@ -143,12 +143,12 @@ impl Expectation {
                     None => (true, "never two at once".to_owned()),
                 }
             }
-            Expected::Unserved(most) => match meant()
+            Expected::Unserved(limit) => match meant()
                 .map(|one| (one.longest_gap(), one))
                 .max_by_key(|(gap, _)| *gap)
             {
                 Some((None, address)) => (false, format!("nobody ever had {}", address.address)),
-                Some((Some(gap), address)) => (gap < *most, format!("at most {gap} ({})", address.address)),
+                Some((Some(gap), address)) => (gap < *limit, format!("at most {gap} ({})", address.address)),
                 None => (false, "there is no address".to_owned()),
             },
             Expected::Traffic { real, at } => {
@@ -162,14 +162,14 @@ impl Expectation {
                     None => (false, "it gets none".to_owned()),
                 }
             }
-            Expected::NoServer(most) => {
+            Expected::NoServer(limit) => {
                 let is_lost = |span: &&Traffic| !span.directors.is_empty() && span.real_servers.is_empty();
                 let lost = servers.iter().flat_map(|server| {
                     server.spans.iter().filter(is_lost).map(move |span| (span.to.0 - span.from.0, server))
                 });
                 match lost.max_by_key(|(length, _)| *length) {
                     Some((length, server)) => {
-                        (length < most.0, format!("at most {} ({})", Time(length), server.name))
+                        (length < limit.0, format!("at most {} ({})", Time(length), server.name))
                     }
                     None => (true, "there always was one".to_owned()),
                 }

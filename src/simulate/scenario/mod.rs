@@ -1,8 +1,6 @@
-//! A failover tried before it happens: some nodes with their configurations, what is to happen to them, and what comes of it.
+//! `vrrpd --simulate`: runs named configurations through a scenario of faults, and checks expectations.
 //!
-//! In: checked Models with names; events and expectations in the words of the command line. Out: a [`Report`] as text, as JSON
-//! or as a picture.
-//! Never here: files, sockets, processes, what an election decides (see `engine`).
+//! The result is a [`Report`], which renders as text, JSON or SVG. This module does no I/O.
 
 mod balance;
 mod event;

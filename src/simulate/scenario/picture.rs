@@ -1,5 +1,5 @@
-//! The course of a trial as an SVG: a lane for each node of an instance, coloured by state, and one for each address, in
-//! which nobody or two at a time stand out.
+//! Renders a report as an SVG timeline. Each instance has one lane per node, coloured by state, and one lane
+//! per VIP that highlights outages and split brains.
 
 use std::fmt::Write;
 
@@ -8,13 +8,15 @@ use vrrpd_model::text::visible;
 use super::report::{Address, Report, VirtualServer};
 use super::time::Time;
 
-/// Lanes that a picture has room for.
+/// Maximum number of lanes in the image.
+//=> MAX_LANES
 const MOST: usize = 400;
 const LEFT: f64 = 190.0;
 const WIDTH: f64 = 900.0;
 const LANE: f64 = 20.0;
 const TOP: f64 = 60.0;
-/// Width of a small one.
+/// Approximate width of one character in the small font.
+//=> CHAR_WIDTH
 const LETTER: f64 = 5.2;
 
 const STYLE: &str = "text{font:12px system-ui,sans-serif;fill:#222}.b{fill:#fff}.title{font-weight:600}.small{font-size:10px;fill:#666}\
@@ -30,7 +32,7 @@ struct Picture<'r> {
     lanes: usize,
 }
 
-/// The whole picture.
+/// Renders the report as an SVG timeline, with one lane for each node and each VIP.
 pub(super) fn picture(report: &Report) -> String {
     let mut picture = Picture { report, svg: String::new(), y: TOP, lanes: 0 };
     let mut instances: Vec<&str> = Vec::new();
@@ -60,10 +62,11 @@ impl Picture<'_> {
         let _ = writeln!(self.svg, r#"<text x="{x:.1}" y="{y:.1}" class="{class}">{}</text>"#, escaped(text));
     }
 
-    /// A part of the lane of the moment.
+    /// Draws one segment of the current lane.
+    //=> segment
     fn part(&mut self, from: Time, to: Time, class: &str, what: &str) {
         let (x, end, y) = (self.x(from), self.x(to), self.y);
-        // What is over in an instant must be seen all the same.
+        // Even an instantaneous segment must be visible.
         let width = (end - x).max(1.0);
         let _ = writeln!(
             self.svg,
@@ -108,7 +111,7 @@ impl Picture<'_> {
         self.y += LANE / 2.0;
     }
 
-    /// Whether clients find a real server.
+    /// Draws the lane of a virtual server, which shows whether clients reach a real server.
     fn virtual_server(&mut self, server: &VirtualServer) {
         if !self.lane(&server.name) {
             return;
@@ -164,7 +167,7 @@ impl Picture<'_> {
         }
         self.svg.push_str(&body);
         let report = self.report;
-        // Where the last word of each row ends.
+        // Event labels use three rows. This is the x coordinate at which the last label of each row ends.
         let mut rows = [0.0_f64; 3];
         for event in &report.events {
             let x = self.x(event.at);

@@ -1,4 +1,4 @@
-//! What a trial has seen: states, hooks, and who had which address.
+//! The observer of a scenario. It records state changes, notify scripts, and which nodes hold each VIP.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -13,24 +13,26 @@ use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 use super::time::Time;
 use crate::lan::{Cause, Host, Life, Step, Witness};
 
-/// Of more changes and hooks only the number is kept.
+/// Maximum number of state changes and of notify scripts that are recorded. Further ones are only counted.
+//=> MAX_ENTRIES
 const MOST: usize = 100_000;
 
-/// How an instance of a node is.
+/// The VRRP state of an instance, or the reason why its node is not running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
     Running(State),
-    /// The machine has no power.
+    /// The node is powered off.
     Off,
-    /// The daemon is dead, and what it put into the kernel is still there.
+    /// The daemon is dead, and its addresses are still in the kernel.
     Crashed,
-    /// The machine stands still.
+    /// The node is suspended.
     Frozen,
     Stopped,
 }
 
 impl Condition {
-    /// The word for programs.
+    /// Returns the name used in the JSON report.
+    //=> name
     pub(super) fn word(self) -> &'static str {
         match self {
             Self::Running(State::Init) => "init",
@@ -45,26 +47,29 @@ impl Condition {
     }
 }
 
-/// An instance is so from now on.
+/// A change of an instance's condition on one node.
 #[derive(Clone, Debug)]
 pub(super) struct Change {
     pub(super) at: Time,
     pub(super) node: usize,
     pub(super) instance: Arc<str>,
     pub(super) condition: Condition,
+    //=> reason
     pub(super) why: String,
 }
 
-/// A hook that would run.
+/// A notify script that would run.
 #[derive(Clone, Debug)]
 pub(super) struct Hook {
     pub(super) at: Time,
     pub(super) node: usize,
+    //=> command
     pub(super) words: Vec<String>,
 }
 
-/// A BFD session is up, or is not.
+/// A reported state of a BFD session.
 #[derive(Clone, Debug)]
+//=> SessionState
 pub(super) struct SessionTurn {
     pub(super) at: Time,
     pub(super) node: usize,
@@ -72,25 +77,26 @@ pub(super) struct SessionTurn {
     pub(super) up: bool,
 }
 
-/// Who has an address from which moment on.
+/// The nodes that hold a VIP, from each of these times on.
 pub(super) type Owners = Vec<(Time, Vec<usize>)>;
 
-/// Looks on.
+/// Everything that has been observed in a scenario so far.
 #[derive(Debug, Default)]
 pub(super) struct Record {
-    /// On the clock of the simulation.
+    /// Start of the scenario on the simulation clock.
     began: Duration,
     last: HashMap<(usize, Arc<str>), Condition>,
     pub(super) changes: Vec<Change>,
     pub(super) hooks: Vec<Hook>,
     pub(super) owners: BTreeMap<IpAddr, Owners>,
     pub(super) sessions: Vec<SessionTurn>,
-    /// Changes and hooks beyond [`MOST`].
+    /// Number of state changes and notify scripts beyond [`MAX_ENTRIES`].
+    //=> omitted
     pub(super) left_out: usize,
 }
 
 impl Record {
-    /// Of these addresses; a trial begins at that time of the simulation.
+    /// Creates a record that tracks `addresses`, for a scenario that starts at `began`.
     pub(super) fn new(began: Instant, addresses: impl Iterator<Item = IpAddr>) -> Self {
         let owners = addresses.map(|address| (address, Owners::new())).collect();
         Self { began: began.since(Instant::ZERO), owners, ..Self::default() }
@@ -100,6 +106,7 @@ impl Record {
         Time(at.since(Instant::ZERO).saturating_sub(self.began))
     }
 
+    //=> record_change
     fn note(&mut self, at: Instant, node: usize, instance: &Arc<str>, condition: Condition, why: String) {
         if self.last.insert((node, instance.clone()), condition) == Some(condition) {
             return;
@@ -112,11 +119,12 @@ impl Record {
         self.changes.push(Change { at, node, instance, condition, why });
     }
 
+    //=> record_owners
     fn note_owners(&mut self, at: Instant, address: IpAddr, hosts: &[Host]) {
         let at = self.time(at);
         let Some(owners) = self.owners.get_mut(&address) else { return };
         let has_it = |(_, host): &(usize, &Host)| {
-            // A machine that stands still answers nobody.
+            // A suspended node does not answer for its addresses.
             let answers = matches!(host.life(), Life::Running | Life::Paused | Life::WorkerDead);
             answers && host.holds_since(address).is_some()
         };
@@ -126,14 +134,17 @@ impl Record {
         }
     }
 
-    /// Who has which address at the moment.
+    /// Records which nodes hold each VIP now.
+    //=> sample_addresses
     pub(super) fn look_at_addresses(&mut self, at: Instant, hosts: &[Host]) {
         for address in self.owners.keys().copied().collect::<Vec<_>>() {
             self.note_owners(at, address, hosts);
         }
     }
 
-    /// Somebody has interfered: what no event tells is to be looked at.
+    /// Records all VIPs and instance conditions after an injected fault, which may change them without an
+    /// engine event.
+    //=> sample
     pub(super) fn look(&mut self, at: Instant, hosts: &[Host]) {
         self.look_at_addresses(at, hosts);
         for (node, host) in hosts.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! What came of a trial, for people and programs.
+//! The result of a scenario. Its serde form is the JSON output of `vrrpd --simulate`.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -11,11 +11,12 @@ use super::record::{Owners, Record};
 use super::time::Time;
 use super::{picture, text};
 
-/// The whole course. Within schema 1 fields are only added; times are seconds since the nodes were started.
+/// The result of a scenario. Within JSON schema 1, fields are only added. Times are seconds since the nodes
+/// started.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     schema: u8,
-    /// Length of the trial.
+    /// Length of the scenario.
     pub(super) seconds: Time,
     pub(super) nodes: Vec<String>,
     pub(super) events: Vec<Event>,
@@ -25,21 +26,21 @@ pub struct Report {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) virtual_servers: Vec<VirtualServer>,
     pub(super) expectations: Vec<Judgement>,
-    /// Changes and hooks that are too many to be told.
+    /// Number of state changes and notify scripts that were omitted because there were too many.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) left_out: usize,
-    /// Always empty: what a trial leaves out.
+    /// Always empty. Schema 1 has this field for features that the simulation ignores.
     notes: [String; 0],
 }
 
-/// What was done to the nodes.
+/// An injected event, with its description.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Event {
     pub(super) at: Time,
     pub(super) what: String,
 }
 
-/// An instance is in this state from now on.
+/// A state change of an instance on one node.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Change {
     pub(super) at: Time,
@@ -52,7 +53,7 @@ pub(super) struct Change {
     pub(super) reason: String,
 }
 
-/// A hook that would run.
+/// A notify script that would run.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Hook {
     pub(super) at: Time,
@@ -60,7 +61,7 @@ pub(super) struct Hook {
     pub(super) command: Vec<String>,
 }
 
-/// A virtual address, and who had it.
+/// A VIP and the timeline of its owners.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Address {
     pub(super) address: IpAddr,
@@ -68,7 +69,7 @@ pub(super) struct Address {
     pub(super) spans: Vec<Span>,
 }
 
-/// The same nodes had it for that time.
+/// A period during which the same nodes held a VIP.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Span {
     pub(super) from: Time,
@@ -76,14 +77,14 @@ pub(super) struct Span {
     pub(super) owners: Vec<String>,
 }
 
-/// A virtual server, and who got its traffic.
+/// A virtual server and the timeline of its traffic.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct VirtualServer {
     pub(super) name: String,
     pub(super) spans: Vec<Traffic>,
 }
 
-/// For that time clients reached these nodes, and by them these real servers.
+/// A period during which clients reached the same nodes, and through them the same real servers.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Traffic {
     pub(super) from: Time,
@@ -92,8 +93,9 @@ pub(super) struct Traffic {
     pub(super) real_servers: Vec<String>,
 }
 
-/// An expectation with what was found.
+/// The result of one `--expect` option.
 #[derive(Clone, Debug, Serialize)]
+//=> ExpectationResult
 pub(super) struct Judgement {
     pub(super) expected: String,
     pub(super) met: bool,
@@ -112,7 +114,7 @@ impl Span {
 }
 
 impl Address {
-    /// The longest time for which nobody had it after somebody had it first; `None` when nobody ever had it.
+    /// Returns the longest outage after the VIP was first held, or `None` if no node ever held it.
     pub(super) fn longest_gap(&self) -> Option<Time> {
         let served = self.spans.iter().skip_while(|span| span.owners.is_empty());
         let mut served = served.peekable();
@@ -185,23 +187,23 @@ impl Report {
         }
     }
 
-    /// Whether everything was as expected.
+    /// Whether all expectations are met.
     pub fn is_met(&self) -> bool {
         self.expectations.iter().all(|one| one.met)
     }
 
-    /// For people.
+    /// Renders the report as text for a terminal.
     pub fn text(&self) -> String {
         text::text(self)
     }
 
-    /// For programs.
+    /// Renders the report as one line of JSON.
     pub fn json(&self) -> String {
-        // Nothing in it can fail to be written.
+        // Serializing these types cannot fail.
         serde_json::to_string(self).unwrap_or_default() + "\n"
     }
 
-    /// An SVG: a lane for each node, and one for each address.
+    /// Renders the report as an SVG timeline, with one lane for each node and each VIP.
     pub fn picture(&self) -> String {
         picture::picture(self)
     }

@@ -1,4 +1,4 @@
-//! The trial itself: the nodes start together, events happen at their times, and somebody writes it all down.
+//! Runs a scenario: starts all nodes together, applies the events at their times, and builds the report.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -16,44 +16,48 @@ use super::report::Report;
 use super::time::Time;
 use crate::lan::{Host, Interface, Lan, Life, wire};
 
-/// How long a trial takes unless said otherwise, and at least after the last event.
+/// How long a scenario continues after its last event, unless `--for` sets its length.
+//=> DEFAULT_TAIL
 const USUAL: Duration = Duration::from_secs(60);
-/// Chance plays no part in a network that loses nothing.
+/// The seed does not matter, because the scenario's network is lossless and has no jitter.
 const SEED: u64 = 1;
 
-/// A node with its configuration.
+/// A named node of a scenario.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Its name, not that of another one.
+    /// Unique name, used in events, expectations and the report.
     pub name: String,
-    /// What it runs.
+    /// The configuration that the node runs.
     pub model: Model,
 }
 
-/// What is to happen and to hold, in the words of the command line.
+/// The events and expectations of a scenario, as unparsed command-line arguments.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// `--kill a@5s` and its like.
+    /// Event options with their arguments, such as `--kill a@5s`.
     pub events: Vec<(Kind, String)>,
-    /// `--for`.
+    /// The argument of `--for`.
     pub length: Option<String>,
-    /// `--expect`.
+    /// The arguments of `--expect`.
     pub expectations: Vec<String>,
 }
 
-/// One step of what is planned: an event begins or ends.
+/// The beginning or the end of an event.
+//=> Transition
 struct Turn<'e> {
     at: Time,
     event: &'e Event,
-    /// The words by which it was asked for.
+    /// The option and argument that specified the event, for error messages.
+    //=> option
     words: &'e (Kind, String),
     is_over: bool,
 }
 
-/// Lets the nodes run.
+/// Simulates `nodes` according to `plan`.
 ///
 /// # Errors
-/// What cannot be understood or cannot happen, in words for people.
+/// An argument cannot be parsed, or names something that does not exist in the configurations.
+//=> run_scenario
 pub fn try_out(nodes: Vec<Node>, plan: &Plan) -> Result<Report, String> {
     let names: Vec<String> = nodes.iter().map(|node| node.name.clone()).collect();
     let event = |(kind, words): &(Kind, String)| Event::read(*kind, words, &names);
@@ -108,7 +112,8 @@ pub fn try_out(nodes: Vec<Node>, plan: &Plan) -> Result<Report, String> {
     Ok(Report::new(names, length, happened, &addresses, lan.witness, balanced, &expectations))
 }
 
-/// Beginnings and ends in the order of their times.
+/// Returns the beginnings and ends of all events, sorted by time.
+//=> transitions
 fn turns<'e>(events: &'e [Event], words: &'e [(Kind, String)]) -> Vec<Turn<'e>> {
     let both = |(event, words): (&'e Event, &'e (Kind, String))| {
         let begin = Turn { at: event.at, event, words, is_over: false };
@@ -120,6 +125,7 @@ fn turns<'e>(events: &'e [Event], words: &'e [(Kind, String)]) -> Vec<Turn<'e>> 
     turns
 }
 
+//=> vips
 fn served(model: &Model) -> impl Iterator<Item = (IpAddr, String)> {
     let of = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| {
         let name = instance.name.clone();
@@ -130,7 +136,6 @@ fn served(model: &Model) -> impl Iterator<Item = (IpAddr, String)> {
     model.instances.iter().flat_map(of)
 }
 
-/// There is none of that name, with the one that was meant.
 pub(super) fn no_server(real: SocketAddr, known: &BTreeSet<SocketAddr>) -> String {
     let names: Vec<String> = known.iter().map(ToString::to_string).collect();
     let meant = nearest(&real.to_string(), names.iter().map(String::as_str))
@@ -138,6 +143,7 @@ pub(super) fn no_server(real: SocketAddr, known: &BTreeSet<SocketAddr>) -> Strin
     format!("no real server {real}{}", meant.unwrap_or_default())
 }
 
+//=> sample
 fn look(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])) {
     let now = lan.now();
     let mut record = std::mem::take(&mut lan.witness);
@@ -145,7 +151,9 @@ fn look(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])) 
     lan.witness = record;
 }
 
-/// Lets it happen; why it changed nothing, if so.
+/// Applies the beginning or end of an event. Returns a suffix for its description, which is empty unless it
+/// had no effect.
+//=> apply
 fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -> Result<String, String> {
     let done = match (&turn.event.what, turn.is_over) {
         (What::Kill(node), false) => lan.crash(*node),
@@ -156,7 +164,7 @@ fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -
         (What::Kill(node) | What::Crash(node) | What::Stop(node), true) => lan.start(*node),
         (What::Script { node, name, passes }, is_over) => lan.set_check(*node, name, *passes != is_over),
         (What::Session { node, name, up }, is_over) => lan.set_session(*node, name, *up != is_over),
-        // See `balance`.
+        // The `balance` module simulates real servers.
         (What::Server { .. }, _) => Ok(()),
         (What::Cut(one, other), is_over) => {
             let segments = shared(&interfaces[*one], &interfaces[*other]);
@@ -177,7 +185,7 @@ fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -
     };
     match done {
         Ok(()) => Ok(String::new()),
-        // As with a real machine: who pulls a cable twice finds it pulled.
+        // An event that the node's state makes redundant is reported, and is not an error.
         Err(crate::lan::Error::NotNow(_, life)) => {
             Ok(format!(", which changes nothing: it {} already", standing(life)))
         }
@@ -187,6 +195,7 @@ fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -
     }
 }
 
+//=> describe_state
 fn standing(life: Life) -> &'static str {
     match life {
         Life::Off => "has no power",
@@ -197,6 +206,7 @@ fn standing(life: Life) -> &'static str {
     }
 }
 
+//=> shared_segments
 fn shared(one: &[Interface], other: &[Interface]) -> BTreeSet<usize> {
     let there = other.iter().map(|interface| interface.segment).collect::<BTreeSet<_>>();
     one.iter()
@@ -205,6 +215,7 @@ fn shared(one: &[Interface], other: &[Interface]) -> BTreeSet<usize> {
         .collect::<BTreeSet<_>>()
 }
 
+//=> describe
 fn in_words(turn: &Turn<'_>, names: &[String]) -> String {
     match (&turn.event.what, turn.is_over) {
         (What::Kill(node), false) => format!("{} loses power", names[*node]),

@@ -1,4 +1,4 @@
-//! Trials of small clusters, from configurations as operators write them.
+//! Scenarios of small clusters, with configurations parsed from text.
 
 use std::fs;
 
@@ -7,8 +7,8 @@ use vrrpd_config::{Request, read};
 use super::*;
 
 fn node(name: &str, priority: u8, more: &str) -> Node {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keepalived.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
     let text = format!(
         "vrrp_script chk {{\n script /bin/true\n interval 1\n fall 2\n weight -100\n}}\n\
          vrrp_instance web {{\n interface eth0\n virtual_router_id 51\n priority {priority}\n advert_int 1\n\
@@ -30,13 +30,14 @@ fn plan(events: &[(Kind, &str)], expectations: &[&str]) -> Plan {
     }
 }
 
-/// Which expectations are met.
+/// Runs a pair through `events`, and returns whether each expectation is met.
 fn met(events: &[(Kind, &str)], expectations: &[&str]) -> Vec<bool> {
     let report = try_out(pair(""), &plan(events, expectations)).unwrap();
     report.expectations.iter().map(|one| one.met).collect()
 }
 
 #[test]
+//=> a_pair_fails_over_and_back_and_expectations_are_evaluated
 fn a_pair_fails_over_and_back_and_what_was_expected_is_judged() {
     let kill = [(Kind::Kill, "a@10s+10s")];
     let expected = [
@@ -52,6 +53,7 @@ fn a_pair_fails_over_and_back_and_what_was_expected_is_judged() {
 }
 
 #[test]
+//=> a_cut_causes_a_split_brain
 fn nodes_that_do_not_hear_each_other_both_serve() {
     assert_eq!(
         met(&[(Kind::Cut, "a-b@10s+5s")], &["one-owner", "master=a@14s", "master=b@14s", "backup=b@20s"]),
@@ -60,8 +62,9 @@ fn nodes_that_do_not_hear_each_other_both_serve() {
 }
 
 #[test]
+//=> crash_stop_freeze_and_script_events_differ_from_a_power_loss
 fn what_happens_to_a_daemon_is_not_what_happens_to_its_machine() {
-    // The kernel goes on with the address of a daemon that is dead.
+    // The kernel keeps the VIP of a killed daemon.
     assert_eq!(met(&[(Kind::Crash, "a@10s")], &["one-owner", "master=b@20s"]), [false, true]);
     assert_eq!(met(&[(Kind::Stop, "a@10s")], &["one-owner", "unserved<1s"]), [true, true]);
     assert_eq!(
@@ -75,6 +78,7 @@ fn what_happens_to_a_daemon_is_not_what_happens_to_its_machine() {
 }
 
 #[test]
+//=> the_report_renders_as_text_json_and_svg
 fn the_course_is_told_in_text_json_and_a_picture() {
     let mut nodes = pair("");
     nodes[1].name = "<b>".to_owned();
@@ -96,6 +100,7 @@ fn the_course_is_told_in_text_json_and_a_picture() {
 }
 
 #[test]
+//=> invalid_events_and_expectations_are_rejected
 fn what_cannot_happen_or_be_judged_is_refused_in_words() {
     type Case<'c> = (&'c [(Kind, &'c str)], &'c [&'c str], &'c str);
     let cases: [Case<'_>; 7] = [
@@ -111,12 +116,13 @@ fn what_cannot_happen_or_be_judged_is_refused_in_words() {
             "--expect peace: expected one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME",
         ),
     ];
-    for (events, expectations, complaint) in cases {
-        assert_eq!(try_out(pair(""), &plan(events, expectations)).unwrap_err(), complaint);
+    for (events, expectations, message) in cases {
+        assert_eq!(try_out(pair(""), &plan(events, expectations)).unwrap_err(), message);
     }
 }
 
 #[test]
+//=> an_event_on_a_powered_off_node_is_reported_as_having_no_effect
 fn what_happens_to_a_node_without_power_changes_nothing_and_is_told() {
     let events = [(Kind::Kill, "a@5s"), (Kind::Freeze, "a@6s+4s")];
     let text = try_out(pair(""), &plan(&events, &[])).unwrap().text();
@@ -129,10 +135,11 @@ fn what_happens_to_a_node_without_power_changes_nothing_and_is_told() {
 }
 
 #[test]
+//=> traffic_goes_to_healthy_real_servers
 fn clients_find_the_real_servers_that_answer() {
     let node = |name: &str, priority: u8| {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("keepalived.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("keepalived.conf");
         let real = |last: u8| {
             let check = "TCP_CHECK {\n connect_timeout 1\n }";
             format!("real_server 10.0.1.{last} 80 {{\n retry 0\n delay_loop 2\n {check}\n }}\n")
@@ -170,11 +177,13 @@ fn clients_find_the_real_servers_that_answer() {
     let report = try_out(nodes(), &plan(&both, &["no-server<5s"])).unwrap();
     assert!(!report.is_met(), "{}", report.text());
     let wrong = |event| try_out(nodes(), &plan(&[(Kind::Server, event)], &[])).unwrap_err();
-    let complaint = "--server 10.0.1.1:81=fail@5s: no real server 10.0.1.1:81; did you mean 10.0.1.1:80?";
-    assert_eq!(wrong("10.0.1.1:81=fail@5s"), complaint);
+    let message = "--server 10.0.1.1:81=fail@5s: no real server 10.0.1.1:81; did you mean 10.0.1.1:80?";
+    assert_eq!(wrong("10.0.1.1:81=fail@5s"), message);
 }
 
-/// Two nodes that watch each other and a router; whoever has lost sight of either is worth less, or nothing.
+/// Returns two nodes with BFD sessions to each other (`peer`) and to a router (`wan`). Their instance tracks
+/// `tracked`.
+//=> bfd_pair
 fn watchful(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
     let node = |(place, name): (usize, &str)| {
         let (own, other) = (place + 1, 2 - place);
@@ -187,8 +196,8 @@ fn watchful(sessions: [&str; 2], tracked: &str) -> Vec<Node> {
             sessions[0],
             200 - 50 * own,
         );
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("keepalived.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("keepalived.conf");
         fs::write(&file, text).unwrap();
         Node { name: name.to_owned(), model: read(&Request::offline(&file)).for_start().unwrap() }
     };
@@ -203,7 +212,7 @@ fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
         let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
         assert_eq!(met, expected, "{}", report.text());
     };
-    // A router that is no node has a path until somebody says otherwise.
+    // The session to an external router is up until an event sets it down.
     judged(
         "wan",
         &[(Kind::Bfd, "wan=down@a@20s+10s")],
@@ -216,7 +225,7 @@ fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
             ("traffic=10.0.1.1:80@39s", true),
         ],
     );
-    // Each is the only one that can serve while the other is gone, and both give up.
+    // When one node dies, the survivor loses its tracked session and enters FAULT too.
     judged(
         "peer",
         &[(Kind::Kill, "b@20s+10s")],

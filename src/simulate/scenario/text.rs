@@ -1,4 +1,4 @@
-//! The course of a trial as lines: what was done, what the nodes did, who had which address.
+//! Renders a report as text: the events and state changes, the owners of each VIP, and the expectations.
 
 use std::fmt::Write;
 
@@ -7,15 +7,17 @@ use vrrpd_model::text::visible;
 use super::report::{Address, Report, VirtualServer};
 use super::time::Time;
 
-/// Lines of the course; of more there is a picture, and JSON.
+/// Maximum number of lines in each section. The JSON and SVG output have the rest.
+//=> MAX_LINES
 const MOST: usize = 1_000;
 
-/// Real servers that are named; of more only the number is told.
+/// Maximum number of real servers that are listed by address. For more, only their number is printed.
+//=> MAX_LISTED_SERVERS
 const NAMED: usize = 8;
 
-/// The whole report.
+/// Renders the report as text for a terminal.
 pub(super) fn text(report: &Report) -> String {
-    // The events of a moment stand before what they cause.
+    // The second field sorts an event before the changes that it causes at the same time.
     let mut lines: Vec<(Time, u8, String)> = Vec::new();
     lines.extend(report.events.iter().map(|event| (event.at, 0, format!("-- {} --", visible(&event.what)))));
     let width = report.nodes.iter().map(String::len).max().unwrap_or_default();

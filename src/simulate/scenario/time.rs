@@ -1,22 +1,21 @@
-//! Moments and spans of a trial: `5s`, `300ms`, `1.5s`, `1m30s`. A number alone means seconds.
+//! Times in a scenario: `5s`, `300ms`, `1.5s`, `1m30s`. A bare number means seconds.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-/// Longest time that is simulated: every advert counts.
+/// Longest accepted time. The run time grows with it, because every advert is simulated.
+//=> MAX_TIME
 const LONGEST: Duration = Duration::from_secs(30 * 86_400);
 
-/// Time since the beginning, or between two moments.
+/// A duration, or a point in time measured from the start of the scenario.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Time(pub(super) Duration);
 
 impl Time {
-    /// Understands one.
-    ///
-    /// # Errors
-    /// What is wrong with it.
+    /// Parses a time such as `1m30s`.
+    //=> parse
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let sum = if text.contains(char::is_alphabetic) { sum(text) } else { part(text, "s") };
         match sum {
@@ -26,7 +25,7 @@ impl Time {
         }
     }
 
-    /// Seconds, to the millisecond.
+    /// Returns the time in seconds, rounded to milliseconds.
     pub(super) fn seconds(self) -> f64 {
         (self.0.as_secs_f64() * 1_000.0).round() / 1_000.0
     }
@@ -52,7 +51,7 @@ fn part(number: &str, unit: &str) -> Option<Duration> {
         "d" => 86_400.0,
         _ => return None,
     };
-    // `inf` and `1e9` are numbers too, but nobody's time.
+    // Reject `inf` and `1e9`, which `f64` would parse.
     let is_plain = number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let number: f64 = number.parse().ok().filter(|_| is_plain)?;
     Duration::try_from_secs_f64(number * seconds).ok()
@@ -75,6 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> times_parse_with_units
     fn times_are_written_as_people_write_them() {
         let cases = [
             ("5s", 5_000),

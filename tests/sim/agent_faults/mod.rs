@@ -1,7 +1,7 @@
 //! Services under random agent faults, commands and process crashes, on a healthy network with `nopreempt`.
 //!
-//! In: a seed, which determines the cluster and the events. Out: on a violation, the seed, the fewest events that still
-//! cause it, and a trace of that run. Never here: network faults, which `leases.rs` and `fences.rs` cover.
+//! A seed determines the cluster and the events. A violation prints the seed, the fewest events that still
+//! cause it, and a trace of that run. `leases.rs` and `fences.rs` cover network faults.
 //!
 //! `SEED=N` repeats one seed and `SEEDS=N` runs more. The invariants are listed in [`referee::Rule`].
 

@@ -1,6 +1,4 @@
-//! Four virtual routers in two sync groups on four links, and everything that can go wrong with them.
-//!
-//! `SEEDS=N` sets how many LANs live and die, 100 faults each; the default is that of the test target.
+//! Four virtual routers in two sync groups on four links, under random faults.
 
 mod referee;
 mod watched;
@@ -17,15 +15,15 @@ use watched::Lan;
 
 use crate::conf::{Conf, pick, prio, secs, us};
 
-/// Links, each with one virtual router, whose instance has the place of its link.
+/// Number of links. Each has one virtual router, and the instance on link `n` is named `Vn`.
 const LINKS: usize = 4;
-/// Link `n` is in group `n % GROUPS`.
+/// Number of sync groups. Link `n` is in group `n % GROUPS`.
 const GROUPS: usize = 2;
-/// Priority of the rule of link 0.
+/// Preference of the routing rule of link 0. The other links follow consecutively.
 const FIRST_RULE: u32 = 100;
 
 const THREADS: u64 = 2;
-/// Rounds of trouble and peace for each seed, and faults in each.
+/// Rounds of faults and recovery per seed. Each round has [`FAULTS`] faults.
 const ROUNDS: usize = 8;
 const FAULTS: usize = 13;
 
@@ -51,21 +49,24 @@ fn groups_keep_every_rule_whatever_fails() {
     assert!(faults >= seeds * 100, "{faults} faults");
 }
 
-/// One LAN; answers how many faults it had and how many events its nodes were told.
+/// Runs one LAN. Returns the number of faults injected and of events handled.
+//=> run_seed
 fn live(seed: u64) -> (u64, u64) {
     let mut rng = Random::new(seed ^ 0x5eed);
     let nodes = 2 + rng.below(3);
-    // All nodes sign, or none does.
+    // For each group, either all nodes use `auth_hmac` or none does.
     let signs = [rng.chance(300), rng.chance(300)];
-    let habits: Vec<[Habit; GROUPS]> =
+    let settings: Vec<[Habit; GROUPS]> =
         (0..nodes).map(|_| signs.map(|signs| Habit::any(&mut rng, signs))).collect();
-    let delays = habits.iter().flatten().map(|habit| match habit.conf.preemption {
+    let delays = settings.iter().flatten().map(|setting| match setting.conf.preemption {
         Preemption::Delayed(delay) => delay,
         Preemption::Immediate | Preemption::Never => Duration::ZERO,
     });
-    // A start, a wait for the worst, the group's slowest member, patience, a wait again, a master that listens.
-    let patience = secs(30) + delays.max().unwrap_or_default();
-    let mut lan = Lan::new(seed, habits.into_iter().enumerate().map(|(node, habits)| model(node, habits)));
+    // Covers a start, the longest master down interval, the group's slowest member, the preempt delay, a
+    // second master down interval, and a stalled master's listening period.
+    let settle_time = secs(30) + delays.max().unwrap_or_default();
+    let mut lan =
+        Lan::new(seed, settings.into_iter().enumerate().map(|(node, settings)| model(node, settings)));
     let mut faults = 0;
     for _ in 0..ROUNDS {
         for _ in 0..FAULTS {
@@ -76,21 +77,23 @@ fn live(seed: u64) -> (u64, u64) {
             lan.sim.run_for(pause);
         }
         lan.repair();
-        lan.sim.run_for(patience);
+        lan.sim.run_for(settle_time);
         lan.expect_one_master_per_group();
     }
     (faults, lan.sim.witness.events)
 }
 
-/// What a node does with a group: the same for all its members.
+/// The settings of one sync group on one node, which all its members share.
+//=> GroupSettings
 struct Habit {
     conf: Conf,
-    /// `timer_expired_backup`.
+    /// Whether `timer_expired_backup` is set.
     gives_up: bool,
     accepts: bool,
 }
 
 impl Habit {
+    //=> random
     fn any(rng: &mut Random, signs: bool) -> Self {
         let conf = prio(u8::try_from(1 + rng.below(254)).unwrap());
         let conf = if signs { conf.hmac(HmacMode::Enforce) } else { conf };
@@ -105,16 +108,16 @@ impl Habit {
             5 => conf.script(-100),
             _ => conf,
         };
-        // Without `nopreempt` the configuration turns it off.
+        // The configuration reader disables `timer_expired_backup` without `nopreempt`.
         let gives_up = conf.preemption == Preemption::Never && rng.chance(500);
         Self { conf, gives_up, accepts: rng.chance(700) }
     }
 }
 
-fn model(node: usize, habits: [Habit; GROUPS]) -> Model {
+fn model(node: usize, settings: [Habit; GROUPS]) -> Model {
     let mut model = Model::default();
-    for (group, habit) in habits.into_iter().enumerate() {
-        let mut made = habit.conf.model(node, 0);
+    for (group, setting) in settings.into_iter().enumerate() {
+        let mut made = setting.conf.model(node, 0);
         let check = format!("check{group}");
         made.scripts.iter_mut().for_each(|script| script.name.clone_from(&check));
         model.scripts.extend(made.scripts);
@@ -127,8 +130,8 @@ fn model(node: usize, habits: [Habit; GROUPS]) -> Model {
             instance.addresses = vec![VirtualAddress::plain(Prefix::new(virtual_address(link), 24).unwrap())];
             instance.routes.iter_mut().for_each(|route| route.dev.clone_from(&instance.interface));
             instance.rules.iter_mut().for_each(|rule| rule.priority += u32::try_from(link).unwrap());
-            instance.accept = habit.accepts;
-            instance.timer_expired_backup = Priority::new(254).filter(|_| habit.gives_up);
+            instance.accept = setting.accepts;
+            instance.timer_expired_backup = Priority::new(254).filter(|_| setting.gives_up);
             instance.track_scripts.iter_mut().for_each(|tracked| tracked.name.clone_from(&check));
             members.push(instance.name.clone());
             model.instances.push(instance.into());
@@ -190,12 +193,13 @@ fn one_fault(lan: &mut Lan) {
     }
 }
 
-/// `V3` stands on link 3.
+/// Returns the number in an instance or group name, such as 3 for `V3`.
+//=> number_in
 fn place_of(name: &str) -> usize {
     name[1..].parse().unwrap()
 }
 
-/// The interfaces of a host have numbers in the order of their links, from 2 on.
+/// Returns the link of an interface. Indices start at 2 and follow the order of the links.
 fn link_of(index: IfIndex) -> usize {
     index.get() as usize - 2
 }
@@ -208,7 +212,7 @@ fn virtual_address(link: usize) -> IpAddr {
     IpAddr::from([10, u8::try_from(link).unwrap(), 0, 100])
 }
 
-/// Whether a route or a rule is that of the virtual router on this link.
+/// Whether a route or a rule belongs to the virtual router on this link.
 fn is_on(routing: &Routing, link: usize) -> bool {
     match routing {
         Routing::Route(placed) => placed.interface.is_some_and(|index| link_of(index) == link),

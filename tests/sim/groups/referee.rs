@@ -1,4 +1,4 @@
-//! The rules that hold after every event of every host.
+//! The invariants for sync groups, checked after every event of every host.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,23 +11,25 @@ use vrrpd_simulate::lan::{self, Host};
 
 use super::{GROUPS, LINKS, is_on, link_of, place_of, virtual_address};
 
-/// Why a host was told something.
+/// The kind of event that a host handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
     Start,
     Resume,
     Due,
+    //=> Received
     Heard {
         link: usize,
         priority: u8,
         sent: Instant,
-        /// In the socket of a daemon that did not run.
+        /// How long the packet was queued while the daemon was paused.
         waited: Duration,
     },
     Link,
-    /// One was added.
+    /// An address was added.
     Address,
-    /// Somebody removed an address, a route or a rule that it held.
+    /// Another program removed one of the host's addresses, routes or rules.
+    //=> Removed
     Robbed,
     Script,
     Reload,
@@ -35,7 +37,7 @@ pub(super) enum Cause {
 }
 
 impl Cause {
-    /// `None` while a host gathers what there is.
+    /// Classifies a simulator event. Returns `None` while the host reads its initial state.
     pub(super) fn of(cause: &lan::Cause<'_>) -> Option<Self> {
         Some(match cause {
             lan::Cause::Gathering => return None,
@@ -63,40 +65,46 @@ impl Cause {
     }
 }
 
-/// One event and all that came of it.
+/// One event of one host, with its consequences.
 pub(super) struct Step<'a> {
     pub(super) now: Instant,
     pub(super) cause: Cause,
     pub(super) after: [State; LINKS],
     pub(super) actions: &'a [Action],
-    /// With what it holds.
+    /// The host in its state after the event.
     pub(super) host: &'a Host,
 }
 
-/// Older than `time_window` of the instances that sign: such an advert does not count.
+/// The `time_window` of `auth_hmac`. An advert that is older than this is discarded.
 const STALE: Duration = Duration::from_secs(5);
 
+//=> CheckResult
 type Ruling = Result<(), String>;
 
-/// What the referee remembers of a host.
+/// What the referee remembers about one host.
 #[derive(Debug)]
 pub(super) struct Record {
-    /// States after the last event, by link; a predecessor's before the first one.
+    /// The state of each link's instance after the last event. For a new worker, the states it inherits.
     before: [State; LINKS],
-    /// The last ones but INIT, which a supervisor never hears of.
+    /// The last states other than INIT, which is never reported to the supervisor.
     reported: [State; LINKS],
-    /// The links as the engine knows them.
+    /// Whether each link is up, as far as the engine has been informed.
     links: [bool; LINKS],
-    /// Place of each instance by its number in the engine.
+    /// The link of each instance, by its ID in the engine.
+    //=> links_by_id
     places: HashMap<InstanceId, usize>,
-    /// State that the hooks of each instance and each group were last told of.
+    /// The last state notified for each instance. The next field has the same for each group.
+    //=> notified
     told: [Option<State>; LINKS],
+    //=> notified_groups
     told_groups: [Option<State>; GROUPS],
-    /// When each backup last heard a master.
+    /// When each backup last received an advert from a master.
+    //=> last_received
     heard: [Option<Instant>; LINKS],
-    /// When what was heard last was sent.
+    /// The send time of the latest advert received on each link.
     sent: [Option<Instant>; LINKS],
-    /// When each master last spoke.
+    /// When each master last sent an advert.
+    //=> last_advertised
     spoke: [Option<Instant>; LINKS],
 }
 
@@ -117,19 +125,21 @@ impl Default for Record {
 }
 
 impl Record {
-    /// A new daemon tells everything anew.
+    /// Resets the record for a new daemon, which notifies every state again.
+    //=> reset
     pub(super) fn forget(&mut self) {
         *self = Self::default();
     }
 
-    /// Another worker begins with what the last one was.
+    /// Starts tracking a new worker, which inherits the last reported states.
     pub(super) fn begin(&mut self, engine: &Engine) {
         self.before = self.reported;
         let names = engine.instances().map(|instance| place_of(&instance.settings().name));
         self.places = engine.ids().zip(names).collect();
     }
 
-    /// A worker reads all links when it begins, then hears of changes.
+    /// Tracks the link states that the worker knows: it reads all of them at its start, and then receives
+    /// changes.
     pub(super) fn follow_links(&mut self, cause: &lan::Cause<'_>, host: &Host) {
         match cause {
             lan::Cause::Start | lan::Cause::Resume => {
@@ -140,11 +150,13 @@ impl Record {
         }
     }
 
+    //=> link_of_instance
     pub(super) fn place(&self, id: InstanceId) -> Option<usize> {
         self.places.get(&id).copied()
     }
 
-    /// Holds a step to the rules and remembers it.
+    /// Checks one step against the invariants and updates the record.
+    //=> check_and_update
     pub(super) fn judge(&mut self, step: &Step<'_>) -> Ruling {
         self.check(step)?;
         self.before = step.after;
@@ -184,7 +196,7 @@ impl Record {
         }
     }
 
-    /// All members of a group are in one state after every event.
+    /// Checks that all members of each group are in the same state.
     fn members_agree(&self, step: &Step<'_>) -> Ruling {
         for group in 0..GROUPS {
             let states: Vec<State> = (group..LINKS).step_by(GROUPS).map(|link| step.after[link]).collect();
@@ -195,7 +207,8 @@ impl Record {
         Ok(())
     }
 
-    /// Each change is told once, in the order of the states, and what was told last is what is.
+    /// Checks that each state change is notified exactly once, and that the last notification matches the
+    /// current state.
     fn hooks_follow_states(&mut self, step: &Step<'_>) -> Ruling {
         for action in step.actions {
             let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action else { continue };
@@ -204,14 +217,14 @@ impl Record {
                 Subject::Instance(_) => &mut self.told[place_of(&notice.name)],
                 Subject::Group => &mut self.told_groups[place_of(&notice.name)],
             };
-            rule(told.replace(state) != Some(state), || format!("{} was told {state} twice", notice.name))?;
+            rule(told.replace(state) != Some(state), || format!("{} notified {state} twice", notice.name))?;
         }
         if step.cause == Cause::Stop {
             return Ok(());
         }
         for link in 0..LINKS {
             let (told, is) = (self.told[link], step.after[link]);
-            // Until a script has had its first result nothing is said.
+            // An instance stays in INIT, without a notification, until its script has a first result.
             let right = told == Some(is) || is == State::Init;
             rule(right, || format!("V{link} is {is}, but its hooks know of {told:?}"))?;
             let told = self.told_groups[link % GROUPS];
@@ -221,7 +234,8 @@ impl Record {
         Ok(())
     }
 
-    /// `timer_expired_backup`, after a silence for which no other router waits.
+    /// Whether `timer_expired_backup` applies, because the master has been silent for longer than its peers
+    /// wait.
     fn gives_up(&self, step: &Step<'_>, link: usize, model: &Model) -> bool {
         let silent = self.spoke[link].map(|at| step.now.since(at));
         settings_of(model, link).timer_expired_backup.is_some()
@@ -229,20 +243,24 @@ impl Record {
             && silent.is_none_or(|silent| silent >= Duration::from_secs(3))
     }
 
-    /// A router that does not preempt never claims while the master that it heard is alive.
+    /// Checks that an instance with `nopreempt` never becomes MASTER while its master is still advertising.
+    //=> nopreempt_does_not_preempt
     fn nobody_is_displaced(&mut self, step: &Step<'_>, link: usize, settings: &VrrpInstance) -> Ruling {
         let never = settings.preemption == Preemption::Never;
         let claims = self.before[link] == State::Backup && step.after[link] == State::Master;
         let heard = self.heard[link].map(|at| step.now.since(at));
         let alive = heard.is_some_and(|ago| ago < Duration::from_secs(3));
-        rule(!(never && claims && alive), || format!("V{link} displaces a master heard {heard:?} ago"))?;
+        rule(!(never && claims && alive), || {
+            format!("V{link} preempts a master that advertised {heard:?} ago")
+        })?;
         if step.after[link] != State::Backup || self.before[link] != State::Backup {
             self.heard[link] = None;
         }
         if let Cause::Heard { link: on, priority, sent, waited } = step.cause
             && on == link
         {
-            // A signed advert that a later one of its sender has overtaken does not count. A release may be another's.
+            // A signed advert that arrives after a later one from the same sender is discarded. A priority 0
+            // advert may come from another sender.
             let signs = settings.authentication != Authentication::None;
             let overtaken = signs && priority > 0 && self.sent[link].is_some_and(|last| sent <= last);
             if step.after[link] == State::Backup && waited < STALE && !overtaken {
@@ -253,7 +271,8 @@ impl Record {
         Ok(())
     }
 
-    /// An advert, the addresses, which are blocked first if they are to be, announcements, the hooks.
+    /// Checks the order of actions on entering MASTER: advert, addresses (after their firewall rules),
+    /// announcements, notification.
     fn masters_begin_in_order(
         &self,
         step: &Step<'_>,
@@ -285,7 +304,8 @@ impl Record {
         })
     }
 
-    /// Priority 0 on every orderly exit where there is a way to send it, once; never when a better router serves.
+    /// Checks that a master sends priority 0 exactly once when it resigns and its link is up, and never when
+    /// it is preempted.
     fn masters_end_in_order(
         &self,
         step: &Step<'_>,
@@ -307,13 +327,14 @@ impl Record {
             (true, Cause::Start) => 0,
             (true, Cause::Address) => return Err(format!("V{link} left MASTER because of a new address")),
         };
-        // A script that is over its time is noticed by a timer.
+        // A script timeout is detected by a timer, so that event may also cause priority 0.
         let by_timer = left && step.cause == Cause::Due && step.after[link] == State::Fault;
         rule(releases == wanted || by_timer, || {
-            format!("V{link} said {releases} releases instead of {wanted}")
+            format!("V{link} sent {releases} priority 0 adverts instead of {wanted}")
         })
     }
 
+    //=> actions_of
     fn orders_of<'a>(&self, step: &Step<'a>, link: usize) -> Vec<&'a vrrp::Action> {
         let of_link = |action: &'a Action| match action {
             Action::Vrrp(id, order) if self.places.get(id) == Some(&link) => Some(order),
@@ -323,7 +344,7 @@ impl Record {
     }
 }
 
-/// Addresses, routes and rules are held exactly while MASTER, and packets are dropped just as long where they are to be.
+/// Checks that the VIP, routes, rules and firewall rules of an instance exist exactly while it is MASTER.
 fn what_is_held_follows_the_state(step: &Step<'_>, link: usize, settings: &VrrpInstance) -> Ruling {
     let (address, is) = (virtual_address(link), step.after[link]);
     let serves = is == State::Master;

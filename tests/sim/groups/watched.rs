@@ -1,4 +1,4 @@
-//! A simulated LAN of sync groups, under the eyes of their referee.
+//! A simulated LAN of sync groups, in which the referee checks every event.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -15,18 +15,20 @@ use super::referee::{Cause, Record, Step};
 use super::{GROUPS, LINKS, is_on, own_address, place_of};
 use crate::conf::{pick, us};
 
-/// Longest way of a packet beyond the shortest.
+/// Maximum random addition to a packet's transit time.
+//=> JITTER
 const JOURNEY: Duration = Duration::from_millis(2);
-/// Steps that a failure shows.
+/// Number of recent steps that a failure prints.
 const TRACE: usize = 60;
 
 pub(super) struct Lan {
     pub(super) sim: lan::Lan<Book>,
-    /// Of each node, which tracked scripts succeed.
+    /// For each node, whether the track script of each group succeeds.
     script_good: Vec<[bool; GROUPS]>,
 }
 
-/// What the referee knows, and the last steps.
+/// The observer: the referee's record of each host, and a trace of recent steps.
+//=> Monitor
 pub(super) struct Book {
     pub(super) events: u64,
     records: Vec<Record>,
@@ -93,6 +95,7 @@ impl Lan {
         self.sim.set_link(node, &interface(link), up).unwrap();
     }
 
+    //=> remove_address
     pub(super) fn take_away(&mut self, node: usize, address: IpAddr) {
         self.sim.take_address(node, address).unwrap();
     }
@@ -116,7 +119,7 @@ impl Lan {
         }
     }
 
-    /// The same again, or with another priority for the members of a group.
+    /// Reloads the same configuration, optionally with a new priority for the members of one group.
     pub(super) fn reload(&mut self, node: usize, change: Option<(usize, u8)>) {
         let mut model = self.sim.hosts()[node].model().clone();
         for (place, instance) in model.instances.iter_mut().enumerate() {
@@ -130,7 +133,7 @@ impl Lan {
         self.sim.reload(node, model).unwrap();
     }
 
-    /// Everything works from now on.
+    /// Repairs all faults.
     pub(super) fn repair(&mut self) {
         self.sim.network.heal();
         self.sim.network.loss = 0;
@@ -150,7 +153,7 @@ impl Lan {
         }
     }
 
-    /// Every group has one master with all its members, and nobody who should serve instead.
+    /// Asserts that each link has exactly one master, and that no backup should have preempted it.
     pub(super) fn expect_one_master_per_group(&self) {
         let hosts = self.sim.hosts();
         let states: Vec<[State; LINKS]> = hosts.iter().map(states).collect();
@@ -166,12 +169,13 @@ impl Lan {
                 }
                 let settings = host.model().instances.iter().find(|one| place_of(&one.name) == link).unwrap();
                 if priorities(host)[link] > serving && settings.preemption != Preemption::Never {
-                    self.fail(&format!("node {node} would be the better master on link {link}"));
+                    self.fail(&format!("node {node} should have preempted on link {link}"));
                 }
             }
         }
     }
 
+    //=> trace
     fn say(&mut self, node: usize, what: &str) {
         let now = self.sim.now();
         self.sim.witness.keep(format!("{now} node {node} {what}"));
@@ -183,6 +187,7 @@ impl Lan {
 }
 
 impl Book {
+    //=> push_line
     fn keep(&mut self, line: String) {
         if self.trace.len() == TRACE {
             self.trace.pop_front();
@@ -190,6 +195,7 @@ impl Book {
         self.trace.push_back(line);
     }
 
+    //=> trace_step
     fn note(&mut self, seen: &lan::Step<'_>, cause: Cause) {
         if seen.actions.is_empty() && matches!(cause, Cause::Heard { .. } | Cause::Address) {
             return;
@@ -233,7 +239,7 @@ impl Witness for Book {
     }
 }
 
-/// Node `node` with an interface on each link.
+/// Returns the machine for one node, with an interface on each link.
 fn machine((node, model): (usize, vrrpd::config::model::Model)) -> Machine {
     let on = |link| {
         let addresses = vec![Prefix::new(own_address(link, node), 24).unwrap()];
@@ -250,7 +256,7 @@ fn is_up(host: &Host, link: usize) -> bool {
     host.links().nth(link).is_some_and(|link| link.up)
 }
 
-/// States by link; INIT without an engine.
+/// Returns the state of each link's instance, or INIT if the host has no engine.
 fn states(host: &Host) -> [State; LINKS] {
     let mut states = [State::Init; LINKS];
     for instance in host.engine().into_iter().flat_map(Engine::instances) {
@@ -267,11 +273,12 @@ fn priorities(host: &Host) -> [u8; LINKS] {
     priorities
 }
 
+//=> describe
 fn word(action: &Action, record: &Record) -> String {
     let Action::Vrrp(id, order) = action else { return "-".to_owned() };
     let who = record.place(*id).map_or("G".to_owned(), |place| format!("V{place}"));
     match order {
-        vrrp::Action::Send(sent) => format!("{who} says {}", sent.advert.priority.byte()),
+        vrrp::Action::Send(sent) => format!("{who} sends {}", sent.advert.priority.byte()),
         vrrp::Action::BlockPackets(_) => format!("{who} blocks"),
         vrrp::Action::UnblockPackets(_) => format!("{who} unblocks"),
         vrrp::Action::AddAddresses(_) => format!("{who} adds"),

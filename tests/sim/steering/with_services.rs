@@ -28,6 +28,7 @@ const NOPREEMPT: &str = " state BACKUP\n nopreempt\n";
 
 /// Records whether a service has ever run on two nodes, and how often a node has released a VIP.
 #[derive(Default)]
+//=> OverlapRecorder
 struct Observer {
     ran_twice: bool,
     releases: usize,
