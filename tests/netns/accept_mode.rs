@@ -21,6 +21,7 @@ use crate::pair::{Pair, SLACK, SubjectIs, wait_until_serving};
 use crate::protocol::{HIGH, Protocol};
 
 /// Timeout after which a connection attempt counts as dropped.
+//=> CONNECT_TIMEOUT
 const PATIENCE: Duration = Duration::from_millis(400);
 /// A closed port, so a host that accepts the packet refuses the connection.
 const PORT: u16 = 9;
@@ -73,7 +74,7 @@ fn a_neighbour_that_changes_its_mac_is_believed_by_master_and_backup() {
         bench.send_frame(&told);
         let believed =
             || node.place().ask("neighbour show to 2001:db8::50 dev eth0").contains("02:00:00:00:00:51");
-        bench.lab.wait(SLACK, "the neighbour is believed", believed);
+        bench.lab.wait(SLACK, "the neighbour entry is updated", believed);
         assert_eq!(node.has("2001:db8::100/64"), serves);
     }
 }
@@ -101,7 +102,7 @@ fn no_packet_gets_through_from_the_first_moment_to_the_last() {
     lab.wait(Duration::from_secs(5), "another worker runs", replaced);
     // keepalived removes the VIP here and holds a new election.
     lab.holds(Duration::from_secs(2), "nothing answers", || !probe.was_refused());
-    lab.wait(Duration::from_secs(5), "the address is served", || node.has("10.0.0.100/24"));
+    lab.wait(Duration::from_secs(5), "the node holds the VIP", || node.has("10.0.0.100/24"));
     node.stop(Duration::from_secs(5));
     assert!(!probe.was_refused(), "a packet was taken");
 
@@ -170,7 +171,7 @@ fn a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more(
         assert!(nft(dead.place(), "list ruleset").contains("10.0.0.100"));
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
         let serves = || node.said("Entering MASTER STATE") == 1 && node.has("10.0.0.100/24");
-        lab.wait(Duration::from_secs(5), "the next one serves", serves);
+        lab.wait(Duration::from_secs(5), "the new daemon holds the VIP", serves);
         assert_eq!(nft(dead.place(), "list ruleset"), "");
         assert_answered(&lab, "10.0.0.100", true, "the next one");
     });
@@ -225,11 +226,11 @@ fn a_busy_nftables_delays_no_advert() {
         }";
         node.rewrite(&format!("{}\n{open}", Protocol::V3.configuration(1, HIGH, &lines)));
         node.signal(Signal::SIGHUP);
-        pair.lab.wait(SLACK * 2, "who accepts packets has its address", || node.has("10.0.0.102/24"));
+        pair.lab.wait(SLACK * 2, "the instance with accept mode has its VIP", || node.has("10.0.0.102/24"));
         let waits = || !node.has("10.0.0.101/24") && pair.backup.said("Entering MASTER STATE") == 0;
         pair.lab.holds(pair.master_down() * 2, "only the address that is to be blocked waits", waits);
         drop(busy);
-        pair.lab.wait(SLACK * 2, "it comes with its rules", || node.has("10.0.0.101/24"));
+        pair.lab.wait(SLACK * 2, "the blocked address is added with its rules", || node.has("10.0.0.101/24"));
         assert!(nft(node.place(), "list ruleset").contains("10.0.0.101"));
     });
 }
@@ -240,6 +241,7 @@ fn lab() -> Lab {
     lab
 }
 
+//=> start_master
 fn serving(lab: &Lab, protocol: Protocol, priority: u8, lines: &[&str]) -> Node {
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, priority, lines));
     wait_until_serving(lab, &node, protocol);

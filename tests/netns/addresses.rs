@@ -37,8 +37,8 @@ fn a_backup_takes_the_address_that_was_removed_from_the_master_for_no_longer_tha
     let limit = Protocol::V3.skew(HIGH) + SLACK;
     pair.lab.wait(limit, "node 1 has the address back", || pair.master.has("10.0.0.100/24"));
     let alone = || !pair.backup.has("10.0.0.100/24") && pair.master.has("10.0.0.100/24");
-    pair.lab.wait(SLACK, "node 1 alone serves", alone);
-    pair.lab.holds(Duration::from_secs(1), "node 1 alone serves", alone);
+    pair.lab.wait(SLACK, "node 1 alone holds the VIP", alone);
+    pair.lab.holds(Duration::from_secs(1), "node 1 alone holds the VIP", alone);
     pair.judged_frames();
 }
 
@@ -110,7 +110,9 @@ fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
         wait_until_serving(&lab, &node, Protocol::V3);
         place.ip("link del eth0");
         lab.reconnect(1);
-        lab.wait(Duration::from_secs(5), "it is set there", || place.sysctl(SETTING) == "1");
+        lab.wait(Duration::from_secs(5), "the setting is applied to the new interface", || {
+            place.sysctl(SETTING) == "1"
+        });
         node.stop(Duration::from_secs(5));
         assert_eq!(place.sysctl(SETTING), "0");
     });
@@ -125,7 +127,7 @@ fn who_removes_addresses_again_and_again_is_named_once() {
     let mut batch = Batch::new(node.place().namespace());
     for removals in 1..=4 {
         wait_until_serving(&lab, &node, protocol);
-        lab.holds(Duration::from_millis(100), "it has the address", || node.has(protocol.vip()));
+        lab.holds(Duration::from_millis(100), "the node has the address", || node.has(protocol.vip()));
         batch.say("address del 10.0.0.100/24 dev eth0");
         let gone = || node.place().times_removed("10.0.0.100/24") >= removals;
         lab.wait(SLACK, "the address is gone", gone);
@@ -153,6 +155,7 @@ impl Batch {
         self.0.id()
     }
 
+    //=> run
     fn say(&mut self, line: &str) {
         writeln!(self.0.stdin.as_mut().unwrap(), "{line}").unwrap();
     }
@@ -181,23 +184,29 @@ fn an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_a
         switch_off("1");
         let node = place.start(Program::Subject, &text);
         let refused = || node.said("2001:db8::100/64 on interface");
-        lab.wait(LIMIT, "it serves and says what is missing", || node.has("10.0.0.100/24") && refused() == 1);
+        lab.wait(LIMIT, "the node holds the VIP and logs the rejected address", || {
+            node.has("10.0.0.100/24") && refused() == 1
+        });
         // This is long enough for at least one failed retry, which must not be logged.
-        lab.holds(Duration::from_millis(1_500), "it is said once", || refused() == 1);
+        lab.holds(Duration::from_millis(1_500), "the rejection is logged once", || refused() == 1);
         switch_off("0");
         lab.wait(LIMIT, "the address comes", || node.has("2001:db8::100/64"));
-        lab.wait(LIMIT, "that is said", || node.said("2001:db8::100/64 on interface 2 is in place now") == 1);
+        lab.wait(LIMIT, "the added address is logged", || {
+            node.said("2001:db8::100/64 on interface 2 is in place now") == 1
+        });
         let announced =
             capture.frames().announcements.into_iter().filter(|one| one.address == "2001:db8::100").count();
         assert_eq!(announced, 1, "the address is not announced while the kernel rejects it");
 
         switch_off("1");
-        lab.wait(LIMIT, "it is refused again", || refused() == 3 && node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the address is rejected again", || refused() == 3 && node.has("10.0.0.100/24"));
         node.rewrite(&plain);
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it reloads", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") == 1);
         switch_off("0");
-        lab.holds(Duration::from_secs(4), "nobody wants it", || !node.has("2001:db8::100/64"));
+        lab.holds(Duration::from_secs(4), "the unwanted address stays absent", || {
+            !node.has("2001:db8::100/64")
+        });
     });
 }
 
@@ -214,10 +223,14 @@ fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() 
     let number = place.namespace().inside(|| nix::net::if_::if_nametoindex("eth1")).unwrap();
     place.ip("link del eth1");
     place.unplug();
-    lab.wait(LIMIT, "it gives up", || node.said("Entering FAULT STATE") == 1 && !node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node gives up", || {
+        node.said("Entering FAULT STATE") == 1 && !node.has("10.0.0.100/24")
+    });
     place.ip(&format!("link add eth1 index {number} type veth"));
     place.ip("link set eth1 up");
-    lab.holds(Duration::from_secs(4), "nobody wants it", || !node.has("2001:db8:1::100/64"));
+    lab.holds(Duration::from_secs(4), "the unwanted address stays absent", || {
+        !node.has("2001:db8:1::100/64")
+    });
 }
 
 /// Thousands of address changes hold the RTNL lock, which all network namespaces share.
@@ -255,7 +268,7 @@ mod exclusive {
             kill(worker, Signal::SIGCONT).unwrap();
             lab.wait(Duration::from_secs(5), "the address is back", || node.has(protocol.vip()));
             let words = "notices were lost, reading all links and addresses again";
-            lab.wait(SLACK, "it knows that it missed something", || node.said(words) == 1);
+            lab.wait(SLACK, "the overflow is logged", || node.said(words) == 1);
         });
     }
 
@@ -270,7 +283,7 @@ mod exclusive {
         let last = format!("2001:db8:9::{COUNT:x}/128");
         lab.wait(Duration::from_secs(30), "all are there", || node.has(&last));
         node.signal(Signal::SIGTERM);
-        lab.wait(Duration::from_secs(3), "it gives up", || node.said("sent 0 priority") == 1);
+        lab.wait(Duration::from_secs(3), "the node gives up", || node.said("sent 0 priority") == 1);
     }
 
     /// A peer may take over immediately, so a stopping daemon must not add addresses that it would have to
@@ -283,7 +296,7 @@ mod exclusive {
         let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();
         let lines = ["state MASTER", "virtual_ipaddress_excluded {", &addresses, "}"];
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, 255, &lines));
-        lab.wait(Duration::from_secs(30), "it has begun", || node.has("2001:db8:9::1/128"));
+        lab.wait(Duration::from_secs(30), "the first effect is visible", || node.has("2001:db8:9::1/128"));
         node.stop(Duration::from_secs(30));
         assert_eq!(place.times_told(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
         assert!(!node.has("2001:db8:9::1/128"));

@@ -33,7 +33,7 @@ fn announced(configuration: &str, wanted: usize) -> Vec<(Duration, String)> {
     let lab = Lab::new(1);
     let capture = Capture::start(&lab);
     let node = lab.place(1).start(Program::Subject, configuration);
-    lab.wait(Duration::from_secs(5), "it is MASTER", || node.said("Entering MASTER STATE") == 1);
+    lab.wait(Duration::from_secs(5), "the node is MASTER", || node.said("Entering MASTER STATE") == 1);
     // Three more intervals show that no extra announcement follows.
     let span = GAP * u32::try_from(wanted + 3).unwrap();
     lab.holds(span, "the daemon runs", || node.exit_status().is_none());
@@ -67,12 +67,12 @@ fn what_a_master_gives_up_is_announced_no_more() {
     let lab = Lab::new(1);
     let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
     let node = lab.place(1).start(Program::Subject, &configuration(global, "", ""));
-    lab.wait(Duration::from_secs(5), "it is MASTER", || node.has("10.0.0.111/24"));
+    lab.wait(Duration::from_secs(5), "the node is MASTER", || node.has("10.0.0.111/24"));
     node.place().unplug();
-    lab.wait(Duration::from_secs(5), "it is in FAULT", || node.said("Entering FAULT STATE") == 1);
+    lab.wait(Duration::from_secs(5), "the node is in FAULT", || node.said("Entering FAULT STATE") == 1);
     let capture = Capture::start(&lab);
     node.place().plug();
-    lab.wait(Duration::from_secs(5), "it runs again", || node.said("Entering MASTER STATE") == 2);
+    lab.wait(Duration::from_secs(5), "the node runs again", || node.said("Entering MASTER STATE") == 2);
     lab.holds(GAP * 15, "the daemon runs", || node.exit_status().is_none());
     let sent = capture.frames().announcements;
     // Three rounds for each of four addresses, and nothing that was queued before the FAULT.
@@ -92,14 +92,18 @@ fn refreshes_do_not_multiply_with_masterships() {
         let node = lab.place(1).start(Program::Subject, &text);
         for mastership in 1..=3 {
             let wanted = mastership;
-            lab.wait(Duration::from_secs(5), "it is MASTER", || node.said("Entering MASTER STATE") == wanted);
+            lab.wait(Duration::from_secs(5), "the node is MASTER", || {
+                node.said("Entering MASTER STATE") == wanted
+            });
             node.place().unplug();
-            lab.wait(Duration::from_secs(5), "it is in FAULT", || {
+            lab.wait(Duration::from_secs(5), "the node is in FAULT", || {
                 node.said("Entering FAULT STATE") == wanted
             });
             node.place().plug();
         }
-        lab.wait(Duration::from_secs(9), "it is MASTER again", || node.said("Entering MASTER STATE") == 4);
+        lab.wait(Duration::from_secs(9), "the node is MASTER again", || {
+            node.said("Entering MASTER STATE") == 4
+        });
         // Wait until the delayed bursts of all transitions are over.
         lab.holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
         let capture = Capture::start(&lab);

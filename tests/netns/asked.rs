@@ -21,6 +21,7 @@ fn configuration(priority: u8) -> String {
 }
 
 /// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output.
+//=> run_command
 pub(crate) fn ask(node: &Node, words: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     let output = command.arg("-r").arg(node.directory().join("vrrp.pid")).args(words).output().unwrap();
@@ -33,7 +34,7 @@ fn both_nodes_say_who_serves_and_why() {
     differs("both_nodes_say_who_serves_and_why", || {
         let lab = Lab::new(2);
         let first = lab.place(1).start(Program::Subject, &configuration(150));
-        lab.wait(LIMIT, "node 1 serves", || first.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "node 1 holds the VIP", || first.has("10.0.0.100/24"));
         let second = lab.place(2).start(Program::Subject, &configuration(100));
         lab.wait(LIMIT, "node 2 runs", || second.said("Startup complete") > 0);
         assert_eq!(ask(&second, &["wait", "web", "served"]).0, Some(0));
@@ -48,11 +49,12 @@ fn both_nodes_say_who_serves_and_why() {
         assert_eq!(ask(&second, &["status", "wbe"]).0, Some(2));
         assert_eq!(ask(&second, &["status", "--check", "--expect", "web=backup"]).0, Some(2));
         second.kill();
-        assert_eq!(ask(&second, &["status"]).0, Some(3), "nobody answers");
+        assert_eq!(ask(&second, &["status"]).0, Some(3), "the daemon is not running");
     });
 }
 
 /// Returns how many control processes have been started, and the PID of the last one.
+//=> control_processes
 fn answering(node: &Node) -> (usize, Option<Pid>) {
     let log = node.log();
     let pids: Vec<&str> =
@@ -65,11 +67,11 @@ fn a_process_that_answers_is_there_only_while_somebody_asks_and_knows_what_was_b
     differs("a_process_that_answers_is_there_only_while_somebody_asks_and_knows_what_was_before", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         node.rewrite("vrrp_instance web {");
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the file is refused", || node.said("the old one stays in force") == 1);
-        assert_eq!(answering(&node).0, 0, "nobody has asked");
+        lab.wait(LIMIT, "the configuration is rejected", || node.said("the old one stays in force") == 1);
+        assert_eq!(answering(&node).0, 0, "no control process runs before the first request");
         let (status, said) = ask(&node, &["why", "web"]);
         assert_eq!(status, Some(0), "{said}");
         assert!(said.contains("BACKUP -> MASTER  silence"), "{said}");
@@ -77,7 +79,7 @@ fn a_process_that_answers_is_there_only_while_somebody_asks_and_knows_what_was_b
         node.assert_logged(CONTROL_STARTED, 1);
         let (_, pid) = answering(&node);
         let is_gone = || kill(pid.unwrap(), None).is_err();
-        lab.wait(Duration::from_secs(100), "nobody asks any more, so nobody answers", is_gone);
+        lab.wait(Duration::from_secs(100), "the idle control process exits", is_gone);
         assert_eq!(ask(&node, &["status"]).0, Some(0));
         node.assert_logged(CONTROL_STARTED, 2);
         assert_eq!(node.said("ended unexpectedly"), 0);
@@ -89,15 +91,15 @@ fn a_dead_control_process_costs_nothing_and_has_a_successor() {
     differs("a_dead_control_process_costs_nothing_and_has_a_successor", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         // Seven crashes are more than the supervisor restarts without a backoff.
         for deaths in 1..=7 {
             let answers = || ask(&node, &["status"]).0 == Some(0);
-            lab.wait(LIMIT, "somebody answers", answers);
+            lab.wait(LIMIT, "status requests are answered", answers);
             node.assert_logged(CONTROL_STARTED, deaths);
             let (_, pid) = answering(&node);
             kill(pid.unwrap(), Signal::SIGKILL).unwrap();
-            lab.wait(LIMIT, "its death is noticed", || node.said("ended unexpectedly") == deaths);
+            lab.wait(LIMIT, "the crash is logged", || node.said("ended unexpectedly") == deaths);
         }
         node.assert_logged("Entering", 2);
     });
@@ -110,17 +112,19 @@ fn where_programs_hear_of_the_node_somebody_is_always_there_to_tell_them() {
         let told = configuration(100).replace("vrrp_version 3", "vrrp_version 3\nenable_dbus");
         let node = lab.place(1).start(Program::Subject, &told);
         for deaths in 1..=7 {
-            lab.wait(LIMIT, "there is one", || answering(&node).0 == deaths);
+            lab.wait(LIMIT, "a control process runs", || answering(&node).0 == deaths);
             kill(answering(&node).1.unwrap(), Signal::SIGKILL).unwrap();
-            lab.wait(LIMIT, "its death is noticed", || node.said("ended unexpectedly") == deaths);
+            lab.wait(LIMIT, "the crash is logged", || node.said("ended unexpectedly") == deaths);
         }
-        lab.wait(LIMIT, "there is another one", || answering(&node).0 == 8);
+        lab.wait(LIMIT, "a new control process runs", || answering(&node).0 == 8);
         node.rewrite(&told.replace("vrrp_version 3", "vrrp_version 3\n@vrrpd control off"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "there is one that nobody can ask", || answering(&node).0 == 9);
+        lab.wait(LIMIT, "a control process runs without a socket", || answering(&node).0 == 9);
         assert_eq!(ask(&node, &["status"]).0, Some(3));
         assert!(node.stop(LIMIT).success());
-        lab.wait(LIMIT, "it is gone", || kill(answering(&node).1.unwrap(), None).is_err());
+        lab.wait(LIMIT, "the control process has exited", || {
+            kill(answering(&node).1.unwrap(), None).is_err()
+        });
     });
 }
 
@@ -130,21 +134,21 @@ fn nobody_answers_where_that_is_not_wanted_or_not_possible() {
         let lab = Lab::new(1);
         let off = configuration(100).replace("vrrp_version 3", "vrrp_version 3\n@vrrpd control off");
         let node = lab.place(1).start(Program::Subject, &off);
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         assert!(!node.directory().join("vrrp.pid.d").exists());
         assert_eq!(ask(&node, &["status"]).0, Some(3));
         node.rewrite(&configuration(100));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it answers after a reload", || ask(&node, &["status"]).0 == Some(0));
+        lab.wait(LIMIT, "status requests work after a reload", || ask(&node, &["status"]).0 == Some(0));
         assert!(node.stop(LIMIT).success());
         assert!(!node.directory().join("vrrp.pid.d").exists(), "nothing is left");
         drop(node);
         // A regular file occupies the path of the socket directory.
         let by = ["sh", "-c", "touch $TMPDIR/vrrp.pid.d; exec \"$@\"", "sh"];
         let node = lab.place(1).start_by(&by, Program::Subject, &configuration(100));
-        lab.wait(LIMIT, "it serves all the same", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node still holds the VIP", || node.has("10.0.0.100/24"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it has reloaded", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == 1);
         node.assert_logged("nobody can ask this daemon", 1);
     });
 }

@@ -50,8 +50,10 @@ fn a_reload_goes_on_counting() {
     pair.master.rewrite(&Protocol::V2Ah.configuration(1, HIGH - 1, &[]));
     pair.master.signal(Signal::SIGHUP);
     let told = |frame: &Vec<u8>| frame[60] == HIGH - 1;
-    pair.lab.wait(Duration::from_secs(4), "an advert after it", || sealed_by(&tap, 1).iter().any(told));
-    pair.lab.holds(pair.master_down(), "node 2 believes it", || pair.backup.said("Entering MASTER") == 0);
+    pair.lab
+        .wait(Duration::from_secs(4), "an advert after the reload", || sealed_by(&tap, 1).iter().any(told));
+    pair.lab
+        .holds(pair.master_down(), "node 2 accepts the adverts", || pair.backup.said("Entering MASTER") == 0);
     let numbers: Vec<u32> = sealed_by(&tap, 1).iter().map(|frame| sequence(frame)).collect();
     assert!(numbers.windows(2).all(|pair| pair[1] == pair[0] + 1), "{numbers:?}");
 }
@@ -64,7 +66,7 @@ fn the_successor_of_a_dead_worker_is_believed() {
             let worker = pair.master.worker().expect("the vrrp pid file names a process");
             kill(worker, Signal::SIGKILL).unwrap();
             let serves = || pair.master.has(protocol.vip()) && pair.backup.said("Entering MASTER STATE") == 0;
-            pair.lab.holds(pair.master_down() * 2, "node 2 believes the new worker", serves);
+            pair.lab.holds(pair.master_down() * 2, "node 2 accepts the adverts of the new worker", serves);
             assert_eq!(pair.judged_frames().of(2).count(), 0, "{protocol:?}");
         }
     });
@@ -85,10 +87,10 @@ fn a_node_that_starts_again_is_heard_by_those_that_know_its_numbers() {
         pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
         let again = pair.lab.place(1).start(program, &protocol.configuration(1, HIGH, &[]));
         let agreed = || again.has(protocol.vip()) && !pair.backup.has(protocol.vip());
-        pair.lab.wait(protocol.master_down(LOW) * 3, "node 1 serves, node 2 does not", agreed);
+        pair.lab.wait(protocol.master_down(LOW) * 3, "node 1 holds the VIP, node 2 does not", agreed);
         // A node that reuses old sequence numbers is rejected until it has received an advert from its peer.
         let _settling = pair.lab.bell.wait(protocol.master_down(LOW), || false);
-        pair.lab.holds(protocol.master_down(LOW), "they agree", agreed);
+        pair.lab.holds(protocol.master_down(LOW), "only node 1 holds the VIP", agreed);
     }
 }
 
@@ -103,10 +105,10 @@ fn a_master_that_starts_again_at_once_is_believed_at_once() {
         pair.master.place().ip("address del 10.0.0.100/24 dev eth0");
         let again = pair.lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
         let serves = || again.has(protocol.vip());
-        pair.lab.wait(protocol.master_down(HIGH) + Duration::from_secs(2), "node 1 serves", serves);
+        pair.lab.wait(protocol.master_down(HIGH) + Duration::from_secs(2), "node 1 holds the VIP", serves);
         // Node 2 waits longer than node 1 only by the difference in skew time, which a slow start may use up.
         let claimed_before = claims();
-        pair.lab.holds(protocol.master_down(LOW) * 2, "node 2 believes it", || {
+        pair.lab.holds(protocol.master_down(LOW) * 2, "node 2 accepts the adverts", || {
             claims() == claimed_before && again.has(protocol.vip())
         });
         assert!(!pair.backup.has(protocol.vip()));
@@ -123,7 +125,7 @@ fn replay(protocol: Protocol, recorded: impl Fn(&Tap) -> Vec<Vec<u8>>) {
     let wire = Wire::new(&pair.lab.bridge, "br0");
     let mut sent = 0;
     let limit = pair.master_down() + crate::pair::SLACK;
-    pair.lab.wait(limit, "node 2 serves although old adverts come in", || {
+    pair.lab.wait(limit, "node 2 takes over despite the replayed adverts", || {
         frames.iter().for_each(|frame| wire.send(frame));
         sent += 1;
         pair.backup.has(protocol.vip())
@@ -154,11 +156,13 @@ fn replays_are_known_after_a_reload() {
         pair.backup.rewrite(&protocol.configuration(2, LOW + 1, &[]));
         pair.backup.signal(Signal::SIGHUP);
         let reloaded = |frame: &Vec<u8>| frame[36] == LOW + 1;
-        pair.lab.wait(Duration::from_secs(3), "it reloaded", || signed_by(&tap, 2).iter().any(reloaded));
+        pair.lab.wait(Duration::from_secs(3), "the reload has taken effect", || {
+            signed_by(&tap, 2).iter().any(reloaded)
+        });
         let wire = Wire::new(&pair.lab.bridge, "br0");
         frames.iter().for_each(|frame| wire.send(frame));
         let serves = || pair.backup.has(protocol.vip()) && pair.backup.said("Entering BACKUP") == 1;
-        pair.lab.holds(protocol.interval() * 2, "node 2 serves on", serves);
+        pair.lab.holds(protocol.interval() * 2, "node 2 keeps the VIP", serves);
     });
 }
 
@@ -192,13 +196,13 @@ fn modes_go_together_as_an_operator_turns_them_on_node_by_node() {
             let first = start(&lab, 1, programs[0], &better);
             wait_until_serving(&lab, &first, Protocol::V3Hmac);
             let second = start(&lab, 2, programs[1], &worse);
-            lab.wait(Duration::from_secs(5), "it began", || second.said("Entering BACKUP STATE") > 0);
+            lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
             let claimed = || second.said("Entering MASTER STATE") > 0;
             if believed {
                 let span = Protocol::V3Hmac.master_down(LOW) * 3 / 2;
-                lab.holds(span, "node 2 believes node 1", || !claimed());
+                lab.holds(span, "node 2 accepts the adverts of node 1", || !claimed());
             } else {
-                lab.wait(Duration::from_secs(5), "node 2 does not believe node 1", claimed);
+                lab.wait(Duration::from_secs(5), "node 2 rejects the adverts of node 1", claimed);
             }
         }
     }
@@ -216,7 +220,7 @@ fn no_secret_is_logged_by_nodes_that_disagree_on_it() {
         let node = start(&lab, 2, Program::Subject, &ours);
         let limit = protocol.master_down(HIGH) + Duration::from_secs(3);
         let claims = || node.said("Entering MASTER STATE") > 0;
-        lab.wait(limit, "they do not believe each other", claims);
+        lab.wait(limit, "the nodes reject each other's adverts", claims);
         assert!(!node.log().contains("geheim"), "{}", node.log());
     }
 }

@@ -7,14 +7,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// Polling interval for conditions that cause no wake-up, such as a file that a script writes.
+//=> POLL_INTERVAL
 const UNRUNG: Duration = Duration::from_millis(10);
 
 /// Wakes waiting tests. It counts notifications, so one that arrives between a check and the sleep is not
 /// lost.
 #[derive(Clone, Default)]
+//=> Notifier
 pub(crate) struct Bell(Arc<(Mutex<u64>, Condvar)>);
 
 impl Bell {
+    //=> notify
     fn ring(&self) {
         *self.0.0.lock().unwrap() += 1;
         self.0.1.notify_all();

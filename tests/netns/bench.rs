@@ -15,6 +15,7 @@ use crate::wire::Wire;
 /// Node number of the router under test. It is not 1, so that a peer can have a lower address.
 pub(crate) const SUBJECT: usize = 2;
 /// A priority above that of the router under test, in every test where it must yield.
+//=> HIGHEST
 pub(crate) const BETTER: u8 = 250;
 /// Time limit for a daemon to start.
 pub(crate) const START: Duration = Duration::from_secs(10);
@@ -56,7 +57,7 @@ impl Bench {
         let node = self.start(priority, lines);
         let began = Instant::now();
         while node.said("Entering BACKUP STATE") == 0 {
-            assert!(began.elapsed() < START, "it is not BACKUP after {START:?}");
+            assert!(began.elapsed() < START, "the node is not BACKUP after {START:?}");
             self.lead(better, 1);
         }
         self.lead(better, 2);
@@ -70,19 +71,20 @@ impl Bench {
 
     pub(crate) fn start_master_after(&self, release: &Forged, priority: u8, lines: &[&str]) -> Node {
         let node = self.start(priority, lines);
-        self.lab.wait(START, "it is BACKUP", || node.said("Entering BACKUP STATE") > 0);
+        self.lab.wait(START, "the node is BACKUP", || node.said("Entering BACKUP STATE") > 0);
         self.send(release);
-        self.lab.wait(START, "it serves", || node.has(self.protocol.vip()));
+        self.lab.wait(START, "the node holds the VIP", || node.has(self.protocol.vip()));
         node
     }
 
     /// Sends `times` adverts, one interval apart, and asserts that the router under test sends none.
+    //=> advertise
     pub(crate) fn lead(&self, better: &Forged, times: usize) {
         for _ in 0..times {
             self.send(better);
             let sent = self.last_sent();
             let silent = || self.adverts_after(sent).is_empty();
-            self.lab.holds(self.protocol.interval(), "it leaves the link to the better router", silent);
+            self.lab.holds(self.protocol.interval(), "the router yields to the higher priority", silent);
         }
     }
 
@@ -103,7 +105,7 @@ impl Bench {
     /// Returns the capture time of the last forged advert.
     pub(crate) fn last_sent(&self) -> Duration {
         let ours = |frame: &Seen| protocol_of(frame) == Some(112) && frame.bytes[11] == 0xfe;
-        self.tap.seen(ours).last().expect("one was sent").at
+        self.tap.seen(ours).last().expect("a forged advert was sent").at
     }
 
     /// Returns the adverts that real daemons have sent.
@@ -117,6 +119,7 @@ impl Bench {
 
     /// Waits for the first advert later than `after`, asserts that it came `due` after that, and returns its
     /// time.
+    //=> assert_advertises
     pub(crate) fn assert_claims(&self, after: Duration, due: Duration, what: &str) -> Duration {
         let limit = due + START;
         self.lab.wait(limit, what, || !self.adverts_after(after).is_empty());
@@ -127,6 +130,7 @@ impl Bench {
 
     /// Returns the MAC addresses that ARP or neighbour advertisements have associated with the VIP since
     /// `after`.
+    //=> vip_macs_after
     pub(crate) fn told_after(&self, after: Duration) -> BTreeSet<[u8; 6]> {
         let vip = octets(self.vip());
         let tells = |frame: &Seen| {
@@ -179,6 +183,7 @@ impl Bench {
     }
 
     /// Returns the addresses of an ordinary host on the first link and of one on the second.
+    //=> other_hosts
     pub(crate) fn strangers(&self) -> [IpAddr; 2] {
         let hosts =
             if self.is_ipv6() { ["2001:db8::50", "2001:db8:1::50"] } else { ["10.0.0.50", "10.1.0.50"] };

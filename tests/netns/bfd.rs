@@ -19,6 +19,7 @@ use crate::node::{Node, Place, Program};
 use crate::wire::Wire;
 
 /// Time limit for a session to come up. Until then both ends send about one packet per second.
+//=> UP_TIMEOUT
 const MEET: Duration = Duration::from_secs(15);
 /// Allowance for delays on a busy test machine.
 const SLACK: Duration = Duration::from_secs(2);
@@ -50,6 +51,7 @@ fn is_up(node: &Node, name: &str) -> bool {
     count("Up") > count("Down")
 }
 
+//=> wait_until_up
 fn meet(lab: &Lab, nodes: &[&Node], names: &[&str]) {
     lab.wait(MEET, "all sessions are up at both ends", || {
         nodes.iter().all(|node| names.iter().all(|name| is_up(node, name)))
@@ -96,6 +98,7 @@ pub(crate) fn restart_killed_peer(peer: &Node) {
 }
 
 /// Returns the PID of the active BFD process.
+//=> bfd_process
 fn speaker(node: &Node) -> Option<Pid> {
     let text = fs::read_to_string(node.directory().join("bfd.pid")).ok()?;
     text.trim().parse().ok().map(Pid::from_raw)
@@ -108,17 +111,17 @@ fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     let theirs = lab.place(2).start(Program::Peer, their_sessions);
     meet(&lab, &[&ours, &theirs], names);
     let is_fast = || ours.said("Detection time is 1000000 us") == names.len();
-    lab.wait(MEET, "the intervals of sessions that are up count", is_fast);
+    lab.wait(MEET, "the configured intervals take effect", is_fast);
     theirs.kill();
     let all_expired = || names.iter().all(|name| ours.said(&format!("({name}) Expired after 1000 ms")) == 1);
-    lab.wait(Duration::from_secs(1) + SLACK, "its silence is noticed", all_expired);
+    lab.wait(Duration::from_secs(1) + SLACK, "all sessions expire", all_expired);
     restart_killed_peer(&theirs);
     meet(&lab, &[&ours, &theirs], names);
     // An orderly stop is signalled to the neighbor as Administratively Down.
     let stopped = Instant::now();
     ours.stop(SLACK * 2);
     let words = "Remote diagnostic - Administratively Down";
-    lab.wait(SLACK, "it is told", || theirs.said_since(stopped, words));
+    lab.wait(SLACK, "the neighbor receives Administratively Down", || theirs.said_since(stopped, words));
 }
 
 #[test]
@@ -154,13 +157,15 @@ fn no_neighbor_notices_reloads_and_deaths_of_the_process_that_speaks() {
     let neighbors = Neighbors::start(&lab, &ours);
     let are_started = |count: usize| {
         let started = || ours.said("Starting BFD child process") == count;
-        lab.wait(MEET, "another one waits for its turn", started);
+        lab.wait(MEET, "a standby BFD process starts", started);
     };
     for turn in 1..=3 {
         are_started(2 * turn);
         let dead = speaker(&ours).unwrap();
         kill(dead, Signal::SIGKILL).unwrap();
-        lab.wait(MEET, "another one speaks", || speaker(&ours).is_some_and(|pid| pid != dead));
+        lab.wait(MEET, "the standby BFD process takes over", || {
+            speaker(&ours).is_some_and(|pid| pid != dead)
+        });
         are_started(2 * turn + 1);
         let more = block(&format!("new{turn}"), 9, false, "");
         ours.rewrite(
@@ -181,7 +186,9 @@ fn no_neighbor_notices_that_another_program_takes_over() {
         let before = speaker(&ours);
         let (status, said) = ask(&ours, &["upgrade"]);
         assert_eq!(status, Some(0), "{said}");
-        lab.wait(MEET, "another process speaks", || speaker(&ours).is_some_and(|pid| Some(pid) != before));
+        lab.wait(MEET, "a new BFD process takes over", || {
+            speaker(&ours).is_some_and(|pid| Some(pid) != before)
+        });
     }
     neighbors.assert_no_session_went_down(&lab, &ours);
 }
@@ -268,6 +275,7 @@ impl Frr {
     }
 
     /// Applies a configuration command to a BFD peer through vtysh.
+    //=> configure_peer
     fn order(&self, peer: &str, words: &str) {
         let mut vtysh = Command::new("vtysh");
         vtysh.arg("--vty_socket").arg(self.directory.path()).args(["-c", "configure terminal", "-c", "bfd"]);
@@ -304,12 +312,12 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     meet(&lab, &[&ours], &names);
     frr.order(PEER, "shutdown");
     let words = "(one) Entering Down state (Local diagnostic - Neighbor Signaled Session Down";
-    lab.wait(SLACK, "it says so", || ours.said(words) == 1);
+    lab.wait(SLACK, "the event is logged", || ours.said(words) == 1);
     frr.order(PEER, "no shutdown");
     meet(&lab, &[&ours], &names);
     drop(frr);
     let expired = |name: &&str| ours.said(&format!("({name}) Expired after")) == 1;
-    lab.wait(MEET, "its end is noticed", || names.iter().all(expired));
+    lab.wait(MEET, "all sessions expire", || names.iter().all(expired));
 }
 
 /// The flood occupies a CPU.

@@ -248,7 +248,7 @@ impl Frames {
         assert!(!self.adverts.is_empty(), "no advert was captured");
         for advert in &self.adverts {
             let judged = protocol.has_a_checksum_for_tshark();
-            assert!(advert.checksum_is_right || !judged, "checksum, says tshark: {advert:?}");
+            assert!(advert.checksum_is_right || !judged, "tshark reports a bad checksum: {advert:?}");
             assert_eq!(advert.version, protocol.version(), "{advert:?}");
             assert_eq!(advert.auth_type, protocol.auth_type(), "{advert:?}");
             assert_eq!(advert.hop_limit, protocol.hop_limit(), "{advert:?}");

@@ -81,13 +81,14 @@ fn a_stranger_who_insists_gets_few_answers_and_the_operator_one_line() {
         let (node, stranger, lab) = served(Protocol::V3, &[]);
         let capture = Capture::start(&lab);
         let (address, began) = (Protocol::V3.bare_vip(), std::time::Instant::now());
-        lab.holds(Duration::from_secs(5), "it serves on", || {
+        lab.holds(Duration::from_secs(5), "the node keeps the VIP", || {
             stranger.send(&arp_claim(false));
             node.has(Protocol::V3.vip()) && node.said("Entering") == 2
         });
         let seconds = began.elapsed().as_secs_f64();
         let sent = capture.frames().announcements;
-        let first = sent.iter().find(|sent| sent.mac == STRANGER).expect("the stranger announced it").at;
+        let first =
+            sent.iter().find(|sent| sent.mac == STRANGER).expect("the foreign host announced the VIP").at;
         let is_answer = |sent: &&Announcement| sent.node == 1 && sent.address == address && sent.at > first;
         let answers = sent.iter().filter(is_answer).count();
         // With exponential backoff, the responses are due at 0, 0.1, 0.3, 0.7, 1.5 and 3.1 s.
@@ -102,11 +103,11 @@ fn a_master_that_does_not_hear_us_is_named() {
         let (node, _, lab) = served(Protocol::V3, &[]);
         let wire = Wire::new(&lab.bridge, "br0");
         let words = "10.0.0.77 stays MASTER with priority 1 although ours is 200";
-        lab.wait(LIMIT, "it is named", || {
+        lab.wait(LIMIT, "the other router is logged", || {
             wire.send(&losing_advert(1));
             node.said(words) == 1
         });
-        lab.holds(Duration::from_secs(1), "it is named once", || {
+        lab.holds(Duration::from_secs(1), "the other router is logged once", || {
             wire.send(&losing_advert(1));
             node.said(words) == 1
         });

@@ -19,25 +19,33 @@ use crate::wire::link_address;
 
 pub(crate) const ADDRESS: &str = "10.0.0.100/24";
 /// Interval between ARP probes.
+//=> PROBE_INTERVAL
 const PACE: Duration = Duration::from_millis(5);
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 /// Node numbers of the etcd members.
+//=> ETCD_NODES
 pub(crate) const STORE: [usize; 3] = [3, 4, 5];
 
 /// The time of each probe, and whether each of the two nodes replied.
+//=> Replies
 type Heard = Arc<Mutex<Vec<(Instant, [bool; 2])>>>;
 
 /// Sends ARP requests for the VIP to each of the two nodes, directly on its bridge port.
+//=> ArpProber
 pub(crate) struct Asker {
     is_over: Arc<AtomicBool>,
+    //=> replies
     heard: Heard,
     thread: Option<JoinHandle<()>>,
 }
 
 /// The total time for which both nodes held the VIP, and the longest time for which neither did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Disruption
 pub(crate) struct Times {
+    //=> split_brain
     pub(crate) two: Duration,
+    //=> outage
     pub(crate) none: Duration,
 }
 
@@ -46,6 +54,7 @@ pub(crate) const BUSY: Duration = Duration::from_millis(200);
 
 impl Times {
     /// Whether there was neither a split brain nor a measurable outage.
+    //=> is_unnoticeable
     pub(crate) fn are_nothing(self) -> bool {
         self.two.is_zero() && self.none < BUSY
     }
@@ -113,8 +122,10 @@ impl Drop for Asker {
     }
 }
 
+//=> PROBER_MAC
 const ASKER: [u8; 6] = [2, 0, 0, 0, 0, 0xfd];
 
+//=> send_probe
 fn ask(cable: &OwnedFd) {
     let ethernet = [&[0xff; 6][..], &ASKER, &[8, 6]].concat();
     let question =
@@ -125,6 +136,7 @@ fn ask(cable: &OwnedFd) {
 
 /// Whether `node` has replied on this port. The source is checked, because the bridge also floods the other
 /// node's reply here.
+//=> has_replied
 fn answers(cable: &OwnedFd, node: u8) -> bool {
     let (mut frame, mut found) = ([0; 2048], false);
     while let Ok(length) = recv(cable.as_raw_fd(), &mut frame, MsgFlags::empty()) {
@@ -139,6 +151,7 @@ fn answers(cable: &OwnedFd, node: u8) -> bool {
 }
 
 /// A three-member etcd cluster, which is killed on drop.
+//=> EtcdCluster
 pub(crate) struct Store {
     members: Vec<Child>,
     _data: TempDir,
@@ -150,6 +163,7 @@ impl Store {
     }
 
     /// Replaces the cluster with a new, empty one at the same addresses.
+    //=> rebuild
     pub(crate) fn build_anew(&mut self, lab: &Lab) {
         self.end();
         *self = Self::named(lab, "second");
@@ -174,6 +188,7 @@ impl Store {
         Self { members: STORE.map(start).into(), _data: data }
     }
 
+    //=> kill
     fn end(&mut self) {
         for member in &mut self.members {
             let _ = member.kill().and_then(|()| member.wait());
@@ -195,7 +210,7 @@ impl Store {
             let said: serde_json::Value = serde_json::from_str(&said).unwrap();
             said["leader"].is_string() && said["leader"] == said["header"]["member_id"]
         };
-        STORE.iter().position(leads).expect("one of them leads")
+        STORE.iter().position(leads).expect("etcd has a leader")
     }
 }
 
@@ -207,6 +222,7 @@ impl Drop for Store {
 
 /// Two vrrpd nodes, their etcd cluster and an ARP prober.
 pub(crate) struct Cluster {
+    //=> prober
     pub(crate) asker: Asker,
     pub(crate) nodes: [Node; 2],
     pub(crate) store: Store,
@@ -231,30 +247,33 @@ impl Cluster {
             lab.place(number).start(Program::Subject, &configuration(number, priority))
         };
         let first = start(1, 150);
-        lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS));
+        lab.wait(LIMIT, "node 1 holds the VIP", || first.has(ADDRESS));
         let second = start(2, 100);
         lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
         let asker = Asker::new(&lab);
         Self { asker, nodes: [first, second], store, lab }
     }
 
+    //=> vip_holders
     pub(crate) fn serves(&self) -> [bool; 2] {
         [0, 1].map(|node: usize| self.nodes[node].has(ADDRESS))
     }
 
     /// Waits until only `node` holds the VIP and keeps it for 2 s. Returns the split brain and outage times
     /// since `began`.
+    //=> wait_for_holder
     pub(crate) fn until(&self, node: usize, began: Instant) -> Times {
         let wanted = [node == 0, node == 1];
-        self.lab.wait(LIMIT, &format!("node {} serves", node + 1), || self.serves() == wanted);
+        self.lab.wait(LIMIT, &format!("node {} holds the VIP", node + 1), || self.serves() == wanted);
         self.stays(Duration::from_secs(2), node);
         self.asker.since(began)
     }
 
     /// Asserts that only `node` holds the VIP for the given time.
+    //=> assert_holder_stays
     pub(crate) fn stays(&self, time: Duration, node: usize) {
         let wanted = [node == 0, node == 1];
-        self.lab.holds(time, &format!("node {} serves", node + 1), || self.serves() == wanted);
+        self.lab.holds(time, &format!("node {} holds the VIP", node + 1), || self.serves() == wanted);
     }
 
     /// Sends a signal to every process of the first node.

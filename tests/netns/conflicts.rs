@@ -26,7 +26,7 @@ fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
             [format!("notify_fifo {}", fifo.display()), format!("@vrrpd notify_alert {}", script.display())];
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
         let mut lines = |event: &str| {
             let line = format!("ALERT \"VI_1\" MASTER 200 CONFLICT {event} second_master 10.0.0.77");
@@ -35,7 +35,7 @@ fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
         let wire = Wire::new(&lab.bridge, "br0");
         wire.send(&losing_advert(1));
         assert_eq!(lines("BEGIN"), 0, "one advert crosses ours");
-        lab.wait(LIMIT, "it has begun", || {
+        lab.wait(LIMIT, "the first effect is visible", || {
             wire.send(&losing_advert(1));
             lines("BEGIN") == 1
         });
@@ -47,11 +47,11 @@ fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
                 .1
                 .contains("vrrpd_instance_conflict{name=\"VI_1\",kind=\"second_master\"} 1")
         );
-        lab.wait(END, "it is over", || lines("END") == 1);
+        lab.wait(END, "the conflict has ended", || lines("END") == 1);
         assert_eq!((lines("BEGIN"), ask(&node, &["status", "--check"]).0), (1, Some(0)));
         let words = ["BEGIN", "END"]
             .map(|event| format!("ALERT VI_1 MASTER 200 CONFLICT {event} second_master 10.0.0.77\n"));
-        lab.wait(LIMIT, "the script has heard of both", || {
+        lab.wait(LIMIT, "the script has received both alerts", || {
             fs::read_to_string(&told).unwrap_or_default() == words.concat()
         });
     });

@@ -31,7 +31,7 @@ fn pair() -> Pair {
 /// Starts an address owner, which becomes MASTER immediately.
 fn owner(lab: &Lab, options: &[&str]) -> Node {
     let node = lab.place(1).start_with(Program::Subject, &Protocol::V2.configuration(1, 255, &[]), options);
-    lab.wait(LIMIT, "it serves", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     node
 }
 
@@ -46,7 +46,7 @@ fn a_stop_just_after_the_worker_died_is_an_orderly_one() {
         kill(worker(&pair.master), Signal::SIGKILL).unwrap();
         assert!(pair.master.stop(LIMIT).success());
         assert!(!pair.master.has(VIP));
-        pair.lab.wait(pair.skew() * 2, "node 2 need not wait for its turn", || pair.backup.has(VIP));
+        pair.lab.wait(pair.skew() * 2, "node 2 takes over after the skew time", || pair.backup.has(VIP));
         assert_eq!(releases(&pair), 1);
     });
 }
@@ -57,14 +57,14 @@ fn a_daemon_whose_worker_hangs_can_be_stopped() {
         let lab = Lab::new(1);
         let node = owner(&lab, &[]);
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it reloads", || node.said("Reload complete") == 1);
+        lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") == 1);
         kill(worker(&node), Signal::SIGSTOP).unwrap();
         // This configuration exceeds the socket buffer, so the supervisor has to queue it.
         let scripts: String =
             (0..4_000).map(|nth| format!("vrrp_script s{nth} {{\n script /bin/true\n}}\n")).collect();
         node.rewrite(&format!("{scripts}{}", Protocol::V2.configuration(1, 255, &[])));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it reads the new one", || node.said("Reloading") == 2);
+        lab.wait(LIMIT, "the second reload starts", || node.said("Reloading") == 2);
         assert!(node.stop(LIMIT).success());
         assert!(!node.has(VIP));
     });
@@ -82,7 +82,7 @@ fn a_worker_that_hangs_is_replaced() {
         assert!(began.elapsed() > Duration::from_secs(3), "a worker may be busy: {:?}", began.elapsed());
         // The new worker starts as BACKUP, and then preempts node 2.
         let alone = || pair.master.has(VIP) && !pair.backup.has(VIP);
-        pair.lab.wait(LIMIT, "node 1 serves alone", alone);
+        pair.lab.wait(LIMIT, "node 1 holds the VIP alone", alone);
     });
 }
 
@@ -100,7 +100,9 @@ fn a_machine_that_stood_still_has_no_hung_worker() {
         is_alive(first)
     });
     kill(first, Signal::SIGCONT).unwrap();
-    lab.holds(Duration::from_secs(6), "the same worker serves", || worker(&node) == first && node.has(VIP));
+    lab.holds(Duration::from_secs(6), "the same worker holds the VIP", || {
+        worker(&node) == first && node.has(VIP)
+    });
 }
 
 #[test]
@@ -110,7 +112,7 @@ fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
     pair.master.signal(Signal::SIGKILL);
     pair.lab.wait(LIMIT, "the worker ends", || !is_alive(worker));
     assert!(!pair.master.has(VIP));
-    pair.lab.wait(pair.skew() * 2, "node 2 need not wait for its turn", || pair.backup.has(VIP));
+    pair.lab.wait(pair.skew() * 2, "node 2 takes over after the skew time", || pair.backup.has(VIP));
     assert!(releases(&pair) >= 1);
 }
 
@@ -126,7 +128,7 @@ fn before_a_pause_nothing_is_left() {
         let mut last = None;
         for _ in 0..6 {
             let before = last;
-            lab.wait(LIMIT, "another worker serves", || {
+            lab.wait(LIMIT, "another worker holds the VIP", || {
                 // The pid file is empty while it is being written.
                 last = node.worker();
                 last.is_some() && last != before && node.has(VIP)
@@ -137,7 +139,7 @@ fn before_a_pause_nothing_is_left() {
         lab.wait(Duration::from_millis(500), "nothing is left", || {
             !node.has(VIP) && !node.has("10.0.0.77/24") && node.worker().is_none()
         });
-        lab.wait(LIMIT, "it serves again", || node.has(VIP) && node.has("10.0.0.77/24"));
+        lab.wait(LIMIT, "the node holds the VIP again", || node.has(VIP) && node.has("10.0.0.77/24"));
         assert!(node.stop(LIMIT).success());
         assert!(!node.has(VIP));
     });
@@ -161,7 +163,7 @@ fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
         let pair = pair();
         pair.master.kill();
         pair.master.start_again();
-        pair.lab.wait(LIMIT, "it resumes", || pair.master.said("Resuming MASTER STATE") == 1);
+        pair.lab.wait(LIMIT, "the node resumes", || pair.master.said("Resuming MASTER STATE") == 1);
         let serves = || pair.master.has(VIP) && pair.backup.said("Entering MASTER STATE") == 0;
         pair.lab.holds(pair.master_down(), "node 1 has the address, node 2 is BACKUP", serves);
         assert_eq!(pair.master.place().times_removed(VIP), 0, "the address was never away");
@@ -173,12 +175,12 @@ fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
 fn a_daemon_that_was_away_for_too_long_begins_anew() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, HIGH, &[]));
-    lab.wait(LIMIT, "it serves", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     node.kill();
     lab.holds(Duration::from_secs(2), "the address is left", || node.has(VIP));
     node.start_again();
     lab.wait(LIMIT, "the address is taken away", || !node.has(VIP));
-    lab.wait(LIMIT, "it serves again", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP again", || node.has(VIP));
     assert_eq!(node.said("Resuming MASTER STATE"), 0);
 }
 
@@ -193,13 +195,13 @@ fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
         let other = other.replace("10.0.0.100", "10.0.0.101");
         let one = Protocol::V2.configuration(1, 255, &[]);
         let node = lab.place(1).start(Program::Subject, &format!("{one}\n{other}"));
-        lab.wait(LIMIT, "it serves", || node.has(VIP) && node.has("10.0.0.101/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP) && node.has("10.0.0.101/24"));
         node.kill();
         node.rewrite(&one);
         node.start_again();
         lab.wait(LIMIT, "the other address goes", || !node.has("10.0.0.101/24"));
-        lab.wait(LIMIT, "it serves", || node.has(VIP));
-        assert_eq!(node.place().times_removed(VIP), 0, "that one stays");
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+        assert_eq!(node.place().times_removed(VIP), 0, "the remaining VIP was not removed");
     });
 }
 
@@ -215,7 +217,9 @@ fn files_of_a_predecessor_that_are_not_ours_are_refused() {
             fs::write(&path, &text[..text.len() / 2]).unwrap();
         }
         node.start_again();
-        lab.wait(LIMIT, "it begins anew", || node.place().times_removed(VIP) == 1 && node.has(VIP));
+        lab.wait(LIMIT, "the node restarts as BACKUP and regains the VIP", || {
+            node.place().times_removed(VIP) == 1 && node.has(VIP)
+        });
         assert_eq!(node.said("Resuming MASTER STATE"), 0);
         assert!(node.stop(LIMIT).success());
         let left = fs::read_dir(node.directory()).unwrap().map(|entry| entry.unwrap().file_name());

@@ -60,6 +60,7 @@ impl Bus {
         format!("unix:path={}", folder.path().join("bus").display())
     }
 
+    //=> start_bus
     fn begin(&mut self, lab: &Lab) {
         let file = self.folder.path().join("bus.conf");
         let mut daemon = Command::new("dbus-daemon");
@@ -70,9 +71,10 @@ impl Bus {
         let mut monitor = Command::new("dbus-monitor");
         monitor.args(["--address", &Self::address(&self.folder), "type=signal"]);
         self.processes.push(monitor.stdout(said).stderr(Stdio::null()).spawn().unwrap());
-        lab.wait(LIMIT, "it is watched", || !self.said().is_empty());
+        lab.wait(LIMIT, "the monitor is connected", || !self.said().is_empty());
     }
 
+    //=> kill
     fn end(&mut self) {
         for mut process in self.processes.drain(..) {
             let _ended = process.kill().and_then(|()| process.wait());
@@ -86,11 +88,13 @@ impl Bus {
         lab.place(number.into()).start_by(&["env", &address], Program::Subject, text)
     }
 
+    //=> monitor_output
     fn said(&self) -> String {
         fs::read_to_string(self.folder.path().join("said")).unwrap()
     }
 
     /// Returns the instance states and the daemon signals that the monitor has received.
+    //=> signals
     fn told(&self) -> (Vec<String>, Vec<String>) {
         let said = self.said();
         let lines: Vec<&str> = said.lines().collect();
@@ -141,6 +145,7 @@ impl Bus {
     }
 }
 
+//=> strings
 fn words(text: &[&str]) -> Vec<String> {
     text.iter().map(|word| (*word).to_owned()).collect()
 }
@@ -150,22 +155,22 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
     differs("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "it serves without a bus", || node.has("10.0.0.100/24"));
-        lab.wait(LIMIT, "it says so", || node.said("not on D-Bus, trying again") == 1);
+        lab.wait(LIMIT, "the node holds the VIP without a bus", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the event is logged", || node.said("not on D-Bus, trying again") == 1);
         bus.begin(&lab);
         let is_shown = |state: &str| state.contains("uint32 2") && state.contains("Master");
-        lab.wait(LIMIT, "it finds the bus", || is_shown(&bus.state()));
+        lab.wait(LIMIT, "the node finds the bus", || is_shown(&bus.state()));
         let below = bus.call(NOBODY, "/", "org.freedesktop.DBus.Introspectable.Introspect", &[]);
         assert!(below.contains("<node name=\"org\"/>"), "{below}");
         bus.end();
         lab.wait(LIMIT, "the bus is missed", || node.said("not on D-Bus, trying again") == 2);
         bus.begin(&lab);
-        lab.wait(LIMIT, "it comes back", || is_shown(&bus.state()));
+        lab.wait(LIMIT, "the daemon reconnects", || is_shown(&bus.state()));
         node.rewrite(&configuration("enable_dbus\n").replace("priority 100", "priority 200"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "a reload is told", || bus.told().1.ends_with(&words(&["Reloaded"])));
+        lab.wait(LIMIT, "the reload is signalled", || bus.told().1.ends_with(&words(&["Reloaded"])));
         assert!(node.stop(LIMIT).success());
-        lab.wait(LIMIT, "the end is told", || {
+        lab.wait(LIMIT, "the stop is signalled", || {
             let (states, of_daemon) = bus.told();
             states.ends_with(&words(&["98"])) && of_daemon.ends_with(&words(&["Reloaded", "Stopped"]))
         });
@@ -208,17 +213,23 @@ fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
         let (lab, mut bus) = (Lab::new(2), Bus::new());
         bus.begin(&lab);
         let first = bus.start(&lab, 1, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "the first has it", || first.said("Acquired DBus bus org.keepalived.Vrrp1") == 1);
+        lab.wait(LIMIT, "the first daemon has the bus name", || {
+            first.said("Acquired DBus bus org.keepalived.Vrrp1") == 1
+        });
         let second = bus.start(&lab, 2, &configuration("enable_dbus\n"));
         lab.wait(LIMIT, "the second waits", || second.said("another program has the name") == 1);
         assert!(first.stop(LIMIT).success());
-        lab.wait(LIMIT, "it has it", || second.said("Acquired DBus bus org.keepalived.Vrrp1") == 1);
+        lab.wait(LIMIT, "the second daemon has the bus name", || {
+            second.said("Acquired DBus bus org.keepalived.Vrrp1") == 1
+        });
         second.rewrite(&configuration("enable_dbus\ndbus_service_name org.example.Vrrp\n"));
         second.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it has another one", || second.said("Acquired DBus bus org.example.Vrrp") == 1);
+        lab.wait(LIMIT, "the daemon has the new bus name", || {
+            second.said("Acquired DBus bus org.example.Vrrp") == 1
+        });
         second.rewrite(&configuration(""));
         second.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it leaves the bus", || second.said("Released DBus") == 2);
+        lab.wait(LIMIT, "the node leaves the bus", || second.said("Released DBus") == 2);
     });
 }
 
@@ -271,7 +282,9 @@ fn state_follows_the_instance_when_a_reload_changes_names() {
         let pid =
             log.lines().find_map(|line| line.split_once("Starting Control child process, pid=")).unwrap().1;
         kill(Pid::from_raw(pid.parse().unwrap()), Signal::SIGKILL).unwrap();
-        lab.wait(LIMIT, "it is back on the bus", || bus.told().1.ends_with(&words(&["Reloaded", "Started"])));
+        lab.wait(LIMIT, "the node is back on the bus", || {
+            bus.told().1.ends_with(&words(&["Reloaded", "Started"]))
+        });
         assert_states();
     });
 }

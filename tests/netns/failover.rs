@@ -64,7 +64,7 @@ fn kill(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
     pair.master.kill();
     pair.wait_for_takeover();
-    pair.lab.holds(BURST, "node 2 serves", || pair.backup.has(protocol.vip()));
+    pair.lab.holds(BURST, "node 2 holds the VIP", || pair.backup.has(protocol.vip()));
 
     let frames = pair.judged_frames();
     let heard = frames.last_of(1).at;
@@ -97,7 +97,7 @@ fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
 
     pair.master.place().plug();
     let back = protocol.master_down(HIGH) + SLACK;
-    pair.lab.wait(back, "node 1 serves again", || pair.master.has(protocol.vip()));
+    pair.lab.wait(back, "node 1 holds the VIP again", || pair.master.has(protocol.vip()));
     pair.lab.wait(SLACK, "node 2 gives way", || !pair.backup.has(protocol.vip()));
 
     let frames = pair.judged_frames();
@@ -110,7 +110,7 @@ fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
 fn live(protocol: Protocol, subject: SubjectIs) {
     let pair = Pair::settled(protocol, subject);
     let one_serves = || pair.master.has(protocol.vip()) && !pair.backup.has(protocol.vip());
-    pair.lab.holds(protocol.interval() * 5, "node 1 serves and node 2 does not", one_serves);
+    pair.lab.holds(protocol.interval() * 5, "node 1 holds the VIP and node 2 does not", one_serves);
 
     let frames = pair.judged_frames();
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");

@@ -75,7 +75,9 @@ impl Cluster {
             lab.place(number).start_with(Program::Subject, &text, &["-i", &format!("node{number}")])
         };
         let first = start(1);
-        lab.wait(LIMIT, "node 1 serves", || first.said("Entering MASTER STATE") > 0 && first.has(ADDRESS));
+        lab.wait(LIMIT, "node 1 holds the VIP", || {
+            first.said("Entering MASTER STATE") > 0 && first.has(ADDRESS)
+        });
         let second = start(2);
         lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
         Self { nodes: [first, second], store, folder, lab }
@@ -103,8 +105,9 @@ impl Cluster {
         assert!(self.service(1).is_some());
     }
 
+    //=> wait_for_failover
     fn until_second_serves(&self) {
-        self.lab.wait(LIMIT, "node 2 serves", || {
+        self.lab.wait(LIMIT, "node 2 holds the VIP", || {
             // Node 2 is read first, so that a takeover between the two reads does not look like an overlap.
             let has_moved = self.service(2).is_some();
             assert!(!has_moved || self.service(1).is_none(), "the service runs on both nodes");
@@ -113,6 +116,7 @@ impl Cluster {
     }
 
     /// Returns the actions other than `status` that this node's fence agent has received.
+    //=> fence_actions
     fn switched(&self, number: usize) -> String {
         let asked = fs::read_to_string(self.path(number, "power.log")).unwrap();
         asked.lines().filter(|line| *line != "status").collect::<Vec<_>>().join(" ")
@@ -157,7 +161,7 @@ fn a_node_whose_daemon_dies_is_switched_off_before_its_service_starts_elsewhere(
     // Powering node 1 on again must not make it fence node 2.
     fs::write(cluster.path(1, "power"), "on").unwrap();
     cluster.nodes[0].start_again();
-    cluster.lab.holds(Duration::from_secs(10), "node 2 serves on", || {
+    cluster.lab.holds(Duration::from_secs(10), "node 2 keeps the VIP", || {
         cluster.nodes[1].has(ADDRESS) && cluster.service(1).is_none() && cluster.service(2).is_some()
     });
     assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("off", ""));
@@ -172,7 +176,7 @@ fn a_node_that_leaves_in_order_is_not_switched_off_and_one_that_cannot_stop_its_
     assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("", ""));
     fs::write(cluster.path(2, "unstoppable"), "").unwrap();
     cluster.nodes[1].signal(Signal::SIGTERM);
-    cluster.lab.wait(LIMIT, "node 1 serves", || {
+    cluster.lab.wait(LIMIT, "node 1 holds the VIP", || {
         assert!(cluster.service(1).is_none() || cluster.service(2).is_none(), "the service runs on both");
         cluster.service(1).is_some() && cluster.nodes[0].has(ADDRESS)
     });
@@ -185,9 +189,9 @@ fn a_node_that_leaves_while_the_store_stands_still_is_not_switched_off() {
     let store = Pid::from_raw(cluster.store.id().try_into().unwrap());
     kill(store, Signal::SIGSTOP).unwrap();
     cluster.nodes[0].signal(Signal::SIGTERM);
-    cluster.lab.wait(LIMIT, "its service stops", || cluster.service(1).is_none());
+    cluster.lab.wait(LIMIT, "the service stops on node 1", || cluster.service(1).is_none());
     // A leader election in etcd takes about this long.
-    cluster.lab.holds(Duration::from_secs(2), "nobody serves", || cluster.service(2).is_none());
+    cluster.lab.holds(Duration::from_secs(2), "no node is active", || cluster.service(2).is_none());
     kill(store, Signal::SIGCONT).unwrap();
     cluster.until_second_serves();
     assert_eq!((cluster.switched(1).as_str(), cluster.switched(2).as_str()), ("", ""));
@@ -199,12 +203,12 @@ fn while_a_node_cannot_be_switched_off_nobody_serves_until_an_operator_has_done_
     let second = &cluster.nodes[1];
     fs::write(cluster.path(1, "broken"), "").unwrap();
     cluster.kill_daemon();
-    cluster.lab.wait(LIMIT, "it gives up", || second.said("node1 cannot be fenced") > 0);
+    cluster.lab.wait(LIMIT, "the node gives up", || second.said("node1 cannot be fenced") > 0);
     second.wait_for_log("the switch does not answer");
     let (_, said) = ask(second, &["status"]);
     assert!(said.contains("waits for node1: it may still run its services, and cannot be fenced"), "{said}");
     assert_eq!(ask(second, &["status", "--check"]).0, Some(2));
-    cluster.lab.holds(Duration::from_secs(15), "nobody serves", || {
+    cluster.lab.holds(Duration::from_secs(15), "no node is active", || {
         cluster.service(2).is_none() && !second.has(ADDRESS)
     });
     cluster.nodes[0].kill();
@@ -213,7 +217,7 @@ fn while_a_node_cannot_be_switched_off_nobody_serves_until_an_operator_has_done_
     assert_eq!(status, Some(0), "{said}");
     assert!(said.contains("node1 counts as switched off"), "{said}");
     cluster.until_second_serves();
-    assert_eq!(ask(second, &["fenced", "node2"]).0, Some(1), "it is this node");
+    assert_eq!(ask(second, &["fenced", "node2"]).0, Some(1), "a node cannot confirm its own fencing");
 }
 
 #[test]
@@ -230,10 +234,10 @@ fn an_option_that_the_agent_does_not_know_ends_a_start_and_leaves_a_reload_witho
                 mean `status_file`?";
     node.rewrite(&wrong);
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "the mistake is told", || node.said(says) > 0);
-    cluster
-        .lab
-        .holds(Duration::from_secs(2), "it serves on", || node.has(ADDRESS) && cluster.service(1).is_some());
+    cluster.lab.wait(LIMIT, "the error is logged", || node.said(says) > 0);
+    cluster.lab.holds(Duration::from_secs(2), "the node keeps the VIP", || {
+        node.has(ADDRESS) && cluster.service(1).is_some()
+    });
     for options in [&["-i", "node1"][..], &["-i", "node1", "-t"]] {
         let (status, said) = cluster.lab.place(3).run_beside(Program::Subject, &wrong, options);
         assert!(status != Some(0) && said.contains(says), "{status:?} {said}");
@@ -248,12 +252,12 @@ fn another_worker_knows_what_the_one_before_could_not_stop() {
     let text = fs::read_to_string(node.directory().join("daemon.conf")).unwrap();
     node.rewrite(&text.replace("vrrp_service fs", "vrrp_service db").replace("  fs\n", "  db\n"));
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "it goes on without it", || node.said("service db runs") > 0);
+    cluster.lab.wait(LIMIT, "the new service starts", || node.said("service db runs") > 0);
     node.assert_logged("service fs does not stop", 1);
     fs::remove_file(cluster.path(1, "unstoppable")).unwrap();
     let worker = node.worker().unwrap();
     kill(worker, Signal::SIGKILL).unwrap();
     cluster.lab.wait(LIMIT, "another worker runs", || node.worker().is_some_and(|now| now != worker));
     node.signal(Signal::SIGTERM);
-    cluster.lab.wait(LIMIT, "node 1 is switched off", || cluster.switched(1) == "off");
+    cluster.lab.wait(LIMIT, "node 1 is fenced", || cluster.switched(1) == "off");
 }

@@ -25,15 +25,18 @@ fn configuration(command: &str, lines: &str) -> String {
     instance.replacen("vrrp_instance", &format!("{check}vrrp_instance"), 1)
 }
 
+//=> wait_for_vip
 fn serves(lab: &Lab, node: &Node, why: &str) {
     lab.wait(LIMIT, why, || node.has(VIP));
 }
 
+//=> wait_for_release
 fn gives_up(lab: &Lab, node: &Node, why: &str) {
     lab.wait(LIMIT, why, || !node.has(VIP));
 }
 
 /// Creates a temporary directory that every script user can read.
+//=> public_directory
 fn open_folder() -> TempDir {
     let folder = TempDir::new().unwrap();
     fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
@@ -48,12 +51,12 @@ fn a_check_that_keepalived_leaves_out_counts_from_its_first_success_on() {
         let text = configuration(&format!("test -e {}", file.display()), "user daemon");
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "it fails", || node.said("does not count until it succeeds") == 1);
+        lab.wait(LIMIT, "the script fails", || node.said("does not count until it succeeds") == 1);
         serves(&lab, &node, "it serves all the same");
         node.wait_for_log("`check` counts from its first success on");
 
         fs::write(&file, "").unwrap();
-        lab.wait(LIMIT, "it succeeds", || node.said("VRRP_Script(check) succeeded") == 1);
+        lab.wait(LIMIT, "the script succeeds", || node.said("VRRP_Script(check) succeeded") == 1);
         fs::remove_file(&file).unwrap();
         gives_up(&lab, &node, "now it counts");
 
@@ -64,8 +67,12 @@ fn a_check_that_keepalived_leaves_out_counts_from_its_first_success_on() {
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(LIMIT, "another worker", || node.worker().is_some_and(|now| now != worker));
         let failed = node.said("VRRP_Script(check) failed");
-        lab.wait(LIMIT, "it fails there too", || node.said("VRRP_Script(check) failed") > failed);
-        lab.holds(Protocol::V3.interval() * 5, "what has succeeded once counts for good", || !node.has(VIP));
+        lab.wait(LIMIT, "the script also fails in the new worker", || {
+            node.said("VRRP_Script(check) failed") > failed
+        });
+        lab.holds(Protocol::V3.interval() * 5, "a script that has succeeded once stays in effect", || {
+            !node.has(VIP)
+        });
     });
 }
 

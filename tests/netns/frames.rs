@@ -15,7 +15,7 @@ pub(crate) fn junk(protocol: Protocol, node: u8) -> Vec<(&'static str, Vec<u8>)>
         Protocol::V2Pass => v2_pass(),
         Protocol::V3 => v3(),
         _ => {
-            unreachable!("no test asks for it")
+            unreachable!("no test uses this protocol")
         }
     };
     payloads.into_iter().map(|(what, ttl, payload)| (what, frame(node, ttl, &payload))).collect()
@@ -90,7 +90,9 @@ fn advert_for(vrid: u8, address: [u8; 4], source: [u8; 4], node: u8, priority: u
 }
 
 /// MAC address of a foreign host that announces our VIP.
+//=> FOREIGN_MAC_TEXT
 pub(crate) const STRANGER: &str = "02:00:00:00:00:77";
+//=> FOREIGN_MAC
 const STRANGER_MAC: [u8; 6] = [2, 0, 0, 0, 0, 0x77];
 
 /// Returns the foreign host's gratuitous ARP for the IPv4 VIP, as a request or as a reply.

@@ -50,6 +50,7 @@ impl Machine {
     }
 
     /// Sends a command to the QEMU monitor: `stop`, `cont` or `quit`.
+    //=> send_command
     fn tell(&self, order: &str) -> io::Result<()> {
         if self.monitor.get().is_none() {
             // Keep the connection open, because QEMU may drop a command from a connection that closes
@@ -79,16 +80,18 @@ pub(crate) fn a_frozen_machine() -> Times {
     let _store = Store::start(&lab);
     let machine = Machine::start(&lab, &configuration(150, "release"));
     let asker = Asker::new(&lab);
-    lab.wait(LIMIT, "node 1 serves", || asker.now() == [true, false]);
+    lab.wait(LIMIT, "node 1 holds the VIP", || asker.now() == [true, false]);
     let second = lab.place(2).start(Program::Subject, &configuration(100, "release"));
     lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
     machine.tell("stop").unwrap();
     let stopped = Instant::now();
-    lab.wait(LIMIT, "node 2 serves", || second.has(ADDRESS));
-    lab.holds(Duration::from_secs(12).saturating_sub(stopped.elapsed()), "it does", || second.has(ADDRESS));
+    lab.wait(LIMIT, "node 2 holds the VIP", || second.has(ADDRESS));
+    lab.holds(Duration::from_secs(12).saturating_sub(stopped.elapsed()), "node 2 keeps the VIP", || {
+        second.has(ADDRESS)
+    });
     let woken = Instant::now();
     machine.tell("cont").unwrap();
-    lab.holds(Duration::from_secs(8), "node 2 serves on", || second.has(ADDRESS));
+    lab.holds(Duration::from_secs(8), "node 2 keeps the VIP", || second.has(ADDRESS));
     assert_eq!(asker.now(), [false, true]);
     asker.since(woken)
 }

@@ -85,6 +85,7 @@ impl Frr {
         Self { place, daemons, log, _directory: directory }
     }
 
+    //=> count_log
     fn said(&self, words: &str) -> usize {
         self.log.count(|line| line.contains(words))
     }
@@ -138,6 +139,7 @@ fn wait_for_frr(bench: &Bench, limit: Duration) {
     bench.lab.wait(limit, "FRR advertises", advertises);
 }
 
+//=> frr_has_higher_priority
 fn frr_is_better(protocol: Protocol) {
     let bench = bench(protocol);
     let vip = protocol.vip();
@@ -145,12 +147,12 @@ fn frr_is_better(protocol: Protocol) {
     wait_for_frr(&bench, START);
     let node = bench.start(LOW, &[]);
     bench.lab.wait(START, "node 2 is BACKUP", || node.said("Entering BACKUP STATE") > 0);
-    bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR is believed", || !node.has(vip));
+    bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR's adverts are accepted", || !node.has(vip));
 
     frr.kill();
     let last = bench.adverts().last().expect("FRR advertised").at;
     bench.assert_claims(last, protocol.master_down(LOW), "the first advert after those of a killed FRR");
-    bench.lab.wait(SLACK, "node 2 serves", || node.has(vip));
+    bench.lab.wait(SLACK, "node 2 holds the VIP", || node.has(vip));
 
     let frr = Frr::start(&bench, HIGH);
     bench.lab.wait(START, "node 2 gives way to FRR", || !node.has(vip));
@@ -162,6 +164,7 @@ fn frr_is_better(protocol: Protocol) {
     bench.assert_claims(release().unwrap(), protocol.skew(LOW), "the first advert after the release of FRR");
 }
 
+//=> frr_has_lower_priority
 fn frr_is_worse(protocol: Protocol) {
     let bench = bench(protocol);
     let frr = Frr::start(&bench, LOW);
@@ -170,7 +173,7 @@ fn frr_is_worse(protocol: Protocol) {
     // FRR reacts to the first advert, which is sent before the VIP is added.
     bench.lab.wait(START, "FRR gives way", || frr.said("Master -> Backup") == 1 && node.has(protocol.vip()));
     let alone = || frr.said("Backup -> Master") == 1 && node.has(protocol.vip());
-    bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR believes node 2", alone);
+    bench.lab.holds(protocol.master_down(LOW) * 3 / 2, "FRR accepts the adverts of node 2", alone);
 
     node.kill();
     let last = bench.adverts().last().expect("node 2 advertised").at;
@@ -187,6 +190,7 @@ fn frr_is_worse(protocol: Protocol) {
     bench.assert_claims(last.at, due, "the first advert of FRR after the release of node 2");
 }
 
+//=> switch_over_to_frr
 fn frr_is_asked(protocol: Protocol) {
     let bench = bench(protocol);
     let frr = Frr::start(&bench, LOW);
@@ -197,7 +201,9 @@ fn frr_is_asked(protocol: Protocol) {
     let (status, said) = ask(&node, &["switchover", "VI_1"]);
     assert_eq!((status, node.has(protocol.vip())), (Some(0), false), "{said}");
     bench.lab.wait(START, "FRR logs its second takeover", || frr.said("Backup -> Master") == 2);
-    bench.lab.holds(protocol.master_down(HIGH) * 3 / 2, "it stays there", || !node.has(protocol.vip()));
+    bench
+        .lab
+        .holds(protocol.master_down(HIGH) * 3 / 2, "the VIP stays on the peer", || !node.has(protocol.vip()));
     let (status, said) = ask(&node, &["switchover", "--back", "VI_1"]);
     assert_eq!(status, Some(0), "{said}");
     bench.lab.wait(START, "FRR gives way again", || gave_way(2));

@@ -55,7 +55,7 @@ impl Groups {
         let lab = Lab::new(2).with_second_link();
         let [one, two] = subject.programs();
         let master = lab.place(1).start(one, &configuration(HIGH, blocks, of_group));
-        lab.wait(LIMIT, "node 1 serves on both links", || has_both(&master));
+        lab.wait(LIMIT, "node 1 is MASTER on both links", || has_both(&master));
         let backup = lab.place(2).start(two, &configuration(LOW, "", ""));
         let entered = || backup.said("Entering BACKUP STATE") == 2;
         lab.wait(LIMIT, "both members of node 2 are BACKUP", entered);
@@ -63,13 +63,13 @@ impl Groups {
     }
 
     fn moved(&self, limit: Duration) {
-        self.lab.wait(limit, "node 2 serves on both links", || has_both(&self.backup));
+        self.lab.wait(limit, "node 2 is MASTER on both links", || has_both(&self.backup));
         self.lab.wait(limit, "node 1 gave up both", || has_none(&self.master));
     }
 
     fn back(&self) {
         let back = || has_both(&self.master) && has_none(&self.backup);
-        self.lab.wait(LIMIT, "node 1 alone serves on both links again", back);
+        self.lab.wait(LIMIT, "node 1 alone is MASTER on both links again", back);
     }
 }
 
@@ -112,7 +112,7 @@ fn stop(subject: SubjectIs) {
     let stopped = groups.master.stop(Duration::from_secs(8));
     assert!(stopped.success(), "{stopped}");
     assert!(has_none(&groups.master), "addresses stayed on the node that stopped");
-    groups.lab.wait(LIMIT, "node 2 serves on both links", || has_both(&groups.backup));
+    groups.lab.wait(LIMIT, "node 2 is MASTER on both links", || has_both(&groups.backup));
 }
 
 fn fail_a_check(subject: SubjectIs) {
@@ -135,20 +135,21 @@ fn the_hooks_of_a_group_hear_of_each_state_of_the_whole() {
     let lines = format!("notify \"{0} any\"\n notify_master \"{0} master\"", hook.display());
     let groups = Groups::settled(SubjectIs::Master, "", &lines);
     let count = |words: &str| said(&log).iter().filter(|line| *line == words).count();
-    groups.lab.wait(LIMIT, "the hooks of MASTER ran", || {
+    groups.lab.wait(LIMIT, "the notify scripts of MASTER ran", || {
         count("any GROUP G MASTER 0") == 1 && count("master") == 1
     });
     groups.master.place().unplug_second();
-    groups.lab.wait(LIMIT, "the hook of FAULT ran", || count("any GROUP G FAULT 0") == 1);
+    groups.lab.wait(LIMIT, "the notify script of FAULT ran", || count("any GROUP G FAULT 0") == 1);
     groups.master.place().plug_second();
-    groups.lab.wait(LIMIT, "the hooks of MASTER ran again", || count("any GROUP G MASTER 0") == 2);
+    groups.lab.wait(LIMIT, "the notify scripts of MASTER ran again", || count("any GROUP G MASTER 0") == 2);
     groups.master.stop(Duration::from_secs(8));
-    groups.lab.wait(LIMIT, "the hook of STOP ran", || count("any GROUP G STOP 0") == 1);
+    groups.lab.wait(LIMIT, "the notify script of STOP ran", || count("any GROUP G STOP 0") == 1);
     let states: Vec<String> = said(&log).into_iter().filter(|line| line.starts_with("any")).collect();
     let wanted = ["BACKUP", "MASTER", "FAULT", "BACKUP", "MASTER", "STOP"];
     assert_eq!(states, wanted.map(|state| format!("any GROUP G {state} 0")));
 }
 
+//=> read_lines
 fn said(log: &Path) -> Vec<String> {
     fs::read_to_string(log).unwrap_or_default().lines().map(str::to_owned).collect()
 }

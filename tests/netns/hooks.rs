@@ -27,13 +27,13 @@ fn hooks_run_in_the_order_of_the_states_with_the_arguments_of_keepalived() {
     let lab = Lab::new(1);
     let limit = Protocol::V3.master_down(HIGH) + Duration::from_secs(3);
     let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
-    lab.wait(limit, "the hook of MASTER ran", || count("MASTER") == 1);
+    lab.wait(limit, "the notify script of MASTER ran", || count("MASTER") == 1);
     node.place().unplug();
-    lab.wait(limit, "the hook of FAULT ran", || count("FAULT") == 1);
+    lab.wait(limit, "the notify script of FAULT ran", || count("FAULT") == 1);
     node.place().plug();
-    lab.wait(limit, "the hook of MASTER ran again", || count("MASTER") == 2);
+    lab.wait(limit, "the notify script of MASTER ran again", || count("MASTER") == 2);
     node.stop(Duration::from_secs(8));
-    lab.wait(limit, "the hooks of STOP ran", || count("STOP") == 1 && said().contains("stop one"));
+    lab.wait(limit, "the notify scripts of STOP ran", || count("STOP") == 1 && said().contains("stop one"));
 
     let said = said();
     let (any, named): (Vec<&str>, Vec<&str>) = said.lines().partition(|line| line.starts_with("any"));
@@ -51,8 +51,8 @@ fn a_hook_of_the_stop_may_take_its_time() {
         let line = format!("notify_stop {}", hook.display());
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[&line]));
-        lab.wait(Duration::from_secs(5), "it runs", || node.said("Entering BACKUP STATE") == 1);
+        lab.wait(Duration::from_secs(5), "the process runs", || node.said("Entering BACKUP STATE") == 1);
         node.stop(Duration::from_secs(8));
-        assert!(done.exists(), "the daemon ended before its hook had");
+        assert!(done.exists(), "the daemon exited before its notify script");
     });
 }

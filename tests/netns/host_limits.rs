@@ -53,9 +53,9 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
         let addresses = node.place().namespace().addresses();
         (1..=INSTANCES).all(|number| addresses.contains(&format!("10.9.2.{number}/32")))
     };
-    lab.wait(LIMIT, "all serve", served);
+    lab.wait(LIMIT, "all instances are MASTER", served);
     let heard = || fs::read_to_string(&heard).unwrap_or_default();
-    lab.wait(LIMIT, "all hooks have run", || heard().lines().count() == INSTANCES);
+    lab.wait(LIMIT, "all notify scripts have run", || heard().lines().count() == INSTANCES);
     let own = fs::read_to_string("/proc/self/status").unwrap();
     let huge = own.lines().find(|line| line.starts_with("THP_enabled")).unwrap_or_default();
     let wanted: Vec<&str> = ["48", "4096"].into_iter().chain(huge.split_whitespace()).collect();
@@ -68,8 +68,8 @@ fn beyond_the_hard_limit_of_open_files_the_log_names_it() {
         let lab = Lab::new(1);
         let text = many(&lab.place(1), "");
         let node = lab.place(1).start_by(&["prlimit", "--nofile=48:48"], Program::Subject, &text);
-        lab.wait(LIMIT, "it says why", || node.said("LimitNOFILE=") > 0);
-        lab.wait(LIMIT, "the others serve", || node.has("10.9.2.1/32"));
+        lab.wait(LIMIT, "the cause is logged", || node.said("LimitNOFILE=") > 0);
+        lab.wait(LIMIT, "the other instances are MASTER", || node.has("10.9.2.1/32"));
     });
 }
 

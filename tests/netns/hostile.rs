@@ -46,11 +46,7 @@ fn an_advert_with_interval_0_makes_no_master_and_ends_none() {
         let wire = Wire::new(&pair.lab.bridge, "br0");
         wire.send(&advert_with_interval_0(1));
         let serves = || pair.master.said("Entering") == 2 && pair.master.has(Protocol::V3.vip());
-        pair.lab.holds(
-            pair.master_down() * 2,
-            "node 1, BACKUP and then MASTER since its start, serves on",
-            serves,
-        );
+        pair.lab.holds(pair.master_down() * 2, "node 1 stays MASTER", serves);
     });
 }
 
@@ -97,7 +93,7 @@ fn flood_the_master(protocol: Protocol) {
     under_flood(&pair, 1, || {
         let unmoved =
             || pair.master.said("Entering") == before && pair.backup.said("Entering MASTER STATE") == 0;
-        pair.lab.holds(pair.master_down() * 2, "nobody changes state", unmoved);
+        pair.lab.holds(pair.master_down() * 2, "no node changes state", unmoved);
     });
     let frames = pair.capture.frames();
     let sent_by_node_1: Vec<_> = frames.of(1).map(|advert| advert.at).collect();
@@ -169,7 +165,7 @@ mod exclusive {
             let rate = at_full_speed(&wire, &frames, || {
                 let unmoved =
                     || pair.master.said("Entering") == 2 && pair.backup.said("Entering MASTER STATE") == 0;
-                pair.lab.holds(pair.master_down() * 2, "nobody changes state", unmoved);
+                pair.lab.holds(pair.master_down() * 2, "no node changes state", unmoved);
                 let (sent, seconds) = (frames_sent(&pair) - sent, began.elapsed().as_secs_f64());
                 // At most one response per 10 ms, plus a few announcements.
                 assert!(sent as f64 <= seconds * 110.0 + 100.0, "{sent} frames in {seconds} s");
@@ -191,7 +187,7 @@ mod exclusive {
         let lab = Lab::new(1).with_second_link();
         let text = Protocol::V3.configuration(1, HIGH, &["track_interface {\n eth1\n }"]);
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "it serves", || node.has(Protocol::V3.vip()));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(Protocol::V3.vip()));
         let frames = losing_adverts(1);
         let done = AtomicBool::new(false);
         let finally = SetOnDrop(&done);
@@ -207,15 +203,17 @@ mod exclusive {
             }
             let lost = || drops(&node);
             let before = lost();
-            lab.wait(LIMIT, "packets find no room", || lost() > before + 1_000);
+            lab.wait(LIMIT, "the socket drops packets", || lost() > before + 1_000);
             let mut worst = Duration::ZERO;
             for round in 1..=5 {
                 node.place().unplug_second();
-                let took =
-                    lab.wait(LIMIT, "the lost link counts", || node.said("Entering FAULT STATE") == round);
+                let took = lab
+                    .wait(LIMIT, "the lost link causes FAULT", || node.said("Entering FAULT STATE") == round);
                 worst = worst.max(took);
                 node.place().plug_second();
-                lab.wait(LIMIT, "the link counts again", || node.said("Entering MASTER STATE") == round + 1);
+                lab.wait(LIMIT, "the restored link ends the FAULT", || {
+                    node.said("Entering MASTER STATE") == round + 1
+                });
             }
             let told = Instant::now();
             assert!(node.stop(LIMIT).success());

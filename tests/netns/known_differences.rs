@@ -12,63 +12,57 @@ use crate::node::Program;
 const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     (
         "no_address_moves_because_a_process_that_knows_of_sessions_is_replaced",
-        "its next process begins in FAULT until it is told of sessions",
+        "its next process starts in FAULT until it receives the BFD states",
     ),
     ("a_deleted_no_track_address_is_not_announced_until_it_returns", "it announces every configured address"),
     (
         "a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns",
         "it has no `upgrade` command",
     ),
-    ("both_nodes_say_who_serves_and_why", "nobody can ask it"),
-    ("a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over", "it says so in the log at most"),
-    (
-        "frr_takes_over_when_an_operator_wants_it_and_gives_it_back",
-        "nobody can order anything but by signals",
-    ),
+    ("both_nodes_say_who_serves_and_why", "it has no status interface"),
+    ("a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over", "it only logs a conflict"),
+    ("frr_takes_over_when_an_operator_wants_it_and_gives_it_back", "it accepts commands only as signals"),
     (
         "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2",
-        "nobody can order anything but by signals",
+        "it accepts commands only as signals",
     ),
     (
         "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3",
-        "nobody can order anything but by signals",
+        "it accepts commands only as signals",
     ),
     (
         "peers_that_never_preempt_get_a_release_and_take_over_within_an_interval",
-        "nobody can order anything but by signals",
+        "it accepts commands only as signals",
     ),
     (
         "a_node_in_maintenance_stays_out_whatever_is_killed_and_comes_back_when_told",
-        "nobody can order anything but by signals",
+        "it accepts commands only as signals",
     ),
     (
         "maintenance_that_cannot_be_or_cannot_be_written_changes_nothing",
-        "nobody can order anything but by signals",
+        "it accepts commands only as signals",
     ),
-    ("a_damaged_file_puts_nobody_into_maintenance", "nobody can order anything but by signals"),
-    (
-        "a_reload_by_order_says_whether_the_file_runs_and_what_is_wrong",
-        "nobody can order anything but by signals",
-    ),
-    ("only_root_and_the_group_of_the_file_may_steer", "nobody can order anything but by signals"),
-    ("a_dead_control_process_costs_nothing_and_has_a_successor", "nobody can ask it"),
+    ("a_damaged_file_puts_nobody_into_maintenance", "it accepts commands only as signals"),
+    ("a_reload_by_order_says_whether_the_file_runs_and_what_is_wrong", "it accepts commands only as signals"),
+    ("only_root_and_the_group_of_the_file_may_steer", "it accepts commands only as signals"),
+    ("a_dead_control_process_costs_nothing_and_has_a_successor", "it has no status interface"),
     ("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", "it looks for a bus only once"),
     ("every_call_that_the_bus_policy_allows_is_executed", "its log lines differ"),
     ("state_follows_the_instance_when_a_reload_changes_names", "it has no `why` command"),
-    ("of_two_daemons_the_second_gets_the_name_when_the_first_ends", "it has other words for it"),
-    ("where_programs_hear_of_the_node_somebody_is_always_there_to_tell_them", "nobody can ask it"),
+    ("of_two_daemons_the_second_gets_the_name_when_the_first_ends", "its log lines differ"),
+    ("where_programs_hear_of_the_node_somebody_is_always_there_to_tell_them", "it has no status interface"),
     (
         "a_process_that_answers_is_there_only_while_somebody_asks_and_knows_what_was_before",
-        "nobody can ask it",
+        "it has no status interface",
     ),
     (
         "a_manager_finds_the_state_however_late_or_often_the_agent_starts",
         "an agent that starts later is never found",
     ),
-    ("prometheus_reads_two_nodes_and_answers_the_dashboard", "nobody can ask it"),
-    ("the_network_may_read_metrics_and_nothing_else", "nobody can ask it"),
-    ("a_browser_takes_no_name_for_markup", "nobody can ask it"),
-    ("nobody_answers_where_that_is_not_wanted_or_not_possible", "nobody can ask it"),
+    ("prometheus_reads_two_nodes_and_answers_the_dashboard", "it has no status interface"),
+    ("the_network_may_read_metrics_and_nothing_else", "it has no status interface"),
+    ("a_browser_takes_no_name_for_markup", "it has no status interface"),
+    ("nobody_answers_where_that_is_not_wanted_or_not_possible", "it has no status interface"),
     (
         "a_killed_worker_is_replaced_before_the_peer_misses_it",
         "the new worker removes the addresses it finds and starts as BACKUP",
@@ -80,10 +74,10 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "a_check_that_keepalived_leaves_out_counts_from_its_first_success_on",
-        "it never runs such a check, and says so in its own words",
+        "it never runs such a script, and logs a different line",
     ),
-    ("a_check_that_fails_from_the_beginning_is_logged_with_its_words", "nobody hears what a check writes"),
-    ("replays_are_known_after_a_reload", "a reload forgets the marks of senders"),
+    ("a_check_that_fails_from_the_beginning_is_logged_with_its_words", "it discards a script's output"),
+    ("replays_are_known_after_a_reload", "a reload discards the replay state"),
     (
         "junk_does_not_silence_a_v2_master",
         "every packet for its VRID restarts a master's advert timer, rejected ones too",
@@ -94,7 +88,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "an_advert_with_interval_0_makes_no_master_and_ends_none",
-        "it is believed: the master steps down, and its down time is the skew of that interval, 0",
+        "it accepts the advert: the master steps down, and its down time is the skew of that interval, 0",
     ),
     (
         "a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies",
@@ -102,26 +96,29 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "hosts_find_an_ipv4_master_again_after_somebody_else_claimed_its_address",
-        "it does not listen to what others announce",
+        "it ignores announcements of other hosts",
     ),
     (
         "hosts_find_an_ipv6_master_again_after_somebody_else_claimed_its_address",
-        "it does not listen to what others announce",
+        "it ignores announcements of other hosts",
     ),
     (
         "hosts_find_a_virtual_mac_again_after_somebody_else_claimed_its_address",
-        "it does not listen to what others announce",
+        "it ignores announcements of other hosts",
     ),
-    ("a_master_that_does_not_hear_us_is_named", "it says that it received a lower priority, once"),
+    ("a_master_that_does_not_hear_us_is_named", "it logs that it received a lower priority, once"),
     (
         "a_virtual_router_with_our_number_or_our_addresses_is_named",
-        "it says that the lists differ, without them",
+        "it logs that the lists differ, but not their contents",
     ),
     (
         "a_stranger_who_insists_gets_few_answers_and_the_operator_one_line",
-        "it does not listen to what others announce",
+        "it ignores announcements of other hosts",
     ),
-    ("an_address_that_was_removed_while_notices_were_lost_comes_back", "it does not look for what it missed"),
+    (
+        "an_address_that_was_removed_while_notices_were_lost_comes_back",
+        "it does not resynchronize after an overflow",
+    ),
     (
         "a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master",
         "it answers every one of them",
@@ -132,7 +129,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "a_hook_that_waited_when_the_worker_died_runs_once",
-        "hooks wait for nothing, and the new worker starts as BACKUP",
+        "notify scripts are not queued, and the new worker starts as BACKUP",
     ),
     ("a_stop_removes_the_vmac_and_puts_every_setting_back", "arp_ignore and arp_filter of the parent stay 1"),
     (
@@ -166,26 +163,26 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "a_renamed_vmac_gets_its_name_back_and_serves_again",
-        "the new VMAC has the MAC of the renamed one and does not come up; the instance is a MASTER that nobody hears",
+        "the new VMAC has the MAC of the renamed one and does not come up; the instance is MASTER but its adverts are lost",
     ),
     (
         "a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below",
-        "it has no other way than the VMAC, and says nothing",
+        "it sends only through the VMAC, so no priority 0 leaves",
     ),
     (
         "ipv4_peers_that_are_named_by_another_address_than_the_first_have_one_master",
-        "it hears what goes to the address that it sends from, and nothing else",
+        "it receives only adverts addressed to its source address",
     ),
     (
         "ipv6_peers_that_are_named_by_their_global_addresses_have_one_master",
-        "it hears what goes to the address that it sends from, and nothing else",
+        "it receives only adverts addressed to its source address",
     ),
     (
         "a_router_that_must_not_be_heard_at_another_address_is_named_with_the_remedy",
-        "it does not hear it and says nothing",
+        "it neither receives the adverts nor logs anything",
     ),
     ("an_emptied_file_changes_nothing", "it is a configuration without instances, which gives everything up"),
-    ("a_file_that_names_no_virtual_router_id_changes_nothing", "a fatal fault in a reload ends the daemon"),
+    ("a_file_that_names_no_virtual_router_id_changes_nothing", "a fatal error in a reload ends the daemon"),
     ("a_test_of_a_file_that_is_missing_answers_4", "without -e it passes a main file that does not exist"),
     ("every_example_passes_check_config_as_it_stands", "it has no --check-config"),
     (
@@ -224,7 +221,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "a_reload_tells_the_states_that_it_leaves_when_asked_to",
-        "an instance that stays MASTER is not told again",
+        "an instance that stays MASTER is not reported again",
     ),
     ("the_script_hears_of_the_stop", "it ends the script before it writes the line"),
     (
@@ -233,7 +230,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     (
         "a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later",
-        "a line that does not fit is lost without a word",
+        "a line that does not fit is silently lost",
     ),
     ("the_mail_of_the_stop_arrives", "it closes the connection before HELO"),
     ("a_mail_that_cannot_leave_now_leaves_later", "it tries once"),
@@ -267,7 +264,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("refreshes_do_not_multiply_with_masterships", "each mastership starts a timer of its own and none ends"),
     ("only_a_limit_that_was_asked_for_ends_a_busy_worker", "it sets one of 10 ms"),
-    ("a_missing_namespace_ends_the_start_with_a_status", "it ends with status 0"),
+    ("a_missing_namespace_ends_the_start_with_a_status", "it exits with status 0"),
     ("a_hook_of_the_stop_may_take_its_time", "it kills the hook after a second"),
     ("a_stop_just_after_the_worker_died_is_an_orderly_one", "it leaves the address behind"),
     ("a_daemon_whose_worker_hangs_can_be_stopped", "the address stays when the worker is killed"),
@@ -280,13 +277,13 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("what_left_the_configuration_while_no_daemon_ran_is_removed", "the other address stays"),
     (
         "a_pid_file_that_cannot_be_written_ends_the_start_and_is_named",
-        "it says that it is running already, and ends with 0",
+        "it reports that it is already running, and exits with status 0",
     ),
     ("files_of_a_predecessor_that_are_not_ours_are_refused", "it leaves none"),
     ("before_a_pause_nothing_is_left", "the addresses stay"),
     (
         "signals_to_all_processes_end_none_however_young",
-        "one that begins is ended by them, or never gets to serve",
+        "they terminate a starting process, or keep it from becoming MASTER",
     ),
     ("a_stop_at_any_moment_of_a_start_is_an_orderly_one", "the address may stay"),
     ("a_stop_during_the_startup_script_ends_that_and_leaves_nothing", "the script runs on"),
@@ -307,7 +304,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("a_keepalived_that_holds_no_lock_is_left_alone", "it looks at the lock alone"),
     ("who_ends_the_command_that_starts_a_daemon_gets_none", "the command comes back before anything runs"),
     ("the_worker_keeps_the_privileges_that_its_configuration_needs", "it keeps all"),
-    ("systemd_hears_of_every_step_and_that_the_worker_runs", "it does not tell the states"),
+    ("systemd_hears_of_every_step_and_that_the_worker_runs", "it does not report the states"),
     ("what_two_instances_bring_goes_with_the_last_of_them", "it goes with the first of them"),
     (
         "an_instance_that_a_reload_brings_takes_nothing_from_one_that_serves",
@@ -316,11 +313,11 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", "they go with the instance"),
     (
         "routes_come_back_when_the_host_exchanges_the_address_of_a_link",
-        "the kernel drops them without a word, and it does not look",
+        "the kernel drops them without a notification, and it does not check",
     ),
     (
         "a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover",
-        "it is taken for one that somebody removed",
+        "it treats the address as removed by another program",
     ),
     ("where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet", "the others go as well"),
 ];

@@ -94,6 +94,7 @@ impl Lab {
 
     /// Resolves `address` from the bridge by ARP or neighbour discovery. Returns the MAC address, or `None`
     /// if no host replies.
+    //=> resolve_mac
     pub(crate) fn whose_is(&self, address: &str) -> Option<String> {
         self.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
         self.bridge.ip(&format!("neighbour flush to {address} dev br0"));
@@ -126,6 +127,7 @@ impl Lab {
     }
 
     /// Polls `condition` for `span`, and panics with `what` as soon as it is false.
+    //=> assert_holds
     pub(crate) fn holds(&self, span: Duration, what: &str, mut condition: impl FnMut() -> bool) {
         let began = Instant::now();
         if self.bell.wait(span, || !condition()).is_some() {

@@ -30,10 +30,10 @@ fn a_better_node_that_is_back_has_the_address_again_after_a_moment() {
     first.signal(Signal::SIGTERM);
     cluster.until(1, Instant::now());
     first.start_again();
-    cluster
-        .lab
-        .wait(LIMIT, "it asks again", || first.said("10.0.0.2 has the lease, and is asked to leave") == 2);
-    cluster.lab.holds(Duration::from_secs(3), "node 2 serves on", || cluster.serves() == [false, true]);
+    cluster.lab.wait(LIMIT, "node 1 requests the lease again", || {
+        first.said("10.0.0.2 has the lease, and is asked to leave") == 2
+    });
+    cluster.lab.holds(Duration::from_secs(3), "node 2 keeps the VIP", || cluster.serves() == [false, true]);
     let said = ask(first, &["why", "web"]).1;
     for words in
         ["waits for its lease", "10.0.0.2 has it, and is asked to leave", "10.0.0.2 serves with priority 100"]

@@ -62,14 +62,14 @@ fn a_backup_that_asks_at_the_wrong_place_says_so_before_its_turn() {
     );
     let node = &cluster.nodes[1];
     let told = || node.said("this node could not get its lease");
-    cluster.lab.wait(LIMIT, "the log says so", || told() > 0);
+    cluster.lab.wait(LIMIT, "the problem is logged", || told() > 0);
     let ask = |words: &[&str]| crate::asked::ask(node, words);
     assert!(ask(&["why", "web"]).1.contains("It could not get its lease: since "));
     let (status, said) = ask(&["status", "--check"]);
     assert!(status == Some(1) && said.contains("the store of its lease does not answer: 10.0.0."), "{said}");
     node.rewrite(&right);
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "the store answers", || node.said("the store answers again") > 0);
+    cluster.lab.wait(LIMIT, "etcd answers", || node.said("the store answers again") > 0);
     cluster.lab.wait(LIMIT, "all is well", || ask(&["status", "--check"]).0 == Some(0));
     assert_eq!(told(), 1);
     cluster.stays(Duration::from_secs(1), 0);
@@ -80,11 +80,11 @@ fn a_node_that_has_waited_takes_over_by_an_etcd_that_was_built_anew() {
     let mut cluster = Cluster::new();
     let node = &cluster.nodes[1];
     let tried = || node.said("Starting store child process") > 0;
-    cluster.lab.wait(LIMIT, "node 2 has tried its store", tried);
+    cluster.lab.wait(LIMIT, "node 2 has probed etcd", tried);
     let processes = || node.place().namespace().processes().len();
-    cluster.lab.wait(LIMIT, "whoever did that has ended", || processes() == 2);
+    cluster.lab.wait(LIMIT, "the etcd client process has exited", || processes() == 2);
     cluster.store.build_anew(&cluster.lab);
-    cluster.lab.wait(LIMIT, "node 2 serves", || cluster.serves() == [false, true]);
+    cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves() == [false, true]);
 }
 
 #[test]
@@ -96,8 +96,8 @@ fn a_reload_that_brings_the_lease_to_a_master_keeps_its_worker() {
     for (nth, text) in [without, &with].into_iter().enumerate() {
         node.rewrite(text);
         node.signal(Signal::SIGHUP);
-        cluster.lab.wait(LIMIT, "it is reloaded", || node.said("Reload complete") == nth + 1);
-        cluster.lab.wait(LIMIT, "one serves", || cluster.serves() != [false, false]);
+        cluster.lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == nth + 1);
+        cluster.lab.wait(LIMIT, "one node is active", || cluster.serves() != [false, false]);
     }
     assert_eq!(node.worker(), worker);
 }
@@ -141,13 +141,13 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
         // Long enough for lease expiry and an election.
         cluster.lab.holds(Duration::from_secs(12), "no service runs on both", || runs() != [true; 2]);
         cables("master br0");
-        cluster.lab.wait(LIMIT, "one serves", one_serves);
-        cluster.lab.holds(Duration::from_secs(3), "one serves", one_serves);
+        cluster.lab.wait(LIMIT, "one node is active", one_serves);
+        cluster.lab.holds(Duration::from_secs(3), "one node is active", one_serves);
     }
     assert_eq!(
         std::fs::read_to_string(shared.path().join("twice")).unwrap_or_default(),
         "",
-        "it ran on both"
+        "the service ran on both nodes"
     );
     assert!(cluster.asker.since(began).two.is_zero());
 }
@@ -173,10 +173,10 @@ mod exclusive {
         let began = Instant::now();
         cluster.nodes[0].signal(Signal::SIGTERM);
         let told = || cluster.nodes[0].said("an address is still here") > 0;
-        cluster.lab.wait(LIMIT, "it says so", told);
+        cluster.lab.wait(LIMIT, "the event is logged", told);
         somebody.kill().unwrap();
         somebody.wait().unwrap();
-        cluster.lab.wait(LIMIT, "node 2 serves", || cluster.serves()[1]);
+        cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves()[1]);
         assert!(began.elapsed() > Duration::from_secs(4), "{:?}", began.elapsed());
     }
 }

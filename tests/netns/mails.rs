@@ -17,6 +17,7 @@ const PORT: u16 = 2525;
 
 /// How the mock relay behaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
+//=> Behavior
 enum Manner {
     Usual,
     /// Accepts connections but never sends a greeting.
@@ -129,9 +130,9 @@ fn changes_are_told_by_mails_that_are_keepalived_s_byte_by_byte() {
     let lab = Lab::new(1);
     let relay = Relay::start(&lab, Manner::Usual);
     let node = start(&lab, "smtp_alert", &["track_interface {\n lo\n }"]);
-    lab.wait(LIMIT, "MASTER is told", || relay.mails().len() == 2);
+    lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
     node.place().ip("link set lo down");
-    lab.wait(LIMIT, "FAULT is told", || relay.mails().len() == 3);
+    lab.wait(LIMIT, "FAULT is reported", || relay.mails().len() == 3);
     node.place().ip("link set lo up");
     let without = |body| format!("VRRP Instance is {body} owning VRRP VIPs");
     let expected = [
@@ -142,7 +143,7 @@ fn changes_are_told_by_mails_that_are_keepalived_s_byte_by_byte() {
         dialogue("Entering MASTER state", &without("now")),
     ];
     let quit = || relay.mails().iter().all(|mail| mail.ends_with("QUIT\r\n"));
-    lab.wait(LIMIT, "all are told", || relay.mails().len() == 5 && quit());
+    lab.wait(LIMIT, "all are reported", || relay.mails().len() == 5 && quit());
     assert_eq!(relay.mails(), expected);
 }
 
@@ -160,11 +161,11 @@ fn who_is_told_of_what_follows_the_nearest_setting() {
         let relay = Relay::start(&lab, Manner::Usual);
         let lines = [lines, &["track_interface {\n lo\n }"]].concat();
         let node = start(&lab, global, &lines);
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         node.place().ip("link set lo down");
         lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
         node.place().ip("link set lo up");
-        lab.wait(LIMIT, "it serves again", || node.said("Entering MASTER STATE") == 2);
+        lab.wait(LIMIT, "the node holds the VIP again", || node.said("Entering MASTER STATE") == 2);
         let expected = states.iter().map(|state| format!("[R1] VRRP Instance VI_1 - Entering {state} state"));
         let expected: Vec<String> = expected.collect();
         lab.wait(LIMIT, &format!("{global} {lines:?}: {expected:?}"), || relay.subjects() == expected);
@@ -177,7 +178,7 @@ fn the_mail_of_the_stop_arrives() {
         let lab = Lab::new(1);
         let relay = Relay::start(&lab, Manner::Usual);
         let node = start(&lab, "smtp_alert", &[]);
-        lab.wait(LIMIT, "MASTER is told", || relay.mails().len() == 2);
+        lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
         node.stop(LIMIT);
         lab.wait(LIMIT, "the relay has read the last mail", || {
             relay.mails().get(2).is_some_and(|mail| mail.ends_with("QUIT\r\n"))
@@ -192,9 +193,9 @@ fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
     let relay = Relay::start(&lab, Manner::Stalls);
     let capture = Capture::start(&lab);
     let node = start(&lab, "smtp_alert", &[]);
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
-    lab.wait(LIMIT, "the relay is asked", || relay.connections() > 0);
-    lab.holds(Duration::from_secs(3), "it serves on", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the daemon connects to the relay", || relay.connections() > 0);
+    lab.holds(Duration::from_secs(3), "the node keeps the VIP", || node.has("10.0.0.100/24"));
     let frames = capture.frames();
     assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
     node.stop(LIMIT);
@@ -205,7 +206,7 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
     differs("a_mail_that_cannot_leave_now_leaves_later", || {
         let lab = Lab::new(1);
         let node = start(&lab, "smtp_alert", &[]);
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         // The relay starts only after the first delivery attempts have failed.
         let relay = Relay::start(&lab, Manner::Usual);
         lab.wait(LIMIT * 2, "both mails, in order", || {
@@ -222,7 +223,7 @@ fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
         let lab = Lab::new(1);
         let relay = Relay::start(&lab, Manner::RefusesSecond);
         let node = start(&lab, "smtp_alert", &[]);
-        lab.wait(LIMIT, "MASTER is told", || relay.mails().len() == 2);
+        lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
         drop(node);
     });
 }

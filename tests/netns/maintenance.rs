@@ -22,10 +22,11 @@ fn configuration(name: &str, priority: u8) -> String {
 
 fn alone(lab: &Lab) -> Node {
     let node = lab.place(1).start(Program::Subject, &configuration("web", 200));
-    lab.wait(LIMIT, "node 1 serves", || node.has(VIP));
+    lab.wait(LIMIT, "node 1 holds the VIP", || node.has(VIP));
     node
 }
 
+//=> run_ok
 fn told(node: &Node, words: &[&str]) -> String {
     let (status, said) = ask(node, words);
     assert_eq!(status, Some(0), "{words:?}: {said}");
@@ -60,13 +61,13 @@ fn a_node_in_maintenance_stays_out_whatever_is_killed_and_comes_back_when_told()
         first.start_again();
         lab.wait(LIMIT, "another daemon runs", || first.said("Startup complete") == 3);
         stays_out("another daemon runs");
-        assert_eq!(ask(&first, &["status", "--check"]).0, Some(1), "a warning for who monitors");
+        assert_eq!(ask(&first, &["status", "--check"]).0, Some(1), "monitoring gets a warning");
         assert!(told(&first, &["why", "www"]).contains("vrrpd maintenance off www"));
         let file = first.directory().join("vrrp.pid.d/maintenance");
         let text = fs::read_to_string(&file).unwrap();
         assert!(text.contains("new kernel"), "{text}");
         told(&first, &["maintenance", "off", "www"]);
-        lab.wait(LIMIT, "node 1 serves again", || first.has(VIP));
+        lab.wait(LIMIT, "node 1 holds the VIP again", || first.has(VIP));
         assert!(!file.exists());
     });
 }
@@ -90,7 +91,7 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
         fs::remove_dir_all(&file).unwrap();
         told(&node, &["maintenance", "on", "web", "--force", "--for", "2s"]);
         assert!(!node.has(VIP));
-        lab.wait(LIMIT, "its time is over", || node.has(VIP));
+        lab.wait(LIMIT, "the maintenance expires", || node.has(VIP));
     });
 }
 
@@ -104,7 +105,7 @@ fn a_damaged_file_puts_nobody_into_maintenance() {
         node.kill();
         fs::write(node.directory().join("vrrp.pid.d/maintenance"), "{\"form\":1,").unwrap();
         node.start_again();
-        lab.wait(LIMIT, "it serves", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
         node.assert_logged("no instance is in maintenance", 1);
     });
 }

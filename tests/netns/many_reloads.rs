@@ -42,14 +42,14 @@ fn reload(lab: &Lab, node: &Node, number: usize) {
 fn a_reload_of_an_unchanged_file_tells_the_kernel_nothing() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &full());
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     let rule = || node.place().ask("rule").contains("10.9.0.0/16");
-    lab.wait(LIMIT, "its rule, which comes last", rule);
+    lab.wait(LIMIT, "the rule, which is added last", rule);
     // Let the remaining netlink notifications of the startup arrive.
-    lab.holds(Duration::from_millis(500), "it serves", || node.has("10.0.0.100/24"));
+    lab.holds(Duration::from_millis(500), "the node holds the VIP", || node.has("10.0.0.100/24"));
     let (told, settings) = (node.place().times_told(""), node.place().settings());
     (1..=3).for_each(|number| reload(&lab, &node, number));
-    lab.holds(Duration::from_millis(500), "it serves", || node.has("10.0.0.100/24"));
+    lab.holds(Duration::from_millis(500), "the node holds the VIP", || node.has("10.0.0.100/24"));
     assert_eq!(node.place().times_told(""), told);
     assert_eq!(node.place().settings(), settings);
 }
@@ -58,7 +58,7 @@ fn a_reload_of_an_unchanged_file_tells_the_kernel_nothing() {
 fn reloads_leave_neither_descriptors_nor_memory_behind() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &full());
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     let both = [node.supervisor(), node.worker().unwrap()];
     let all = std::env::var("RELOADS").map_or(RELOADS, |text| text.parse().unwrap());
     (1..=FIRST).for_each(|number| reload(&lab, &node, number));
@@ -88,7 +88,7 @@ fn a_reload_is_over_at_once_however_seldom_the_worker_has_something_to_do() {
     for seldom in [v2, v3] {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &seldom);
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         let began = Instant::now();
         // The first reload waits briefly, because the file was modified just now.
         reload(&lab, &node, 1);
@@ -125,7 +125,7 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     let began = Instant::now();
     let mut sent = 0;
     let serves_alone = || master.has(protocol.vip()) && !backup.said_since(began, "Entering MASTER");
-    lab.holds(Duration::from_secs(5), "node 1 serves", || {
+    lab.holds(Duration::from_secs(5), "node 1 holds the VIP", || {
         while sent < began.elapsed().as_millis() / 10 {
             if sent > 250 {
                 master.rewrite(&text(1, HIGH, 102 + sent % 50));
@@ -138,9 +138,9 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
     assert!(sent >= 400, "{sent}");
     master.rewrite(&text(1, HIGH, 200));
     master.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "the last word counts", || master.has("10.0.0.200/24"));
+    lab.wait(LIMIT, "the last configuration takes effect", || master.has("10.0.0.200/24"));
     let reloads = master.said("Reloading");
-    lab.holds(Duration::from_secs(2), "it is quiet", || {
+    lab.holds(Duration::from_secs(2), "the reloads have ended", || {
         serves_alone() && master.said("Reloading") <= reloads + 1
     });
     assert_eq!(traces(), before);
@@ -158,9 +158,9 @@ fn a_reload_during_the_start_ends_nothing() {
     for _ in 0..5 {
         let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[]));
         // An earlier signal could arrive before the daemon has installed its handlers.
-        lab.wait(LIMIT, "its first line", || node.said("Starting") > 0);
+        lab.wait(LIMIT, "the first log line", || node.said("Starting") > 0);
         let mut hangups = 0;
-        lab.wait(LIMIT, "it serves", || {
+        lab.wait(LIMIT, "the node holds the VIP", || {
             if hangups < 100 {
                 node.signal(Signal::SIGHUP);
                 hangups += 1;

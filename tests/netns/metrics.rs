@@ -28,6 +28,7 @@ fn configuration(number: u8, more: &str) -> String {
 }
 
 /// Sends a raw HTTP request and returns the head and the body of the response.
+//=> request
 fn say(from: &Namespace, to: &str, request: &str) -> (String, String) {
     let answer = from.inside(|| {
         let mut stream = TcpStream::connect(to).unwrap();
@@ -109,7 +110,7 @@ fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
         let lab = Lab::new(2);
         let nodes = [1, 2]
             .map(|number: u8| lab.place(number.into()).start(Program::Subject, &configuration(number, "")));
-        lab.wait(LIMIT, "node 1 serves", || nodes[0].has("10.0.0.100/24"));
+        lab.wait(LIMIT, "node 1 holds the VIP", || nodes[0].has("10.0.0.100/24"));
         let _prometheus = prometheus(&lab);
         let served =
             "sum by (address) (vrrpd_address_served) == 1 and sum by (address) (vrrpd_address_ready) == 2";
@@ -117,7 +118,7 @@ fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
             result(&lab, served).is_some_and(|said| said.contains("10.0.0.100"))
         });
         nodes[0].signal(Signal::SIGTERM);
-        lab.wait(LIMIT, "the other one is seen to serve", || {
+        lab.wait(LIMIT, "Prometheus sees the failover", || {
             result(&lab, "vrrpd_transitions_total{to=\"master\",reason=\"release\"}").is_some()
         });
         lab.wait(LIMIT, "the alert waits for its minute", || {
@@ -138,7 +139,7 @@ fn the_network_may_read_metrics_and_nothing_else() {
         let lab = Lab::new(1);
         let text = configuration(1, "@vrrpd metrics 10.0.0.77:9165 [::1]:9165\n@vrrpd metrics_names vrrpd\n");
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         let (here, own) = (&*lab.bridge, lab.place(1));
         let (head, body) = get(here, "10.0.0.1:9165", "/metrics");
         assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/plain; version=0.0.4"), "{head}");
@@ -172,10 +173,10 @@ fn the_network_may_read_metrics_and_nothing_else() {
         assert!(check.wait().unwrap().success(), "{found}");
         node.rewrite(&configuration(1, "").replace("9165", "9166"));
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it answers elsewhere", || {
+        lab.wait(LIMIT, "the new port answers", || {
             node.said("Reload complete") == 1 && get(here, "10.0.0.1:9166", "/metrics").0.contains(" 200 ")
         });
-        assert!(here.inside(|| TcpStream::connect("10.0.0.1:9165")).is_err(), "nobody is there any more");
+        assert!(here.inside(|| TcpStream::connect("10.0.0.1:9165")).is_err(), "the old port is closed");
     });
 }
 
@@ -186,7 +187,7 @@ fn a_browser_takes_no_name_for_markup() {
         let text = configuration(1, "router_id <b>node</b>\n");
         let text = text.replace("vrrp_instance web", "vrrp_instance <script>alert(1)</script>");
         let node = lab.place(1).start(Program::Subject, &text.replace("well", "</ul><img/src=x>"));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         let (head, page) = get(&lab.bridge, "10.0.0.1:9165", "/");
         assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("text/html; charset=utf-8"), "{head}");
         assert!(head.contains("Content-Security-Policy: default-src 'none'; "), "{head}");

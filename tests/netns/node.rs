@@ -30,6 +30,7 @@ pub(crate) enum Program {
 
 impl Program {
     /// Whether `SUBJECT` selects keepalived as the program under test.
+    //=> is_keepalived_under_test
     pub(crate) fn keepalived_is_judged() -> bool {
         match std::env::var("SUBJECT").as_deref() {
             Err(_) | Ok("vrrpd") => false,
@@ -55,6 +56,7 @@ impl Program {
 
 /// A node's network namespace and interface, whether or not a daemon runs there.
 #[derive(Clone)]
+//=> Host
 pub(crate) struct Place {
     number: usize,
     namespace: Arc<Namespace>,
@@ -68,6 +70,7 @@ impl Place {
     }
 
     /// Whether an interface of this host has `address`, given as `10.0.0.100/24`.
+    //=> has_address
     pub(crate) fn has(&self, address: &str) -> bool {
         self.namespace.addresses().iter().any(|have| have == address)
     }
@@ -91,6 +94,7 @@ impl Place {
     }
 
     /// Runs `ip` on this host and returns its output.
+    //=> ip_output
     pub(crate) fn ask(&self, arguments: &str) -> String {
         self.namespace.ask(arguments)
     }
@@ -107,6 +111,7 @@ impl Place {
     }
 
     /// Returns the number of `ip monitor` lines of this host that contain the given text.
+    //=> count_events
     pub(crate) fn times_told(&self, words: &str) -> usize {
         self.namespace.address_log.count(|line| line.contains(words))
     }
@@ -147,6 +152,7 @@ impl Place {
     }
 
     /// Returns how many removals of `address` the kernel has reported.
+    //=> count_removals
     pub(crate) fn times_removed(&self, address: &str) -> usize {
         self.namespace
             .address_log
@@ -187,6 +193,7 @@ impl Place {
     }
 
     /// Like [`Self::start`], through a wrapper command such as `unshare`, `setpriv` or `env`.
+    //=> start_wrapped
     pub(crate) fn start_by(&self, by: &[&str], program: Program, configuration: &str) -> Node {
         let directory = run_directory(configuration);
         // The wrapper may switch to another user.
@@ -206,6 +213,7 @@ impl Place {
         self.follow(&self.bridge, program, directory, command)
     }
 
+    //=> spawn_node
     fn follow(&self, from: &Namespace, program: Program, directory: TempDir, mut command: Command) -> Node {
         let log = Lines::default();
         let started = Instant::now();
@@ -264,6 +272,7 @@ impl Place {
 
     /// Starts a daemon without `--dont-fork`. The node's first process is the foreground process that waits
     /// for the startup.
+    //=> start_forking
     pub(crate) fn start_by_caller(&self, program: Program, configuration: &str) -> Node {
         let directory = run_directory(configuration);
         let command = in_background(&self.command(program, directory.path()));
@@ -294,6 +303,7 @@ impl Place {
         self.until_it_ends(change(&mut command), || self.namespace.kill_all())
     }
 
+    //=> run_to_exit
     fn until_it_ends(&self, command: &mut Command, tidy_up: impl FnOnce()) -> (Option<i32>, String) {
         let log = Lines::default();
         let (mut child, follower) = self.spawn(&self.namespace, &log, command);
@@ -344,11 +354,13 @@ impl Node {
         &self.place
     }
 
+    //=> has_address
     pub(crate) fn has(&self, address: &str) -> bool {
         self.place.has(address)
     }
 
     /// Returns the number of log lines so far that contain the given text.
+    //=> count_log
     pub(crate) fn said(&self, words: &str) -> usize {
         self.log.count(|line| line.contains(words))
     }
@@ -371,6 +383,7 @@ impl Node {
         );
     }
 
+    //=> logged_since
     pub(crate) fn said_since(&self, since: Instant, words: &str) -> bool {
         self.log.since(since).iter().any(|line| line.contains(words))
     }
@@ -415,6 +428,7 @@ impl Node {
     }
 
     /// Restarts the daemon with the files and kernel state that the previous one left.
+    //=> restart
     pub(crate) fn start_again(&self) {
         // The previous supervisor locks its pid file until it has exited. It is reaped only after the start.
         self.place.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
@@ -442,15 +456,18 @@ impl Node {
     }
 
     /// Saves the binary of a node from [`Place::start_copy`] under the name `kept`.
+    //=> save_binary
     pub(crate) fn keep_program(&self) {
         fs::hard_link(self.directory().join("vrrpd"), self.directory().join("kept")).unwrap();
     }
 
     /// Restores the binary that [`Self::keep_program`] saved.
+    //=> restore_binary
     pub(crate) fn put_program_back(&self) {
         fs::rename(self.directory().join("kept"), self.directory().join("vrrpd")).unwrap();
     }
 
+    //=> write_configuration
     pub(crate) fn rewrite(&self, configuration: &str) {
         fs::write(self.directory.path().join("daemon.conf"), configuration).unwrap();
     }

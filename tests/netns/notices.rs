@@ -22,6 +22,7 @@ const LIMIT: Duration = Duration::from_secs(6);
 const QUIET: Duration = Duration::from_millis(800);
 
 /// Creates a temporary directory for FIFOs and logs that all users can read.
+//=> public_directory
 pub(crate) fn folder() -> TempDir {
     let folder = TempDir::new().unwrap();
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -73,7 +74,7 @@ fn fifos_need_no_reader_and_get_a_line_for_each_change() {
     ];
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     for (path, owner) in paths.iter().zip([0, 1]) {
         let found = fs::metadata(path).unwrap();
         assert!(found.file_type().is_fifo());
@@ -93,7 +94,7 @@ fn fifos_need_no_reader_and_get_a_line_for_each_change() {
     wait(&["BACKUP", "MASTER", "MASTER_RX_LOWER_PRI", "FAULT"]);
     node.stop(LIMIT);
     wait(&["BACKUP", "MASTER", "MASTER_RX_LOWER_PRI", "FAULT", "STOP"]);
-    assert!(paths.iter().all(|path| !path.exists()), "they go with the daemon that made them");
+    assert!(paths.iter().all(|path| !path.exists()), "the daemon removes the FIFOs that it created");
 }
 
 #[test]
@@ -105,7 +106,7 @@ fn a_fifo_that_was_there_stays_and_a_file_is_no_fifo() {
     let global = [format!("notify_fifo {}", fifo.display()), format!("vrrp_notify_fifo {}", file.display())];
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     lab.wait(LIMIT, "both lines", || reader.lines() == lines(&["BACKUP", "MASTER"]));
     node.assert_logged("is not a fifo we own - not using", 1);
@@ -138,6 +139,7 @@ fn reading_node(lab: &Lab, folder: &Path, lines: &[&str]) -> (Node, PathBuf, Str
     (node, log, format!("started word {}", fifo.display()))
 }
 
+//=> read_lines
 fn said(log: &Path) -> Vec<String> {
     fs::read_to_string(log).unwrap_or_default().lines().map(str::to_owned).collect()
 }
@@ -150,9 +152,11 @@ fn the_script_reads_the_fifo_and_is_started_again_by_a_reload() {
     let before = [vec![started.clone()], lines(&["BACKUP", "MASTER"])].concat();
     lab.wait(LIMIT, "the script reads", || said(&log) == before);
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "it starts again", || said(&log).iter().filter(|line| **line == started).count() == 2);
+    lab.wait(LIMIT, "the script starts again", || {
+        said(&log).iter().filter(|line| **line == started).count() == 2
+    });
     node.place().unplug();
-    lab.wait(LIMIT, "the second one reads", || said(&log).last() == Some(&line("FAULT")));
+    lab.wait(LIMIT, "the second script reads the FIFO", || said(&log).last() == Some(&line("FAULT")));
 }
 
 #[test]
@@ -177,7 +181,7 @@ fn the_script_hears_of_the_stop() {
         let (node, log, _) = reading_node(&lab, folder.path(), &[]);
         lab.wait(LIMIT, "the script reads", || said(&log).last() == Some(&line("MASTER")));
         node.stop(LIMIT);
-        assert_eq!(said(&log).last(), Some(&line("STOP")), "and the daemon waits until it has");
+        assert_eq!(said(&log).last(), Some(&line("STOP")), "the daemon waits until the script has read STOP");
     });
 }
 
@@ -193,7 +197,7 @@ fn a_script_that_ends_at_the_stop_is_no_fault() {
         format!("vrrp_notify_fifo_script {}", script.display()),
     ];
     let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     node.stop(LIMIT);
     assert_eq!(node.said("ended by itself"), 0, "{}", node.log());
 }
@@ -224,7 +228,7 @@ fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
         let global = [format!("vrrp_notify_fifo {}", fifo.display())];
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(&global, &[]));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         let mut reader = Reader::open(&fifo);
         // Fill the FIFO from a second writer.
         let mut filler = File::options().write(true).custom_flags(libc::O_NONBLOCK).open(&fifo).unwrap();
@@ -234,7 +238,7 @@ fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
         node.place().unplug();
         lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
         node.place().plug();
-        lab.wait(LIMIT, "it serves again", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP again", || node.has("10.0.0.100/24"));
         let last = |reader: &mut Reader| {
             let lines = reader.lines();
             lines.into_iter().filter(|line| line.starts_with("INSTANCE")).collect::<Vec<_>>()
@@ -258,12 +262,14 @@ fn priority_changes_are_told_where_asked_for() {
     );
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &text);
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     let mut reader = Reader::open(&fifo);
     let raised = |state: &str| format!("INSTANCE \"VI_1\" {state} {}", HIGH + 10);
     let first = [line("BACKUP"), raised("BACKUP_PRIORITY"), raised("MASTER")];
-    lab.wait(LIMIT, "the check counts", || reader.lines() == first);
+    lab.wait(LIMIT, "the script's weight takes effect", || reader.lines() == first);
     fs::remove_file(&check).unwrap();
-    lab.wait(LIMIT, "the master hears of it", || reader.lines().last() == Some(&line("MASTER_PRIORITY")));
+    lab.wait(LIMIT, "the priority change is reported", || {
+        reader.lines().last() == Some(&line("MASTER_PRIORITY"))
+    });
     lab.holds(QUIET, "once", || reader.lines().len() == 4);
 }

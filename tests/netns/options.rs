@@ -19,12 +19,12 @@ fn what_is_not_to_be_released_stays_and_no_peer_is_told() {
     let text = Protocol::V2.configuration(1, 255, &lines);
     let node = place.start_with(Program::Subject, &text, &["-V"]);
     let route = || place.ask("route").contains("10.9.0.0/16");
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24") && route());
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24") && route());
     assert!(node.stop(LIMIT).success());
     assert!(place.has("10.0.0.100/24") && route() && place.ask("link").contains("vm51"));
     // The next daemon recognizes the VMAC, the VIP and the route as its own.
     let next = place.start(Program::Subject, &text);
-    lab.wait(LIMIT, "it serves again", || {
+    lab.wait(LIMIT, "the node holds the VIP again", || {
         next.said("Entering MASTER STATE") == 1 && next.has("10.0.0.100/24")
     });
     assert!(next.stop(LIMIT).success());
@@ -36,7 +36,7 @@ fn without_vrrp_nobody_serves() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &[]);
     let node = lab.place(1).start_with(Program::Subject, &text, &["-C"]);
-    lab.holds(Duration::from_secs(3), "it runs and holds nothing", || {
+    lab.holds(Duration::from_secs(3), "the node runs and holds nothing", || {
         node.exit_status().is_none() && !node.has("10.0.0.100/24")
     });
     assert!(Program::keepalived_is_judged() || node.said("there is nothing to do") == 1, "{}", node.log());

@@ -76,13 +76,14 @@ fn source_group_and_ttl_are_those_configured() {
 
 /// Starts two nodes with these configurations. Returns whether node 2 accepts the adverts of node 1 and stays
 /// BACKUP.
+//=> accepts_adverts
 fn believes(subject: SubjectIs, protocol: Protocol, texts: [String; 2]) -> bool {
     let lab = Lab::new(2);
     let [one, two] = subject.programs();
     let first = lab.place(1).start(one, &texts[0]);
     wait_until_serving(&lab, &first, protocol);
     let second = lab.place(2).start(two, &texts[1]);
-    lab.wait(Duration::from_secs(5), "it began", || second.said("Entering BACKUP STATE") > 0);
+    lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
     let claims = || second.said("Entering MASTER STATE") > 0;
     lab.bell.wait(protocol.master_down(LOW) * 3 / 2, claims).is_none()
 }
@@ -163,12 +164,12 @@ fn vrrpv2_over_ipv6_goes_together_with_keepalived() {
         let [one, two] = subject.programs();
         let first = lab.place(1).start(one, &texts[0]);
         let vip = Protocol::V3Ipv6.vip();
-        lab.wait(Duration::from_secs(8), "node 1 serves", || first.has(vip));
+        lab.wait(Duration::from_secs(8), "node 1 holds the VIP", || first.has(vip));
         let second = lab.place(2).start(two, &texts[1]);
         let alone = || second.said("Entering MASTER STATE") == 0;
-        lab.holds(Duration::from_secs(6), "node 2 believes node 1", alone);
+        lab.holds(Duration::from_secs(6), "node 2 accepts the adverts of node 1", alone);
         first.kill();
-        lab.wait(Duration::from_secs(6), "node 2 serves", || second.has(vip));
+        lab.wait(Duration::from_secs(6), "node 2 holds the VIP", || second.has(vip));
     }
 }
 
@@ -181,8 +182,8 @@ fn an_instance_without_peers_that_must_have_some_is_in_fault() {
     // keepalived starts in FAULT without logging the transition.
     let serves_nothing = || !node.has("10.0.0.100/24") && node.said("Entering MASTER STATE") == 0;
     let limit = Protocol::V2Unicast.master_down(HIGH) + Duration::from_secs(3);
-    lab.holds(limit, "it serves nothing", serves_nothing);
-    assert!(node.exit_status().is_none(), "it runs");
+    lab.holds(limit, "the node holds no VIP", serves_nothing);
+    assert!(node.exit_status().is_none(), "the process runs");
 }
 
 /// Stops the VRRP process of `node` until its peer has taken over, and then resumes it.
@@ -191,7 +192,7 @@ fn put_to_sleep(pair: &Pair, node: &Node) {
     kill(worker, Signal::SIGSTOP).unwrap();
     pair.wait_for_takeover();
     let longer = Duration::from_millis(300);
-    pair.lab.holds(longer, "node 2 serves", || pair.backup.has(pair.protocol.vip()));
+    pair.lab.holds(longer, "node 2 holds the VIP", || pair.backup.has(pair.protocol.vip()));
     kill(worker, Signal::SIGCONT).unwrap();
 }
 
@@ -204,7 +205,7 @@ fn a_master_that_was_stalled_gives_up_silently_with_timer_expired_backup() {
     let gave_up =
         || pair.master.said("Entering BACKUP STATE") > entered && !pair.master.has(pair.protocol.vip());
     pair.lab.wait(Duration::from_secs(2), "node 1 is BACKUP and has no address", gave_up);
-    pair.lab.holds(pair.master_down() * 2, "node 2 serves on", || {
+    pair.lab.holds(pair.master_down() * 2, "node 2 keeps the VIP", || {
         pair.backup.has(pair.protocol.vip()) && !pair.master.has(pair.protocol.vip())
     });
     let frames = pair.judged_frames();

@@ -64,7 +64,7 @@ impl Pair {
         let heard = protocol.interval() * 2;
         lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || backup.said("Entering BACKUP STATE") > 0);
         let silent = || backup.said("Entering MASTER STATE") == 0 && !backup.has(protocol.vip());
-        lab.holds(heard, "node 2 leaves the address to the better node", silent);
+        lab.holds(heard, "node 2 leaves the address to the higher-priority node", silent);
         Self { master, backup, capture, protocol, lab }
     }
 
@@ -83,6 +83,7 @@ impl Pair {
     }
 
     /// Stops the capture and returns its frames. Panics if an advert is invalid.
+    //=> validated_frames
     pub(crate) fn judged_frames(&self) -> Frames {
         let frames = self.capture.frames();
         frames.assert_valid(self.protocol);
@@ -91,6 +92,7 @@ impl Pair {
 }
 
 /// Waits until a newly started `node` holds the VIP, which is due after one master down interval.
+//=> wait_for_vip
 pub(crate) fn wait_until_serving(lab: &Lab, node: &Node, protocol: Protocol) {
     // Startup time is not under test here.
     let limit = protocol.master_down(1) + Duration::from_secs(3);

@@ -41,36 +41,38 @@ in_both_roles! {
 fn preempt(protocol: Protocol, subject: SubjectIs) {
     let (lab, worse, better, capture) = worse_first(protocol, subject, &[]);
     let due = protocol.master_down(HIGH);
-    lab.wait(due + START, "the better node has the address", || better.has(protocol.vip()));
+    lab.wait(due + START, "the higher-priority node has the address", || better.has(protocol.vip()));
     let took = better.uptime();
     assert!(took + EARLY >= due, "{took:?} after its start, before its down time of {due:?}");
-    lab.wait(SLACK, "the worse node gives way", || !worse.has(protocol.vip()));
+    lab.wait(SLACK, "the lower-priority node gives way", || !worse.has(protocol.vip()));
     let settled = || better.has(protocol.vip()) && !worse.has(protocol.vip());
-    lab.holds(protocol.interval() * 2, "the better node alone serves", settled);
+    lab.holds(protocol.interval() * 2, "the higher-priority node alone holds the VIP", settled);
 
     let frames = capture.frames();
     frames.assert_valid(protocol);
-    let first = frames.of(1).next().expect("the better node advertises").at;
+    let first = frames.of(1).next().expect("the higher-priority node advertises").at;
     let after = frames.of(2).filter(|advert| advert.at > first + Duration::from_millis(200)).count();
-    assert_eq!(after, 0, "the worse node still advertises: {frames:#?}");
+    assert_eq!(after, 0, "the lower-priority node still advertises: {frames:#?}");
     assert!(
         frames.of(2).all(|advert| advert.priority == LOW),
-        "it is outvoted, it does not resign: {frames:#?}"
+        "a preempted master sends no priority 0: {frames:#?}"
     );
 }
 
+//=> no_preemption
 fn wait_for_its_turn(protocol: Protocol, subject: SubjectIs) {
     let (lab, worse, better, _capture) = worse_first(protocol, subject, &["nopreempt"]);
-    lab.wait(START, "the better node is BACKUP", || better.said("Entering BACKUP STATE") > 0);
+    lab.wait(START, "the higher-priority node is BACKUP", || better.said("Entering BACKUP STATE") > 0);
     let waits = || worse.has(protocol.vip()) && !better.has(protocol.vip());
-    lab.holds(protocol.master_down(HIGH) * 3 / 2, "the worse node serves on", waits);
+    lab.holds(protocol.master_down(HIGH) * 3 / 2, "the lower-priority node keeps the VIP", waits);
 
     worse.kill();
     let due = protocol.master_down(HIGH) + SLACK;
-    lab.wait(due, "the better node has the address", || better.has(protocol.vip()));
+    lab.wait(due, "the higher-priority node has the address", || better.has(protocol.vip()));
 }
 
 /// Starts the lower-priority node 2, waits until it is MASTER, and then starts the higher-priority node 1.
+//=> low_priority_first
 fn worse_first(protocol: Protocol, subject: SubjectIs, lines: &[&str]) -> (Lab, Node, Node, Capture) {
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);

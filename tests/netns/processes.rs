@@ -46,7 +46,7 @@ fn scheduling_in(text: &str) -> [String; 3] {
 }
 
 fn served(lab: &Lab, node: &Node) -> Pid {
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     node.worker().unwrap()
 }
 
@@ -67,7 +67,7 @@ fn checks_and_hooks_run_as_the_daemon_was_started() {
     let node = lab.place(1).start(Program::Subject, &text);
     assert_eq!(scheduling(served(&lab, &node))[0], "-5");
     for (_, said) in [check, hook] {
-        lab.wait(LIMIT, "it runs", || said.exists());
+        lab.wait(LIMIT, "the process runs", || said.exists());
         assert_eq!(scheduling_in(&fs::read_to_string(&said).unwrap())[0], scheduling(node.supervisor())[0]);
     }
 }
@@ -107,7 +107,7 @@ fn the_process_that_balances_runs_as_the_file_says() {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &(configuration("", global) + server));
         let worker = served(&lab, &node);
-        lab.wait(LIMIT, "it runs so", || {
+        lab.wait(LIMIT, "the checker process has applied its settings", || {
             node.checker().is_some_and(|it| proc(it, "comm").trim() == name && scheduling(it)[1..] == class)
         });
         let checker = node.checker().unwrap();
@@ -165,8 +165,8 @@ fn a_worker_that_was_late_rises() {
     // keepalived does not raise its priority after every delay.
     let rises = |_| {
         kill(worker, Signal::SIGSTOP).unwrap();
-        lab.wait(LIMIT, "it is stopped", stopped);
-        lab.holds(Duration::from_millis(1_200), "it is stopped", stopped);
+        lab.wait(LIMIT, "the worker is stopped", stopped);
+        lab.holds(Duration::from_millis(1_200), "the worker is stopped", stopped);
         kill(worker, Signal::SIGCONT).unwrap();
         node.place().wait(Duration::from_millis(1_500), raised).is_some()
     };
@@ -214,7 +214,7 @@ fn a_reload_does_not_move_the_daemon() {
     let worker = served(&lab, &node);
     node.rewrite(&configuration("instance two", "vrrp_startup_delay 1"));
     node.signal(Signal::SIGHUP);
-    lab.holds(Duration::from_secs(2), "it serves", || node.has("10.0.0.100/24"));
+    lab.holds(Duration::from_secs(2), "the node holds the VIP", || node.has("10.0.0.100/24"));
     assert_eq!(node.worker(), Some(worker));
 }
 

@@ -159,6 +159,7 @@ fn worker() -> Times {
     cluster.asker.since(began)
 }
 
+//=> drop_adverts
 fn deaf(nodes: &[usize]) -> Times {
     let cluster = Cluster::new();
     let began = Instant::now();
@@ -169,7 +170,7 @@ fn deaf(nodes: &[usize]) -> Times {
         place.output("nft add rule ip deaf input ip protocol 112 drop");
     }
     let told = || cluster.nodes[1].said("10.0.0.1 has the lease, and its adverts are not heard here") > 0;
-    cluster.lab.wait(LIMIT, "node 2 says why it does not serve", told);
+    cluster.lab.wait(LIMIT, "node 2 logs why it does not take over", told);
     let said = ask(&cluster.nodes[1], &["why", "web"]).1;
     assert!(said.contains("waits for its lease") && said.contains("10.0.0.1 has it"), "{said}");
     cluster.stays(Duration::from_secs(8), 0);
@@ -199,13 +200,13 @@ fn store_comes_back() -> Times {
     let cluster = Cluster::new();
     let began = Instant::now();
     cluster.store.signal(0..3, Signal::SIGSTOP);
-    let gone = cluster.lab.wait(LIMIT, "nobody serves", || cluster.serves() == [false; 2]);
+    let gone = cluster.lab.wait(LIMIT, "no node is active", || cluster.serves() == [false; 2]);
     assert!(gone < Duration::from_millis(4_500), "{gone:?}");
-    cluster.lab.holds(Duration::from_secs(10) - gone, "nobody serves", || cluster.serves() == [false; 2]);
+    cluster.lab.holds(Duration::from_secs(10) - gone, "no node is active", || cluster.serves() == [false; 2]);
     let back = Instant::now();
     cluster.store.signal(0..3, Signal::SIGCONT);
-    cluster.lab.wait(LIMIT, "one serves", || cluster.serves() != [false; 2]);
-    cluster.lab.holds(Duration::from_secs(3), "one serves", || cluster.serves() != [false; 2]);
+    cluster.lab.wait(LIMIT, "one node is active", || cluster.serves() != [false; 2]);
+    cluster.lab.holds(Duration::from_secs(3), "one node is active", || cluster.serves() != [false; 2]);
     Times { two: cluster.asker.since(began).two, ..cluster.asker.since(back) }
 }
 
@@ -235,6 +236,7 @@ fn comes_back() -> Times {
     cluster.until(0, began)
 }
 
+//=> command
 fn order(cluster: &Cluster, words: &[&str]) {
     let (status, said) = ask(&cluster.nodes[0], words);
     assert_eq!(status, Some(0), "{said}");

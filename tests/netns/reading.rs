@@ -33,6 +33,7 @@ impl Silent {
     }
 
     /// Starts a daemon whose `resolv.conf` points to this name server.
+    //=> start_daemon
     fn serve(&self, lab: &Lab, text: &str) -> Node {
         let file = self.folder.path().join("resolv.conf");
         let mount = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", file.display());
@@ -40,8 +41,9 @@ impl Silent {
         lab.place(1).start_by(&by, Program::Subject, text)
     }
 
+    //=> wait_for_query
     fn is_asked(&self) {
-        self.socket.recv(&mut [0; 512]).expect("somebody asks");
+        self.socket.recv(&mut [0; 512]).expect("a DNS query arrives");
     }
 }
 
@@ -70,7 +72,7 @@ fn a_reload_that_waits_for_a_name_service_keeps_nobody_from_anything() {
         let lab = Lab::new(1);
         let silent = Silent::start(&lab);
         let node = silent.serve(&lab, &configuration(false));
-        lab.wait(LIMIT, "it serves", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
         node.rewrite(&configuration(true));
         node.signal(Signal::SIGHUP);
         silent.is_asked();
@@ -81,7 +83,7 @@ fn a_reload_that_waits_for_a_name_service_keeps_nobody_from_anything() {
         // A new reload does not wait for the blocked one.
         node.rewrite(&configuration(false).replace("10.0.0.100", "10.0.0.101"));
         node.signal(Signal::SIGHUP);
-        lab.wait(Duration::from_secs(5), "the next file is in force", || node.has("10.0.0.101/24"));
+        lab.wait(Duration::from_secs(5), "the next configuration takes effect", || node.has("10.0.0.101/24"));
         node.rewrite(&configuration(true));
         node.signal(Signal::SIGHUP);
         silent.is_asked();

@@ -37,6 +37,7 @@ fn pair(lab: &Lab, heading: &str) -> [Node; 2] {
 }
 
 /// An auxiliary program such as Corosync or etcd. It is killed when its namespace is dropped.
+//=> Auxiliary
 struct Beside {
     child: Child,
     log: Lines,
@@ -91,27 +92,25 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
     }
     let [first, second] = pair(&lab, "A node that is cut off");
     // Node 2 may reach quorum first, and is then preempted.
-    lab.wait(LIMIT, "node 1 serves, with the votes of the others", || {
-        first.has(ADDRESS) && !second.has(ADDRESS)
-    });
+    lab.wait(LIMIT, "node 1 has quorum and holds the VIP", || first.has(ADDRESS) && !second.has(ADDRESS));
 
     // Disconnect node 1 without a loss of carrier.
     lab.bridge.ip("link set port1 nomaster");
-    lab.wait(LIMIT, "node 2 serves", || {
+    lab.wait(LIMIT, "node 2 holds the VIP", || {
         // Node 2 is read first, so that a takeover between the two reads does not look like a split brain.
         let has_moved = second.has(ADDRESS);
         assert!(!(has_moved && first.has(ADDRESS)), "both nodes hold the VIP");
         has_moved
     });
     lab.bridge.ip("link set port1 master br0");
-    lab.wait(LIMIT, "node 1 serves again", || first.has(ADDRESS) && !second.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 holds the VIP again", || first.has(ADDRESS) && !second.has(ADDRESS));
 }
 
 #[test]
 fn the_address_stays_as_long_as_one_of_two_paths_holds() {
     let lab = Lab::new(2).with_second_link();
     let [first, second] = pair(&lab, "A second path");
-    lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS) && !second.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(ADDRESS) && !second.has(ADDRESS));
     // Each path stays cut for more than three intervals, so node 2 detects the loss.
     let alone = || first.has(ADDRESS) && !second.has(ADDRESS);
     for (what, cut, mended) in [
@@ -122,7 +121,7 @@ fn the_address_stays_as_long_as_one_of_two_paths_holds() {
         lab.bridge.ip(cut);
         lab.holds(Duration::from_secs(5), what, alone);
         lab.bridge.ip(mended);
-        lab.holds(Duration::from_secs(2), "it is mended", alone);
+        lab.holds(Duration::from_secs(2), "the path is restored", alone);
     }
 }
 
@@ -134,7 +133,7 @@ fn a_file_takes_a_node_out_and_brings_it_back() {
     let first = lab.place(1).start(Program::Subject, &file);
     let others = file.replace("priority 150", "priority 100").replace("/standby\n", "/other\n");
     let second = lab.place(2).start(Program::Subject, &others);
-    lab.wait(LIMIT, "node 1 serves", || first.has(ADDRESS));
+    lab.wait(LIMIT, "node 1 holds the VIP", || first.has(ADDRESS));
     for (number, serves) in [("1\n", [false, true]), ("0\n", [true, false])] {
         fs::write(&standby, number).unwrap();
         lab.wait(LIMIT, number, || [first.has(ADDRESS), second.has(ADDRESS)] == serves);
@@ -160,7 +159,7 @@ fn the_address_follows_the_leader_of_postgresql() {
     let (leader, follower) = if first.has(ADDRESS) { (0, &second) } else { (1, &first) };
     let place = follower.place();
     let streams = || place.output("curl -s http://127.0.0.1:8008/replica").contains("\"running\"");
-    lab.wait(limit, "the other one could lead", streams);
+    lab.wait(limit, "the replica is streaming", streams);
     let child = &mut leaders[leader].child;
     kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).unwrap();
     lab.wait(limit, "the address is where the new leader is", || follower.has(ADDRESS));

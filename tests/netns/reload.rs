@@ -141,6 +141,6 @@ fn reload_quietly(pair: &Pair, node: &Node) {
             && !pair.master.said_since(asked, "Entering")
             && !pair.backup.said_since(asked, "Entering MASTER")
     };
-    pair.lab.holds(SPAN, "node 1 serves, nobody changes state", undisturbed);
+    pair.lab.holds(SPAN, "node 1 holds the VIP and no node changes state", undisturbed);
     assert_eq!(pair.master.place().times_removed(pair.protocol.vip()), 0);
 }

@@ -91,7 +91,7 @@ fn hooks_hear_what_a_reload_changes_and_nothing_else() {
     };
 
     let node = lab.place(1).start(Program::Subject, &configuration(&[A]));
-    lab.wait(LIMIT, "the first serves", || take() == ["A MASTER 255"]);
+    lab.wait(LIMIT, "the first instance is MASTER", || take() == ["A MASTER 255"]);
     for (what, instances, held, hears) in STEPS {
         fs::write(&heard, "").unwrap();
         node.rewrite(&configuration(instances));

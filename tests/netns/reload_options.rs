@@ -28,7 +28,7 @@ fn with_another_address(configuration: &str) -> String {
 
 fn serving(lab: &Lab, configuration: &str) -> Node {
     let node = lab.place(1).start(Program::Subject, configuration);
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     node
 }
 
@@ -97,7 +97,7 @@ fn a_file_is_there_while_a_reload_is_under_way() {
         watch.add_watch(folder.path(), AddWatchFlags::IN_CREATE | AddWatchFlags::IN_DELETE).unwrap();
         node.signal(Signal::SIGHUP);
         let mut seen = Vec::new();
-        lab.wait(LIMIT, "it comes and goes", || {
+        lab.wait(LIMIT, "the file is created and removed", || {
             seen.extend(watch.read_events().unwrap_or_default().into_iter().map(|event| event.mask));
             seen == [AddWatchFlags::IN_CREATE, AddWatchFlags::IN_DELETE]
         });

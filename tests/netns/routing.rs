@@ -48,7 +48,7 @@ fn configuration(statics: &str, routes: &[&str], rules: &[&str]) -> String {
 fn serving(lab: &Lab, place: &Place, configuration: &str) -> Node {
     let node = place.start(Program::Subject, configuration);
     wait_until_serving(lab, &node, PROTOCOL);
-    lab.wait(SOON, "it says so", || node.said("Entering MASTER STATE") == 1);
+    lab.wait(SOON, "the event is logged", || node.said("Entering MASTER STATE") == 1);
     node
 }
 
@@ -183,7 +183,7 @@ fn the_interface_of_a_route_or_rule_that_goes_down_is_a_fault_unless_it_is_not_t
         place.ip("link set eth1 down");
         if !fault {
             let serves = || node.said("Entering FAULT STATE") == 0 && node.has(PROTOCOL.vip());
-            lab.holds(SPAN, &format!("{routes:?} {rules:?}: it serves"), serves);
+            lab.holds(SPAN, &format!("{routes:?} {rules:?}: the node stays MASTER"), serves);
             continue;
         }
         let what = format!("{routes:?} {rules:?}: FAULT without anything");
@@ -205,7 +205,7 @@ fn a_refused_route_leaves_the_master_a_master() {
     );
     lab.wait(SOON, "the other route is there", || has_routing(&place, "10.2.0.0/16"));
     let serves = || node.has(PROTOCOL.vip()) && node.said("Entering BACKUP STATE") == 1;
-    lab.holds(SPAN, "it serves", serves);
+    lab.holds(SPAN, "the node holds the VIP", serves);
 }
 
 #[test]
@@ -213,7 +213,9 @@ fn a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached() {
     differs("a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached", || {
         let (lab, place) = lab();
         let node = serving(&lab, &place, &configuration("", &["10.1.0.0/16 via 203.0.113.9"], &[]));
-        lab.wait(SOON, "the kernel's words", || node.said("Nexthop has invalid gateway") > 0);
+        lab.wait(SOON, "the kernel's error message is logged", || {
+            node.said("Nexthop has invalid gateway") > 0
+        });
         place.ip("address add 203.0.113.1/24 dev eth1");
         lab.wait(Duration::from_secs(5), "the route", || has_routing(&place, "10.1.0.0/16 via 203.0.113.9"));
         node.assert_logged("Entering BACKUP STATE", 1);
@@ -234,7 +236,7 @@ fn a_reload_touches_only_the_lines_that_changed() {
     let changed = || has_routing(&place, "10.3.0.0/16") && routing(&place).len() == 3;
     lab.wait(SOON, "the new route is there, the old route and rule are gone", changed);
     let undisturbed = || !node.said_since(begun, "Entering BACKUP STATE");
-    lab.holds(SPAN, "it stays MASTER", undisturbed);
+    lab.holds(SPAN, "the node stays MASTER", undisturbed);
     assert_eq!(place.times_told("Deleted 10.1.0.0/16"), 0);
     assert_eq!(place.times_told("from 10.0.0.0/8"), 1, "the rule was added once and never touched");
 }
@@ -249,7 +251,7 @@ fn the_successor_of_a_killed_worker_adopts_routes_and_rules() {
         lab.wait(SOON, "all are there", || routing(&place).len() == 3);
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
-        lab.wait(SOON, "another worker serves", || node.said("Resuming MASTER STATE") == 1);
+        lab.wait(SOON, "another worker holds the VIP", || node.said("Resuming MASTER STATE") == 1);
         lab.holds(SPAN, "all stay", || routing(&place).len() == 3);
         assert_eq!(place.times_told("Deleted 10."), 0);
 
@@ -285,7 +287,7 @@ fn static_entries_stand_whatever_the_state_and_are_put_back() {
     let node = place.start(Program::Subject, &configuration(GROUPED, &[], &[]));
     let stand =
         || place.has("198.51.100.50/24") && place.has("2001:db8:77::1/64") && routing(&place).len() == 2;
-    lab.wait(SOON, "they stand at once", stand);
+    lab.wait(SOON, "the static entries are added immediately", stand);
     wait_until_serving(&lab, &node, PROTOCOL);
     for arguments in
         ["route del 10.1.0.0/16", "rule del preference 5", "address del 2001:db8:77::1/64 dev eth1"]
@@ -332,7 +334,7 @@ fn static_routes_and_rules_are_put_back_without_a_track_group_too() {
             from 10.0.0.0/8 table 5 preference 5
         }";
         let node = serving(&lab, &place, &configuration(statics, &[], &[]));
-        lab.wait(SOON, "they stand", || routing(&place).len() == 3);
+        lab.wait(SOON, "the static entries exist", || routing(&place).len() == 3);
         place.ip("route del 10.1.0.0/16");
         place.ip("route del 10.2.0.0/16");
         place.ip("rule del preference 5");
@@ -340,7 +342,7 @@ fn static_routes_and_rules_are_put_back_without_a_track_group_too() {
         place.ip("link set eth1 down");
         lab.wait(SOON, "the kernel drops the route", || routing(&place).len() == 1);
         place.ip("link set eth1 up");
-        lab.wait(SOON, "it comes with the interface", || has_routing(&place, "10.1.0.0/16"));
+        lab.wait(SOON, "the route returns with the interface", || has_routing(&place, "10.1.0.0/16"));
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }
@@ -352,9 +354,9 @@ fn a_route_that_the_kernel_dropped_with_a_link_comes_back_with_it() {
         let node = serving(&lab, &place, &configuration("", &["10.1.0.0/16 via 198.51.100.9"], &[]));
         lab.wait(SOON, "the route", || routing(&place).len() == 1);
         place.ip("link set eth1 down");
-        lab.wait(SOON, "the kernel drops it and tells nobody", || routing(&place).is_empty());
+        lab.wait(SOON, "the kernel drops the route without a notification", || routing(&place).is_empty());
         place.ip("link set eth1 up");
-        lab.wait(SOON, "it is back", || has_routing(&place, "10.1.0.0/16 via 198.51.100.9"));
+        lab.wait(SOON, "the route is restored", || has_routing(&place, "10.1.0.0/16 via 198.51.100.9"));
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }
@@ -372,9 +374,11 @@ fn a_route_that_a_reload_changes_is_never_missing() {
         node.rewrite(&text("192.0.2.9"));
         node.signal(Signal::SIGHUP);
         let changed = |to: &str| has_routing(&place, &format!("{to} via 192.0.2.9"));
-        lab.wait(SOON, "they have changed", || changed("10.1.0.0/16") && changed("10.2.0.0/16"));
+        lab.wait(SOON, "both routes have changed", || changed("10.1.0.0/16") && changed("10.2.0.0/16"));
         assert_eq!(routing(&place).len(), 2);
-        lab.wait(SOON, "the kernel has told of it", || place.times_told("10.1.0.0/16 via 192.0.2.9") > 0);
+        lab.wait(SOON, "the kernel has reported the change", || {
+            place.times_told("10.1.0.0/16 via 192.0.2.9") > 0
+        });
         for to in ["10.1.0.0/16", "10.2.0.0/16"] {
             assert_eq!(place.times_told(&format!("Deleted {to}")), 0, "{to} was missing");
         }

@@ -57,7 +57,7 @@ impl Secured {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let store = lab.place(2).namespace().inside(move || command.spawn()).unwrap();
         let say = |path: &str, words: &str| say(&lab, files.path(), path, words, "");
-        lab.wait(LIMIT, "the store answers", || say("kv/range", r#"{"key":"YQ=="}"#).contains("cluster_id"));
+        lab.wait(LIMIT, "etcd answers", || say("kv/range", r#"{"key":"YQ=="}"#).contains("cluster_id"));
         for (path, words) in [
             ("auth/user/add", r#"{"name":"root","password":"all"}"#),
             ("auth/role/add", r#"{"name":"root"}"#),
@@ -79,8 +79,9 @@ impl Secured {
         Self { node, store, files, lab }
     }
 
+    //=> assert_keeps_vip
     fn serves_on(&self, time: u64) {
-        self.lab.holds(Duration::from_secs(time), "it serves on", || self.node.has(ADDRESS));
+        self.lab.holds(Duration::from_secs(time), "the node keeps the VIP", || self.node.has(ADDRESS));
     }
 }
 
@@ -134,7 +135,7 @@ fn configuration(files: &Path, ca: &str) -> String {
 fn a_store_with_certificates_and_users_permits_who_has_both() {
     let secured = Secured::new();
     let Secured { lab, node, files, .. } = &secured;
-    lab.wait(LIMIT, "it serves", || node.has(ADDRESS));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
 
     // Changing the password invalidates all of the user's tokens.
     let root = say(lab, files.path(), "auth/authenticate", r#"{"name":"root","password":"all"}"#, "");
@@ -143,7 +144,7 @@ fn a_store_with_certificates_and_users_permits_who_has_both() {
     let said = say(lab, files.path(), "auth/user/changepw", same, &token);
     assert!(said.contains("cluster_id"), "{said}");
     secured.serves_on(6);
-    assert_eq!(node.said("the store does not answer"), 0, "it has another one within the same question");
+    assert_eq!(node.said("the store does not answer"), 0, "the client logs in again within the same request");
 
     let started = || node.said("Starting store child process");
     let before = started();
@@ -157,15 +158,15 @@ fn a_store_with_certificates_and_users_permits_who_has_both() {
 fn a_store_that_cannot_prove_who_it_is_is_told_nothing_and_people_are_told_why() {
     let secured = Secured::new();
     let Secured { lab, node, files, .. } = &secured;
-    lab.wait(LIMIT, "it serves", || node.has(ADDRESS));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
     secured.serves_on(2);
     node.rewrite(&configuration(files.path(), "other"));
     node.signal(nix::sys::signal::Signal::SIGHUP);
     let told = || node.said("TLS: its certificate does not count: ") > 0;
-    lab.wait(LIMIT, "the log says why", told);
-    lab.wait(LIMIT, "it does not serve", || !node.has(ADDRESS));
+    lab.wait(LIMIT, "the cause is logged", told);
+    lab.wait(LIMIT, "the node releases the VIP", || !node.has(ADDRESS));
     let why = || crate::asked::ask(node, &["why", "web"]).1;
-    lab.wait(LIMIT, "status says why", || {
+    lab.wait(LIMIT, "`why` shows the cause", || {
         why().contains("10.0.0.2:2379: TLS: its certificate does not count: ")
     });
 }

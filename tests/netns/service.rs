@@ -65,7 +65,7 @@ fn systemd_hears_of_every_step_and_that_the_worker_runs() {
         next("READY=1");
         // A hung worker must be replaced, not reported as healthy.
         kill(worker, Signal::SIGSTOP).unwrap();
-        lab.wait(LIMIT, "it is replaced", || node.worker() != Some(worker));
+        lab.wait(LIMIT, "the worker is replaced", || node.worker() != Some(worker));
         next("READY=1");
         node.signal(Signal::SIGTERM);
         next("STOPPING=1");
@@ -82,12 +82,12 @@ fn the_first_process_of_a_container_leaves_no_zombies() {
     let line = format!("notify_master {}", hook.display());
     let container = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
     let node = lab.place(1).start_by(&container, Program::Subject, &owner(&[&line]));
-    lab.wait(LIMIT, "the hook has run", || node.has(VIP) && done.exists());
+    lab.wait(LIMIT, "the notify script has run", || node.has(VIP) && done.exists());
     let zombies = || {
         let inside = lab.place(1).namespace().processes();
         inside.iter().filter(|pid| status(**pid, "State").starts_with('Z')).count()
     };
-    lab.wait(LIMIT, "nobody is left unburied", || zombies() == 0);
+    lab.wait(LIMIT, "no zombie is left", || zombies() == 0);
 
     // `docker stop` signals PID 1.
     let all = lab.place(1).namespace().processes();
@@ -105,7 +105,7 @@ fn the_worker_keeps_the_privileges_that_its_configuration_needs() {
         const AND_KILL: &str = "0000000000003020";
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &owner(&["notify_master /bin/true"]));
-        lab.wait(LIMIT, "it serves", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
         let first = node.worker().unwrap();
         assert_eq!(status(first, "CapEff"), NET_ADMIN_AND_RAW);
         assert_eq!(status(first, "CapPrm"), NET_ADMIN_AND_RAW);
@@ -116,7 +116,7 @@ fn the_worker_keeps_the_privileges_that_its_configuration_needs() {
         node.signal(Signal::SIGHUP);
         let can = || node.worker().is_some_and(|worker| status(worker, "CapEff") == AND_KILL);
         lab.wait(LIMIT, "the worker can kill processes of others", can);
-        lab.holds(Duration::from_secs(1), "it serves", || node.has(VIP));
+        lab.holds(Duration::from_secs(1), "the node holds the VIP", || node.has(VIP));
         assert_eq!(node.place().times_removed(VIP), 0);
     });
 }
@@ -137,7 +137,7 @@ fn two_capabilities_are_enough_for_a_user_who_is_not_root() {
     ];
     let text = owner(&[]).replace("script_user root", "script_user nobody nogroup");
     let node = lab.place(1).start_by(&by, Program::Subject, &text);
-    lab.wait(LIMIT, "it serves", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     assert_eq!(status(node.worker().unwrap(), "Uid").split_whitespace().next(), Some("65534"));
     assert!(node.stop(LIMIT).success());
     assert!(!node.has(VIP));
@@ -148,12 +148,12 @@ fn an_idle_daemon_wakes_up_twice_a_second_at_most() {
     const SPAN: Duration = Duration::from_secs(10);
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &owner(&[]));
-    lab.wait(LIMIT, "it serves", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     // Let the startup and the delayed announcements pass.
-    lab.holds(Duration::from_secs(7), "it serves", || node.has(VIP));
+    lab.holds(Duration::from_secs(7), "the node holds the VIP", || node.has(VIP));
     let wake_ups = || [node.supervisor(), node.worker().unwrap()].map(switches).iter().sum::<u64>();
     let before = wake_ups();
-    lab.holds(SPAN, "it serves", || node.has(VIP));
+    lab.holds(SPAN, "the node holds the VIP", || node.has(VIP));
     let seen = wake_ups() - before;
     assert!(seen <= 2 * SPAN.as_secs(), "{seen} wake-ups in {SPAN:?}");
 }
@@ -173,7 +173,7 @@ fn switches(pid: Pid) -> u64 {
 fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &owner(&[]));
-    lab.wait(LIMIT, "it serves", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     let pid = |file: &str| node.directory().join(file).display().to_string();
     let (parent, vrrp) = (pid("parent.pid"), pid("vrrp.pid"));
     let before = fs::read_to_string(&vrrp).unwrap();
@@ -205,7 +205,7 @@ fn a_keepalived_that_holds_no_lock_is_left_alone() {
         assert!(said.contains("daemon is already running") && untouched, "{said}");
         // The stale pid file of a killed keepalived does not prevent a start.
         let node = lab.place(1).start_with(Program::Subject, &owner(&[]), &options);
-        lab.wait(LIMIT, "it serves", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     });
 }
 
@@ -229,7 +229,7 @@ fn a_daemon_in_the_background_serves_when_its_caller_goes_on() {
     let (told, said) = lab.place(1).start_daemon(Program::Subject, &owner(&[]), &["-p", &path]);
     assert_eq!(told, Some(0), "{said}");
     let daemon: i32 = fs::read_to_string(&pid).unwrap().trim().parse().unwrap();
-    lab.wait(LIMIT, "it serves", || lab.place(1).has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || lab.place(1).has(VIP));
     kill(Pid::from_raw(daemon), Signal::SIGTERM).unwrap();
-    lab.wait(LIMIT, "it ends", || !pid.exists() && !lab.place(1).has(VIP));
+    lab.wait(LIMIT, "the daemon exits", || !pid.exists() && !lab.place(1).has(VIP));
 }

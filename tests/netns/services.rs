@@ -56,6 +56,7 @@ impl Agents {
     }
 
     /// Returns the agent calls on this node since this method was last called.
+    //=> calls
     pub(crate) fn asked(&self, number: usize) -> String {
         let log = self.folder.path().join(format!("{number}/log"));
         let text = fs::read_to_string(&log).unwrap_or_default();
@@ -78,15 +79,18 @@ impl Agents {
     }
 
     /// Creates a flag file such as `fs.hang-start`, which makes the agent hang or fail.
+    //=> set_flag
     fn tell(&self, number: usize, what: &str) {
         fs::write(self.folder.path().join(format!("{number}/{what}")), "").unwrap();
     }
 
+    //=> remove_file
     fn forget(&self, number: usize, what: &str) {
         fs::remove_file(self.folder.path().join(format!("{number}/{what}"))).unwrap();
     }
 
     /// Whether the node holds the VIP and runs both services.
+    //=> is_active
     pub(crate) fn serves(&self, node: &Node, number: usize) -> bool {
         node.has(ADDRESS) && self.runs(number, "fs") && self.runs(number, "app")
     }
@@ -96,7 +100,7 @@ impl Agents {
             lab.place(number).start(Program::Subject, &self.configuration(number, priority, lines))
         };
         let first = start(1, 150);
-        lab.wait(LIMIT, "node 1 serves", || self.serves(&first, 1));
+        lab.wait(LIMIT, "node 1 holds the VIP", || self.serves(&first, 1));
         let second = start(2, 100);
         lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
         [first, second]
@@ -112,7 +116,7 @@ fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over
     assert_eq!(agents.asked(1), TAKEN, "a service that the probe finds stopped is not stopped again");
     assert_eq!(agents.asked(2), "");
     first.signal(Signal::SIGTERM);
-    lab.wait(LIMIT, "node 2 serves", || {
+    lab.wait(LIMIT, "node 2 holds the VIP", || {
         for service in ["fs", "app"] {
             assert!(!(agents.runs(2, service) && agents.runs(1, service)), "{service} runs on both");
         }
@@ -125,7 +129,7 @@ fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over
 
     // Node 1 returns and preempts node 2, which stops its services after it has lost the VIP.
     first.start_again();
-    lab.wait(LIMIT, "node 1 serves again", || agents.serves(&first, 1) && !agents.runs(2, "fs"));
+    lab.wait(LIMIT, "node 1 holds the VIP again", || agents.serves(&first, 1) && !agents.runs(2, "fs"));
     assert_eq!(agents.asked(2), "stop app without, stop fs without");
 }
 
@@ -150,18 +154,18 @@ fn an_agent_that_hangs_holds_up_nobody_for_ever() {
     let [first, second] = agents.pair(&lab, "nopreempt");
     agents.tell(1, "fs.hang-monitor");
     agents.tell(1, "fs.hang-start");
-    lab.wait(LIMIT, "it waits for fs", || ask(&first, &["status"]).1.contains("waits for fs to start"));
+    lab.wait(LIMIT, "the node waits for fs", || ask(&first, &["status"]).1.contains("waits for fs to start"));
     assert!(ask(&first, &["why", "web"]).1.contains("It waits for service fs to start"));
     let (status, line) = ask(&first, &["status", "--check", "--expect", "web=backup"]);
     assert!(status == Some(2) && line.contains("the VIP is down because of service fs"), "{line}");
     assert!(!line.contains("not backup"), "{line}");
-    lab.wait(LIMIT, "node 2 serves", || agents.serves(&second, 2));
+    lab.wait(LIMIT, "node 2 holds the VIP", || agents.serves(&second, 2));
     assert!(!first.has(ADDRESS) && !agents.runs(1, "fs"), "{}", first.log());
     agents.tell(2, "app.hang-stop");
     agents.forget(1, "fs.hang-start");
     agents.forget(1, "fs.hang-monitor");
     second.signal(Signal::SIGTERM);
-    lab.wait(LIMIT, "node 1 serves", || agents.serves(&first, 1));
+    lab.wait(LIMIT, "node 1 holds the VIP", || agents.serves(&first, 1));
     lab.wait(LIMIT, "node 2 has ended", || second.exit_status().is_some());
     second.assert_logged("service app does not stop", 1);
 }
@@ -171,10 +175,10 @@ fn a_service_that_fails_too_often_goes_to_another_node() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "");
     agents.forget(1, "app.runs");
-    lab.wait(LIMIT, "it starts again", || agents.serves(&first, 1));
+    lab.wait(LIMIT, "the service starts again", || agents.serves(&first, 1));
     assert!(!second.has(ADDRESS));
     agents.forget(1, "fs.runs");
-    lab.wait(LIMIT, "node 2 serves", || agents.serves(&second, 2));
+    lab.wait(LIMIT, "node 2 holds the VIP", || agents.serves(&second, 2));
     assert!(!first.has(ADDRESS) && !agents.runs(1, "app"));
     lab.holds(Duration::from_secs(2), "node 1 is the last choice", || agents.serves(&second, 2));
 }
@@ -183,7 +187,7 @@ fn a_service_that_fails_too_often_goes_to_another_node() {
 fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let node = lab.place(1).start(Program::Subject, &agents.configuration(1, 150, ""));
-    lab.wait(LIMIT, "it serves", || node.said("service app runs") == 1);
+    lab.wait(LIMIT, "the node holds the VIP", || node.said("service app runs") == 1);
     agents.asked(1);
     let killed = || {
         let worker = node.worker().expect("the vrrp pid file names a process");
@@ -196,12 +200,12 @@ fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
 
     agents.tell(1, "app.hang-start");
     agents.forget(1, "app.runs");
-    lab.wait(LIMIT, "it starts again", || agents.asked(1).contains("start app"));
+    lab.wait(LIMIT, "the service starts again", || agents.asked(1).contains("start app"));
     agents.forget(1, "app.hang-start");
     killed();
     lab.wait(LIMIT, "the start is adopted", || node.said("that the previous worker began") == 1);
     lab.wait(LIMIT, "the start times out", || node.said("does not start (start timed out") == 1);
-    lab.wait(LIMIT, "it serves", || agents.serves(&node, 1));
+    lab.wait(LIMIT, "the node holds the VIP", || agents.serves(&node, 1));
 }
 
 #[test]
@@ -209,7 +213,7 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
     let (lab, agents) = (Lab::new(1), Agents::new());
     let good = agents.configuration(1, 150, "");
     let node = lab.place(1).start(Program::Subject, &good);
-    lab.wait(LIMIT, "it serves", || agents.serves(&node, 1));
+    lab.wait(LIMIT, "the node holds the VIP", || agents.serves(&node, 1));
     agents.asked(1);
     let reload = |text: &str| {
         fs::write(node.directory().join("daemon.conf"), text).unwrap();
@@ -217,14 +221,14 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
     };
     reload(&good.replace("  folder ", "  foldre "));
     let told = || node.said("has the parameter `foldre`, which its agent does not know") > 0;
-    lab.wait(LIMIT, "the mistake is told", told);
-    lab.holds(Duration::from_secs(1), "it serves on", || agents.serves(&node, 1));
+    lab.wait(LIMIT, "the error is logged", told);
+    lab.holds(Duration::from_secs(1), "the node keeps the VIP", || agents.serves(&node, 1));
     reload(&good.replace("stop_timeout 2", "stop_timeout 3"));
-    lab.wait(LIMIT, "it has another file", || node.said("Startup complete") + node.said("eload") > 2);
-    lab.holds(Duration::from_secs(1), "it serves on", || agents.serves(&node, 1));
+    lab.wait(LIMIT, "the reload completes", || node.said("Startup complete") + node.said("eload") > 2);
+    lab.holds(Duration::from_secs(1), "the node keeps the VIP", || agents.serves(&node, 1));
     assert_eq!(agents.asked(1), "");
     reload(&good.replace("  app\n", "").replacen("vrrp_service app", "vrrp_service unused", 1));
-    lab.wait(LIMIT, "one that nobody starts is a mistake", || node.said("is never started") > 0);
+    lab.wait(LIMIT, "an unused service is an error", || node.said("is never started") > 0);
     assert!(agents.serves(&node, 1));
 }
 
@@ -254,7 +258,7 @@ fn agents_of_pacemaker_run_without_it_or_are_told_of() {
     }
     let state = folder.path().join("runs");
     let node = lab.place(1).start(Program::Subject, &file("Dummy", &format!("state {}", state.display())));
-    lab.wait(LIMIT, "it serves", || node.has(ADDRESS));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
     fs::remove_file(&state).expect("the service ran before the address came");
     lab.wait(LIMIT, "the service is started again", || state.exists() && node.has(ADDRESS));
     assert!(node.stop(LIMIT).success() && !state.exists());

@@ -21,6 +21,7 @@ const SHARED: [&str; 3] = [
     "virtual_rules {\n from 10.9.0.0/16 table 77 priority 1000\n }",
     "virtual_ipaddress_excluded {\n 10.1.0.50/24 dev eth1\n }",
 ];
+//=> SHARED_EQUIVALENT
 const SAME_IN_OTHER_WORDS: [&str; 3] = [
     "virtual_routes {\n 0.0.0.0/0 via 10.1.0.9 no_track\n }",
     "virtual_rules {\n from 10.9.0.0/16 lookup 77 preference 1000 no_track\n }",
@@ -50,17 +51,21 @@ fn lab() -> (Lab, Place) {
     (lab, place)
 }
 
+//=> has_vip
 fn serves(node: &Node, number: u8) -> bool {
     node.has(&format!("10.0.0.{number}/24"))
 }
 
+//=> all_exist
 fn all_stand(place: &Place) -> bool {
     place.ask("route").contains(ROUTE) && place.ask("rule").contains(RULE) && place.has(ADDRESS)
 }
 
 fn started(lab: &Lab, place: &Place, configuration: &str, numbers: &[u8]) -> Node {
     let node = place.start(Program::Subject, configuration);
-    lab.wait(LIMIT, "all serve", || numbers.iter().all(|number| serves(&node, *number)) && all_stand(place));
+    lab.wait(LIMIT, "all instances are MASTER", || {
+        numbers.iter().all(|number| serves(&node, *number)) && all_stand(place)
+    });
     node
 }
 
@@ -68,10 +73,11 @@ fn reload(lab: &Lab, node: &Node, configuration: &str) {
     let before = node.said("Reload complete");
     node.rewrite(configuration);
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "it reloads", || node.said("Reload complete") > before);
+    lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") > before);
 }
 
 /// Asserts that the shared entries exist and were never removed.
+//=> assert_never_removed
 fn was_never_away(place: &Place) {
     assert!(all_stand(place), "{}{}", place.ask("route"), place.ask("rule"));
     for gone in ["Deleted default", "Deleted 1000:"] {
@@ -91,7 +97,7 @@ fn what_two_instances_bring_goes_with_the_last_of_them() {
             // The VIP is removed last, so the instance has released everything else by now.
             was_never_away(&place);
             place.ip("link set eth2 up");
-            lab.wait(LIMIT, "it serves again", || serves(&node, 102));
+            lab.wait(LIMIT, "the node holds the VIP again", || serves(&node, 102));
             // Now a reload removes the first instance.
             reload(
                 &lab,
@@ -116,7 +122,7 @@ fn an_instance_that_a_reload_brings_takes_nothing_from_one_that_serves() {
         let (lab, place) = lab();
         let node = started(&lab, &place, &instance(101, &SHARED), &[101]);
         reload(&lab, &node, &pair(SHARED));
-        lab.wait(LIMIT, "both serve", || serves(&node, 102));
+        lab.wait(LIMIT, "both instances are MASTER", || serves(&node, 102));
         was_never_away(&place);
     });
 }
@@ -130,10 +136,10 @@ fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
         let second = instance(102, &[SHARED.as_slice(), &["track_interface {\n eth2\n }"]].concat());
         let node = started(&lab, &place, &format!("{statics}{second}"), &[102]);
         place.ip("link set eth2 down");
-        lab.wait(LIMIT, "it is in FAULT", || !serves(&node, 102));
+        lab.wait(LIMIT, "the node is in FAULT", || !serves(&node, 102));
         was_never_away(&place);
         place.ip("link set eth2 up");
-        lab.wait(LIMIT, "it serves again", || serves(&node, 102));
+        lab.wait(LIMIT, "the node holds the VIP again", || serves(&node, 102));
         // The reload removes the static blocks, but the instance still uses the entries.
         reload(&lab, &node, &second);
         was_never_away(&place);

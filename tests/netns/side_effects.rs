@@ -17,7 +17,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 fn serving(lab: &Lab, configuration: &str) -> Node {
     let node = lab.place(1).start(Program::Subject, configuration);
     wait_until_serving(lab, &node, PROTOCOL);
-    lab.wait(LIMIT, "it says so", || node.said("Entering MASTER STATE") == 1);
+    lab.wait(LIMIT, "the event is logged", || node.said("Entering MASTER STATE") == 1);
     node
 }
 
@@ -49,7 +49,7 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the new address", || node.has("192.0.2.11/24") && !node.has("192.0.2.10/24"));
         lab.wait(LIMIT, shown, || has_route(&place, shown));
-        lab.holds(Duration::from_millis(300), "it stays", || has_route(&place, shown));
+        lab.holds(Duration::from_millis(300), "the route stays", || has_route(&place, shown));
         assert_eq!(
             (node.said("Entering BACKUP STATE"), node.said("Entering MASTER STATE")),
             (1, 1),
@@ -74,14 +74,14 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
         place.ip("address del 10.1.0.1/24 dev eth1");
         assert!(!has_route(&place, "10.9.0.0/16 via"));
         place.ip("address add 10.1.0.2/24 dev eth1");
-        lab.wait(Duration::from_millis(500), "they are back at once", stand);
+        lab.wait(Duration::from_millis(500), "the routes are restored immediately", stand);
         for arguments in ["address add 10.1.0.3/24 dev eth1", "address del 10.1.0.2/24 dev eth1"] {
             place.ip(arguments);
         }
         if !place.has("10.1.0.3/24") {
             place.ip("address add 10.1.0.3/24 dev eth1");
         }
-        lab.wait(Duration::from_millis(500), "they are back again", stand);
+        lab.wait(Duration::from_millis(500), "the routes are restored again", stand);
         assert_eq!((node.said("Entering BACKUP STATE"), node.said("Entering MASTER STATE")), (1, 1));
         node.assert_logged("went with an address; putting back", 1);
     });
@@ -99,7 +99,7 @@ fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a
         lab.wait(LIMIT, "both", both);
         place.ip("address del 10.1.0.1/24 dev eth1");
         let gone = || place.times_removed("10.1.0.100/24") + place.times_removed("10.1.0.101/24") == 2;
-        lab.wait(LIMIT, "they went and are back", || gone() && both());
+        lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
         node.assert_logged("went with the first address of its subnet on eth1", 1);
         node.assert_logged("Entering MASTER STATE", 1);
     });

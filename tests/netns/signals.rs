@@ -38,7 +38,7 @@ fn wait_for_first_instructions(node: &Node) {
         masks.map(|mask| u64::from_str_radix(mask.trim(), 16).unwrap()).all(|mask| mask & 1 == 0)
     };
     while is_deaf() {
-        assert!(began.elapsed() < LIMIT, "it never holds SIGHUP back");
+        assert!(began.elapsed() < LIMIT, "the supervisor never blocks SIGHUP");
     }
 }
 
@@ -104,15 +104,15 @@ fn who_ends_the_command_that_starts_a_daemon_gets_none() {
             thread::sleep(moment);
             // SIGINT cannot be used: a shell's background jobs, which may include these tests, ignore it.
             node.signal(Signal::SIGTERM);
-            lab.wait(LIMIT, "its caller ends", || node.exit_status().is_some());
+            lab.wait(LIMIT, "the foreground process exits", || node.exit_status().is_some());
             if node.exit_status().unwrap().success() {
-                lab.wait(LIMIT, "it had come back before, so there is one", || node.has(VIP));
+                lab.wait(LIMIT, "the startup had finished, so the daemon runs", || node.has(VIP));
                 // The next daemon may be stopped before it removes a stale VIP.
                 node.kill();
                 node.place().ip(&format!("address del {VIP} dev eth0"));
                 continue;
             }
-            lab.wait(LIMIT, "nobody is left", || node.place().namespace().processes().is_empty());
+            lab.wait(LIMIT, "no process is left", || node.place().namespace().processes().is_empty());
             assert!(!node.has(VIP), "{moment:?}");
             ended += 1;
         }
@@ -124,11 +124,11 @@ fn who_ends_the_command_that_starts_a_daemon_gets_none() {
 fn signals_during_a_stop_change_nothing_of_it() {
     let lab = Lab::new(1);
     let node = leader(&lab);
-    lab.wait(LIMIT, "it serves", || node.has(VIP));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
     let all: Vec<Signal> = HARMLESS.into_iter().chain([Signal::SIGTERM, Signal::SIGINT]).collect();
     node.signal(Signal::SIGTERM);
     let mut sent = 0;
-    lab.wait(LIMIT, "it ends", || {
+    lab.wait(LIMIT, "the daemon exits", || {
         for _ in 0..100 {
             match killpg(node.supervisor(), all[sent % all.len()]) {
                 Ok(()) | Err(Errno::ESRCH) => sent += 1,
@@ -154,7 +154,7 @@ fn reloading(lab: &Lab, folder: &TempDir) -> Node {
     );
     let text = format!("{global}{}", Protocol::V2.configuration(1, 255, &[]));
     let node = lab.place(1).start(Program::Subject, &text);
-    lab.wait(LIMIT, "it serves", || node.has(VIP) && folder.path().join("reads_begun").exists());
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP) && folder.path().join("reads_begun").exists());
     node
 }
 
@@ -168,7 +168,7 @@ fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
         file.set_modified(written).unwrap();
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it reloads", || node.said("Reloading") == 1);
+        lab.wait(LIMIT, "the daemon reloads", || node.said("Reloading") == 1);
         let worker = node.worker().unwrap();
         kill(worker, Signal::SIGKILL).unwrap();
         lab.wait(Duration::from_millis(500), "another worker runs", || node.worker() != Some(worker));
@@ -184,17 +184,17 @@ fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
         let lab = Lab::new(1);
         let text = Protocol::V2.configuration(1, 255, &[]);
         let node = lab.place(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "it serves", || node.has(VIP));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
         node.rewrite(&text);
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "it reloads", || {
+        lab.wait(LIMIT, "the daemon reloads", || {
             file.set_modified(SystemTime::now()).unwrap();
             node.said("Reloading") == 1
         });
         let told = Instant::now();
         node.signal(Signal::SIGTERM);
-        lab.wait(LIMIT, "it ends", || {
+        lab.wait(LIMIT, "the daemon exits", || {
             file.set_modified(SystemTime::now()).unwrap();
             node.exit_status().is_some()
         });

@@ -21,6 +21,7 @@ const KEEPALIVED: &str = ".1.3.6.1.4.1.9586.100.5";
 const NETWORK_SOCKETS: &str = "tcp:127.0.0.1:705,tcp6:[::1]:1705,udp:127.0.0.1:2705";
 
 /// net-snmp's master agent and trap receiver on one host. Both are killed on drop.
+//=> NetSnmp
 struct Managed<'l> {
     place: &'l Place,
     folder: tempfile::TempDir,
@@ -43,7 +44,7 @@ impl<'l> Managed<'l> {
         let mut managed = Self::new(place);
         managed.start_agent();
         managed.listen_for_traps();
-        lab.wait(LIMIT, "somebody listens", || {
+        lab.wait(LIMIT, "the agent and the trap receiver listen", || {
             managed.traps().contains("NET-SNMP") && managed.path("agentx").exists()
         });
         managed
@@ -98,6 +99,7 @@ impl<'l> Managed<'l> {
         fs::read_to_string(self.path("traps.log")).unwrap_or_default()
     }
 
+    //=> query
     fn ask(&self, program: &str, arguments: &str) -> String {
         let arguments = format!("-v2c -c public -On -r0 -t3 127.0.0.1:1161 {arguments}");
         let mut command = self.command(program, &arguments);
@@ -138,16 +140,18 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
         let place = lab.place(1);
         let mut managed = Managed::new(&place);
         let node = place.start(Program::Subject, &one_instance(&managed.socket()));
-        lab.wait(LIMIT, "it serves without an agent", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP without an agent", || node.has("10.0.0.100/24"));
         let master = format!("{STATE} = INTEGER: 2");
         for times in 1..=2 {
             managed.start_agent();
-            lab.wait(LIMIT, "the agent knows it", || managed.ask("snmpget", STATE).contains(&master));
+            lab.wait(LIMIT, "the agent reports MASTER", || managed.ask("snmpget", STATE).contains(&master));
             node.assert_logged("AgentX subagent connected", times);
             managed.kill_agent();
         }
         managed.start_agent();
-        lab.wait(LIMIT, "the agent knows it again", || managed.ask("snmpget", STATE).contains(&master));
+        lab.wait(LIMIT, "the restarted agent reports MASTER", || {
+            managed.ask("snmpget", STATE).contains(&master)
+        });
         let refused = managed.ask("snmpset", &format!("{KEEPALIVED}.2.3.1.7.1 i 5"));
         assert!(refused.contains("notWritable"), "{refused}");
         place.unplug();
@@ -177,9 +181,9 @@ fn managers_are_told_of_each_change_in_the_words_of_keepalived() {
         let told = managed.traps();
         [instance(state), group(state)].iter().all(|trap| told.matches(trap.as_str()).count() == 1)
     };
-    lab.wait(LIMIT, "BACKUP and MASTER are told", || is_told(1) && is_told(2));
+    lab.wait(LIMIT, "BACKUP and MASTER are reported", || is_told(1) && is_told(2));
     place.unplug();
-    lab.wait(LIMIT, "FAULT is told", || is_told(3));
+    lab.wait(LIMIT, "FAULT is reported", || is_told(3));
     node.signal(Signal::SIGTERM);
 }
 
@@ -203,6 +207,7 @@ fn everything(socket: &str) -> String {
 }
 
 /// OID prefixes whose values may differ from keepalived's, by design or because of its version.
+//=> KNOWN_DIFFERENCES
 const OTHERWISE: &[(&str, &str)] = &[
     (".1.1.0", "the version"),
     (".1.3.", "without a mail server it shows an address of zeros"),
@@ -221,7 +226,7 @@ fn managers_find_what_keepalived_shows() {
         managed.start_agent();
         lab.wait(LIMIT, "the agent listens", || managed.path("agentx").exists());
         let node = place.start(program, &everything(&managed.socket()));
-        lab.wait(LIMIT, "it serves", || {
+        lab.wait(LIMIT, "the node holds the VIP", || {
             ["100/24", "110/32", "120/32"].iter().all(|host| node.has(&format!("10.0.0.{host}")))
         });
         lab.wait(LIMIT, "all are seen as masters", || {
@@ -240,6 +245,7 @@ fn managers_find_what_keepalived_shows() {
 }
 
 /// Returns one advert for each kind of protocol or authentication error.
+//=> invalid_adverts
 fn mistaken() -> Vec<Forged> {
     let made = |protocol, vrid, change: fn(&mut Forged)| {
         let mut packet = Forged::new(protocol, [10, 0, 0, 9].into(), 100);
@@ -260,6 +266,7 @@ fn mistaken() -> Vec<Forged> {
 
 /// The trap values that keepalived 2.2.7 sends for those adverts, with `N` as the interface index. Version
 /// 2.4.3 has these MIBs only as a build option.
+//=> EXPECTED_TRAPS
 const TOLD: [&str; 10] = [
     ".1.3.6.1.2.1.68.1.5.N.51 = IpAddress: 10.0.0.9",
     ".1.3.6.1.2.1.68.1.6.N.51 = INTEGER: 3",
@@ -307,7 +314,7 @@ fn managers_hear_of_wrong_packets_as_from_keepalived() {
         let words = traps.split('\t').filter(is_told);
         words.map(|word| word.lines().next().unwrap_or_default().trim().to_owned()).collect()
     };
-    lab.wait(LIMIT, "managers hear of all", || told().len() >= TOLD.len());
+    lab.wait(LIMIT, "all traps arrive", || told().len() >= TOLD.len());
     assert_eq!(told(), TOLD.map(|line| line.replace(".N.", &format!(".{link}."))));
 }
 

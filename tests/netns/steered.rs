@@ -19,6 +19,7 @@ fn configuration(priority: u8, more: &str) -> String {
 
 /// Runs a subcommand as an unprivileged user with one supplementary group. Returns its exit status and
 /// output.
+//=> run_command_as
 fn ask_as(node: &Node, user: u32, group: u32, words: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new("setpriv");
     command.args([&format!("--reuid={user}"), "--regid=65534", &format!("--groups={group}")]);
@@ -32,7 +33,7 @@ fn a_reload_by_order_says_whether_the_file_runs_and_what_is_wrong() {
     differs("a_reload_by_order_says_whether_the_file_runs_and_what_is_wrong", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100, ""));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         node.rewrite(&configuration(120, "vrrp_skip_chek_adv_addr\n"));
         let (status, said) = ask(&node, &["reload"]);
         assert_eq!(status, Some(0), "{said}");
@@ -40,7 +41,10 @@ fn a_reload_by_order_says_whether_the_file_runs_and_what_is_wrong() {
             said.contains("vrrp_skip_check_adv_addr") && said.contains("the configuration runs"),
             "{said}"
         );
-        assert!(ask(&node, &["status"]).1.contains("120"), "it runs when the order has been answered");
+        assert!(
+            ask(&node, &["status"]).1.contains("120"),
+            "the new configuration is in effect when the command returns"
+        );
         node.rewrite("vrrp_instance web {\n");
         let (status, said) = ask(&node, &["reload"]);
         assert_eq!(status, Some(1), "{said}");
@@ -55,19 +59,19 @@ fn only_root_and_the_group_of_the_file_may_steer() {
     differs("only_root_and_the_group_of_the_file_may_steer", || {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &configuration(100, "@vrrpd control_group daemon\n"));
-        lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
         // Other users must be able to reach the socket.
         let open = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         std::fs::set_permissions(node.directory(), open).unwrap();
         let (status, said) = ask_as(&node, 65_534, 65_534, &["announce", "web"]);
         assert_eq!(status, Some(4), "{said}");
         assert!(said.contains("root and members of the group daemon"), "{said}");
-        assert_eq!(ask_as(&node, 65_534, 65_534, &["status"]).0, Some(0), "everybody may ask");
+        assert_eq!(ask_as(&node, 65_534, 65_534, &["status"]).0, Some(0), "every user may read the status");
         let (status, said) = ask_as(&node, 65_534, 1, &["announce", "web"]);
         assert_eq!(status, Some(0), "{said}");
         assert_eq!(ask(&node, &["announce", "--all"]).0, Some(1), "less than a second later");
         // The log line is written after the response.
-        lab.wait(LIMIT, "it says who asked", || node.said("asked for by nobody (uid 65534)") == 1);
+        lab.wait(LIMIT, "the user is logged", || node.said("asked for by nobody (uid 65534)") == 1);
         let (status, said) = ask(&node, &["announce", "wbe"]);
         assert_eq!(status, Some(2));
         assert!(said.contains("did you mean \"web\""), "{said}");
@@ -76,6 +80,6 @@ fn only_root_and_the_group_of_the_file_may_steer() {
         let (status, said) = ask_as(&node, 65_534, 1, &["reload"]);
         assert_eq!((status, said.as_str()), (Some(4), "only root may steer this daemon\n"));
         node.kill();
-        assert_eq!(ask(&node, &["announce", "web"]).0, Some(3), "nobody is there");
+        assert_eq!(ask(&node, &["announce", "web"]).0, Some(3), "the daemon is not running");
     });
 }

@@ -28,7 +28,7 @@ fn unanswered(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     kill(Pid::from_raw(ping.id().cast_signed()), Signal::SIGINT).unwrap();
     let said = String::from_utf8(ping.wait_with_output().unwrap().stdout).unwrap();
     // `4711 packets transmitted, 4700 received, ...`
-    let line = said.lines().find(|line| line.contains("transmitted")).expect("ping says what it counted");
+    let line = said.lines().find(|line| line.contains("transmitted")).expect("ping prints its statistics");
     let mut counts = line.split_whitespace().filter_map(|word| word.parse::<u32>().ok());
     let (sent, received) = (counts.next().unwrap(), counts.next().unwrap());
     assert!(received > 0, "{said}");
@@ -46,16 +46,16 @@ fn there_and_back(protocol: Protocol) {
         let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(0), "{said}");
         assert!(said.contains("the address was served throughout"), "{said}");
-        pair.lab.wait(LIMIT, "node 2 serves alone", || pair.backup.has(vip) && !pair.master.has(vip));
+        pair.lab.wait(LIMIT, "node 2 holds the VIP alone", || pair.backup.has(vip) && !pair.master.has(vip));
         let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(1), "{said}");
         assert!(said.contains("run this there"), "{said}");
         let stays = || pair.backup.has(vip) && !pair.master.has(vip);
-        pair.lab.holds(protocol.master_down(HIGH) * 2, "it stays there", stays);
+        pair.lab.holds(protocol.master_down(HIGH) * 2, "the VIP stays on the peer", stays);
         assert!(ask(&pair.master, &["status"]).1.contains("held after a switchover"));
         let (status, said) = ask(&pair.master, &["switchover", "--back", "VI_1"]);
         assert_eq!((status, said.as_str()), (Some(0), "this node serves VI_1\n"));
-        pair.lab.wait(LIMIT, "node 1 serves alone", || pair.master.has(vip) && !pair.backup.has(vip));
+        pair.lab.wait(LIMIT, "node 1 holds the VIP alone", || pair.master.has(vip) && !pair.backup.has(vip));
     });
     // Only the few pings are lost that were sent before the client learnt the new MAC address.
     assert!(lost < 50, "{lost} questions without an answer");
@@ -87,14 +87,14 @@ fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
             let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
             assert_eq!(status, Some(0), "{said}");
             assert!(said.contains("nobody did for 0."), "{said}");
-            pair.lab.wait(LIMIT, "node 2 serves", || pair.backup.has(vip) && !pair.master.has(vip));
+            pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has(vip) && !pair.master.has(vip));
         });
         assert!(lost < 1000, "{lost} questions without an answer");
         pair.backup.kill();
-        pair.lab.wait(LIMIT, "node 1 serves again", || pair.master.has(vip));
+        pair.lab.wait(LIMIT, "node 1 holds the VIP again", || pair.master.has(vip));
         let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(1), "{said}");
         assert!(said.contains("nobody took over"), "{said}");
-        pair.lab.wait(LIMIT, "nobody is there, so it serves on", || pair.master.has(vip));
+        pair.lab.wait(LIMIT, "without a peer, node 1 keeps the VIP", || pair.master.has(vip));
     });
 }

@@ -25,6 +25,7 @@ pub(crate) struct Tap {
 
 /// A captured frame with its kernel timestamp, since the Unix epoch.
 #[derive(Clone, Debug)]
+//=> Frame
 pub(crate) struct Seen {
     pub(crate) at: Duration,
     pub(crate) bytes: Vec<u8>,
@@ -60,6 +61,7 @@ impl Tap {
     }
 
     /// Returns the frames captured so far that `wanted` accepts, in order.
+    //=> filter
     pub(crate) fn seen(&self, wanted: impl Fn(&Seen) -> bool) -> Vec<Seen> {
         self.read();
         self.frames.borrow().iter().filter(|frame| wanted(frame)).cloned().collect()
@@ -76,7 +78,7 @@ impl Tap {
                 Err(Errno::EAGAIN) => return,
                 Err(error) => panic!("tap: {error}"),
             };
-            let at = at.expect("the kernel says when");
+            let at = at.expect("the kernel provides a timestamp");
             self.frames.borrow_mut().push(Seen { at, bytes: buffer[..len].to_vec() });
         }
     }

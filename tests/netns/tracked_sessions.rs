@@ -34,7 +34,7 @@ impl Watching {
         let lab = Lab::new(3);
         let router = lab.place(3).start(Program::Peer, &session("to1", 1));
         let ours = lab.place(1).start(Program::Subject, &format!("{}{ours}", session("up", 3)));
-        lab.wait(LIMIT, "node 1 serves", || ours.has(VIP));
+        lab.wait(LIMIT, "node 1 holds the VIP", || ours.has(VIP));
         let other = lab.place(2).start(Program::Peer, &Protocol::V3.configuration(2, LOW, &[]));
         lab.wait(LIMIT, "node 2 is there", || other.said("Entering BACKUP STATE") > 0);
         Self { ours, other, router, lab }
@@ -43,11 +43,11 @@ impl Watching {
     /// Kills and restarts the BFD neighbor, and asserts that the VIP moves to node 2 and back.
     fn follows_the_router(&self) {
         self.router.kill();
-        self.lab.wait(DETECTION, "node 2 serves", || self.other.has(VIP) && !self.ours.has(VIP));
+        self.lab.wait(DETECTION, "node 2 holds the VIP", || self.other.has(VIP) && !self.ours.has(VIP));
         self.ours.assert_logged("VRRP_Instance(VI_1) Tracked BFD instance up is DOWN", 1);
         restart_killed_peer(&self.router);
         let is_back = || self.ours.has(VIP) && !self.other.has(VIP);
-        self.lab.wait(LIMIT, "node 1 alone serves again", is_back);
+        self.lab.wait(LIMIT, "node 1 alone holds the VIP again", is_back);
         self.ours.assert_logged("VRRP_Instance(VI_1) Tracked BFD instance up is UP", 2);
     }
 }
@@ -101,12 +101,12 @@ fn no_address_moves_because_a_process_that_knows_of_sessions_is_replaced() {
             let dead = ours.worker().unwrap();
             kill(dead, Signal::SIGKILL).unwrap();
             lab.wait(LIMIT, "another worker", || ours.worker().is_some_and(|worker| worker != dead));
-            lab.holds(Protocol::V3.master_down(LOW) * 2, "node 1 serves", || {
+            lab.holds(Protocol::V3.master_down(LOW) * 2, "node 1 holds the VIP", || {
                 ours.has(VIP) && told() == before
             });
             ours.signal(Signal::SIGHUP);
             lab.wait(LIMIT, "reloaded", || ours.said("Reload complete") > 0);
-            lab.holds(Protocol::V3.master_down(LOW) * 2, "node 1 serves", || {
+            lab.holds(Protocol::V3.master_down(LOW) * 2, "node 1 holds the VIP", || {
                 ours.has(VIP) && told() == before
             });
         }

@@ -23,13 +23,13 @@ fn pair(subject: SubjectIs, blocks: &str, lines: &[&str]) -> Pair {
 }
 
 fn moves(pair: &Pair, limit: Duration) {
-    pair.lab.wait(limit, "node 2 serves", || pair.backup.has(VIP));
+    pair.lab.wait(limit, "node 2 holds the VIP", || pair.backup.has(VIP));
     pair.lab.wait(limit, "node 1 gave way", || !pair.master.has(VIP));
 }
 
 fn comes_back(pair: &Pair) {
     let back = || pair.master.has(VIP) && !pair.backup.has(VIP);
-    pair.lab.wait(LIMIT, "node 1 alone serves again", back);
+    pair.lab.wait(LIMIT, "node 1 alone holds the VIP again", back);
 }
 
 fn file_block(path: &Path, lines: &str) -> String {
@@ -117,5 +117,6 @@ fn a_link_that_is_polled_is_down_within_a_second_or_two() {
     pair.master.place().unplug();
     pair.lab.wait(LIMIT, "node 1 is in FAULT", || !pair.master.has(VIP));
     pair.master.place().plug();
-    pair.lab.wait(LIMIT, "node 1 alone serves again", || pair.master.has(VIP) && !pair.backup.has(VIP));
+    pair.lab
+        .wait(LIMIT, "node 1 alone holds the VIP again", || pair.master.has(VIP) && !pair.backup.has(VIP));
 }

@@ -58,11 +58,11 @@ fn a_failover_happens_as_it_was_simulated() {
         let second = lab.place(2).start(Program::Subject, &texts[1]);
         wait_until_serving(&lab, &first, protocol);
         let capture = Capture::start(&lab);
-        lab.wait(LIMIT, "the second one follows", || second.said("Entering BACKUP STATE") > 0);
+        lab.wait(LIMIT, "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
         // The capture must contain an advert of node 1, to measure the takeover from it.
-        lab.holds(protocol.interval() * 3, "the first one serves", || first.has(protocol.vip()));
+        lab.holds(protocol.interval() * 3, "node 1 holds the VIP", || first.has(protocol.vip()));
         first.kill();
-        lab.wait(LIMIT, "the second one serves", || second.has(protocol.vip()));
+        lab.wait(LIMIT, "node 2 holds the VIP", || second.has(protocol.vip()));
         let frames = capture.frames();
         let last = frames.last_of(1).at;
         assert_due(frames.first_after(2, last).at - last, waited, "the takeover");
@@ -78,9 +78,11 @@ const EXACT: Duration = Duration::from_millis(5);
 const TRIES: usize = 6;
 
 /// The sequence of states for each node number and instance name.
+//=> StateSequences
 type Course = BTreeMap<(usize, String), Vec<String>>;
 
 /// The simulation's prediction for a failover.
+//=> Prediction
 struct Foretold {
     /// The states up to the crash of node 1.
     before: Course,
@@ -149,7 +151,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
             let mut names = before.keys().filter(|(of, _)| *of == 1).map(|(_, name)| name);
             names.all(|name| seen.get(name).is_some_and(|states| states.len() > 1))
         };
-        lab.wait(LIMIT, "node 1 serves", serves);
+        lab.wait(LIMIT, "node 1 holds the VIP", serves);
         let capture = Capture::start(&lab);
         let second = start(2);
         let settled = || is_at(&first, 1, &before) && is_at(&second, 2, &before);
@@ -157,7 +159,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
         // The capture must contain an advert of node 1, to measure the takeover from it.
         lab.holds(Duration::from_millis(2_500), "nothing happens", settled);
         first.kill();
-        lab.wait(LIMIT, "node 2 serves", || is_at(&second, 2, &whole));
+        lab.wait(LIMIT, "node 2 holds the VIP", || is_at(&second, 2, &whole));
         let frames = capture.frames();
         for (number, node) in [(1, &first), (2, &second)] {
             let foretold = whole.iter().filter(|((of, _), _)| *of == number);
@@ -180,6 +182,7 @@ fn as_simulated(names: [&str; 2], options: &[&str]) {
     panic!("{names:?}: each takeover came later than simulated: {off:?}");
 }
 
+//=> predict
 fn foretold(texts: &[String; 2], folder: &Path) -> Foretold {
     let files = [1, 2].map(|node| folder.join(format!("node{node}.conf")));
     files.iter().zip(texts).for_each(|(file, text)| fs::write(file, text).unwrap());
@@ -223,6 +226,7 @@ fn foretold(texts: &[String; 2], folder: &Path) -> Foretold {
 }
 
 /// Returns the sequence of states of each instance, from the node's log.
+//=> state_sequences
 fn course_of(node: &Node) -> BTreeMap<String, Vec<String>> {
     let mut course: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in node.log().lines() {

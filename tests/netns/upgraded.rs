@@ -45,13 +45,13 @@ fn another_version_takes_over_and_the_peer_notices_nothing() {
     install_next(&master);
     let (status, said) = ask(&master, &["upgrade"]);
     assert_eq!((status, said), (Some(0), format!("{NEXT} serves; it was {VERSION}\n")));
-    assert_ne!(master.worker(), worker, "another worker serves");
+    assert_ne!(master.worker(), worker, "another worker holds the VIP");
     assert_eq!(
         std::fs::read_to_string(master.directory().join("parent.pid")).unwrap(),
         format!("{supervisor}\n")
     );
     let serves = || master.has("10.0.0.100/24") && backup.said("Entering MASTER STATE") == 0;
-    lab.holds(protocol.master_down(LOW), "node 1 serves, node 2 is BACKUP", serves);
+    lab.holds(protocol.master_down(LOW), "node 1 holds the VIP, node 2 is BACKUP", serves);
     assert_eq!(master.place().times_removed("10.0.0.100/24"), 0, "the address was never away");
     let frames = capture.frames();
     frames.assert_valid(protocol);
@@ -60,7 +60,7 @@ fn another_version_takes_over_and_the_peer_notices_nothing() {
     assert!(frames.of(1).all(|advert| advert.priority != 0), "{frames:#?}");
     assert_eq!(ask(&master, &["status"]).0, Some(0));
     assert!(master.stop(LIMIT).success());
-    lab.wait(LIMIT, "node 2 serves", || backup.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "node 2 holds the VIP", || backup.has("10.0.0.100/24"));
 }
 
 /// Shell commands that print an unusable binary, each with the error that `upgrade` must report.
@@ -88,7 +88,7 @@ fn a_program_that_cannot_take_over_changes_nothing() {
         let (status, said) = ask(&node, &["upgrade"]);
         assert_eq!(status, Some(1), "{what}: {said}");
         assert!(said.contains(why) && said.ends_with(&format!("{VERSION} goes on\n")), "{what}: {said}");
-        assert_eq!(node.worker(), worker, "{what}: the worker serves on");
+        assert_eq!(node.worker(), worker, "{what}: the worker keeps the VIP");
     };
     for (program, why) in UNUSABLE {
         node.keep_program();
@@ -197,12 +197,14 @@ fn hooks_fifos_orders_and_what_stands_in_the_kernel_survive_an_upgrade() {
     let both = instance("one", 101, "") + &instance("two", 102, "use_vmac");
     let text = |file| std::fs::read_to_string(file).unwrap_or_default();
     let node = lab.place(1).start_copy(&format!("{head}{both}{}", instance("three", 103, "")), &[]);
-    lab.wait(LIMIT, "all serve", || {
+    lab.wait(LIMIT, "all instances are MASTER", || {
         ["101", "102", "103"].iter().all(|end| node.has(&format!("10.0.0.{end}/24")))
     });
     assert_eq!(ask(&node, &["maintenance", "on", "three", "--force"]).0, Some(0));
     let left = |file, words: &str| text(file).lines().filter(|line| line.contains(words)).count() == 2;
-    lab.wait(LIMIT, "all is told", || left(&hooked, "three BACKUP") && left(&read, "\"three\" BACKUP"));
+    lab.wait(LIMIT, "the script and the FIFO have reported the change", || {
+        left(&hooked, "three BACKUP") && left(&read, "\"three\" BACKUP")
+    });
     lab.wait(LIMIT, "the notify scripts of the group have run", || {
         ["one MASTER", "two MASTER"].iter().all(|line| text(&hooked).contains(line))
     });
@@ -216,18 +218,18 @@ fn hooks_fifos_orders_and_what_stands_in_the_kernel_survive_an_upgrade() {
     let (_, said) = ask(&node, &["status"]);
     assert!(said.contains("in maintenance since"), "{said}");
     let (_, said) = ask(&node, &["why", "one"]);
-    assert!(said.contains("BACKUP -> MASTER"), "what was before is known: {said}");
-    assert_eq!([text(&hooked), text(&read)], before, "no hook ran");
+    assert!(said.contains("BACKUP -> MASTER"), "the history survives the upgrade: {said}");
+    assert_eq!([text(&hooked), text(&read)], before, "no notify script ran");
 
     // An instance that the upgrade removes from the configuration sends priority 0.
     assert_eq!(ask(&node, &["maintenance", "off", "three"]).0, Some(0));
-    lab.wait(LIMIT, "it serves again", || node.has("10.0.0.103/24"));
+    lab.wait(LIMIT, "the node holds the VIP again", || node.has("10.0.0.103/24"));
     node.rewrite(&(head + &both));
     assert_eq!(ask(&node, &["upgrade"]).0, Some(0));
     assert!(!node.has("10.0.0.103/24"));
     node.assert_logged("(three) sent 0 priority", 2);
     assert!(node.stop(LIMIT).success());
-    assert!(!folder.path().join("fifo").exists(), "who made it removes it");
+    assert!(!folder.path().join("fifo").exists(), "the daemon removes the FIFO that it created");
 }
 
 #[test]

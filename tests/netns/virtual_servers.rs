@@ -25,17 +25,19 @@ fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
     let node = lab.place(1).start(Program::Subject, &text);
     // If this kernel does have IPVS, the virtual server works. The guest tests cover that case.
     let balances = || std::path::Path::new("/proc/net/ip_vs").exists();
-    lab.wait(LIMIT, "it says why not", || balances() || node.said("virtual servers cannot be served") > 0);
-    lab.wait(LIMIT, "the other address is served, and this one only by who balances", || {
+    lab.wait(LIMIT, "the missing IPVS is logged", || {
+        balances() || node.said("virtual servers cannot be served") > 0
+    });
+    lab.wait(LIMIT, "the other VIP is held, and the balanced one only with IPVS", || {
         node.has("10.0.0.101/24") && node.has("10.0.0.100/24") == balances()
     });
     if !balances() {
-        lab.wait(LIMIT, "the instance says so", || node.said("(BALANCES) Entering FAULT") > 0);
+        lab.wait(LIMIT, "the instance enters FAULT", || node.said("(BALANCES) Entering FAULT") > 0);
         assert_eq!(node.said("(BALANCES) Entering MASTER"), 0, "not for a moment");
     }
     node.rewrite(&instance("BALANCES", 51, "10.0.0.100/24"));
     node.signal(Signal::SIGHUP);
-    lab.wait(LIMIT, "without the virtual server it is served", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "without the virtual server the node holds the VIP", || node.has("10.0.0.100/24"));
     assert!(node.stop(LIMIT).success());
 }
 
@@ -43,21 +45,21 @@ fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
 fn who_waits_for_a_table_that_nobody_fills_says_so_and_does_not_serve() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
-    lab.wait(LIMIT, "it runs", || node.said("Startup complete") == 1 && node.checker().is_some());
+    lab.wait(LIMIT, "the process runs", || node.said("Startup complete") == 1 && node.checker().is_some());
     // The next checker process waits for this one to exit before it changes the IPVS table.
     let first = node.checker().unwrap();
     kill(first, Signal::SIGSTOP).unwrap();
     [node.supervisor(), node.worker().unwrap()]
         .into_iter()
         .for_each(|pid| kill(pid, Signal::SIGKILL).unwrap());
-    lab.wait(LIMIT, "it has ended", || node.exit_status().is_some());
+    lab.wait(LIMIT, "the daemon has exited", || node.exit_status().is_some());
     node.rewrite(&(instance("BALANCES", 51, "10.0.0.100/24") + BALANCED));
     node.start_again();
-    lab.wait(LIMIT, "the next one waits", || {
+    lab.wait(LIMIT, "the next checker process waits", || {
         node.said("Startup complete") == 2 && node.checker().is_some_and(|next| next != first)
     });
     assert_eq!(node.said("(BALANCES) Entering"), 0);
     kill(node.checker().unwrap(), Signal::SIGKILL).unwrap();
     let why = "virtual servers cannot be served: the process that balances does not run";
-    lab.wait(LIMIT, "the instance says why it does not serve", || node.said(why) > 0);
+    lab.wait(LIMIT, "the instance logs why it is not MASTER", || node.said(why) > 0);
 }

@@ -94,12 +94,16 @@ fn settings_that_a_vmac_needs_are_put_back_when_others_change_them_and_that_is_s
         set("net/ipv4/conf/eth0/arp_ignore", "0");
         let kept = [("vrrp.51/rp_filter", "0"), ("all/rp_filter", "0"), ("eth0/arp_ignore", "1")];
         let is = |name: &str, value: &str| place.sysctl(&format!("net/ipv4/conf/{name}")) == value;
-        lab.wait(LIMIT, "they are as before", || kept.iter().all(|(name, value)| is(name, value)));
+        lab.wait(LIMIT, "the settings are restored", || kept.iter().all(|(name, value)| is(name, value)));
         lab.wait(LIMIT, "eth7 is as strict as all was to be", || is("eth7/rp_filter", "2"));
         assert!(lab.whose_is("10.0.0.100").is_some());
         node.assert_logged("somebody set", 1);
         assert!(node.stop(LIMIT).success());
-        assert_eq!(place.sysctl("net/ipv4/conf/all/rp_filter"), "2", "what somebody wanted last");
+        assert_eq!(
+            place.sysctl("net/ipv4/conf/all/rp_filter"),
+            "2",
+            "the value that was last set externally"
+        );
     });
 }
 
@@ -131,7 +135,7 @@ fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() 
         pair.lab.wait(LIMIT, "another worker runs", replaced);
         let serves = || pair.master.has("10.0.0.100/24") && pair.backup.said("Entering MASTER STATE") == 0;
         pair.lab.holds(pair.master_down() * 2, "node 1 has the address, node 2 is BACKUP", serves);
-        assert_eq!(place.output("ip -o link show vrrp.51"), before, "it is the same interface");
+        assert_eq!(place.output("ip -o link show vrrp.51"), before, "the VMAC is not recreated");
         assert!(pair.master.stop(LIMIT).success());
         assert!(!links(place).contains("vrrp.51"));
         assert!(place.settings().contains("net/ipv4/conf/eth0/arp_ignore = 0"));
@@ -193,7 +197,7 @@ fn a_vmac_follows_a_parent_that_is_deleted_and_made_anew() {
     place.ip("link del eth0");
     lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1 && !links(&place).contains("vrrp.51"));
     lab.reconnect(1);
-    lab.wait(LIMIT, "it serves on a new VMAC", || address_is_on(&place, "vrrp.51"));
+    lab.wait(LIMIT, "the node is MASTER on a new VMAC", || address_is_on(&place, "vrrp.51"));
     assert!(place.settings().contains("net/ipv4/conf/eth0/arp_ignore = 1"));
 }
 
@@ -205,7 +209,7 @@ fn a_vmac_that_somebody_deletes_is_made_again() {
     wait_until_serving(&lab, &node, Protocol::V3);
     place.ip("link del vrrp.51");
     lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1);
-    lab.wait(LIMIT, "it serves again", || address_is_on(&place, "vrrp.51"));
+    lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&place, "vrrp.51"));
     assert!(place.settings().contains("net/ipv4/conf/vrrp.51/rp_filter = 0"));
 }
 
@@ -218,7 +222,7 @@ fn a_renamed_vmac_gets_its_name_back_and_serves_again() {
         wait_until_serving(&lab, &node, Protocol::V3);
         place.ip("link set vrrp.51 name other");
         let back = || address_is_on(&place, "vrrp.51") && !links(&place).contains("other");
-        lab.wait(LIMIT, "it serves again", back);
+        lab.wait(LIMIT, "the node holds the VIP again", back);
     });
 }
 
@@ -230,9 +234,9 @@ fn a_vmac_that_is_set_down_holds_its_instance_in_fault_until_it_is_up() {
     wait_until_serving(&lab, &node, Protocol::V3);
     place.ip("link set vrrp.51 down");
     lab.wait(LIMIT, "FAULT", || node.said("Entering FAULT STATE") == 1 && !node.has("10.0.0.100/24"));
-    lab.holds(LIMIT / 2, "it stays in FAULT", || node.said("Entering BACKUP STATE") == 1);
+    lab.holds(LIMIT / 2, "the node stays in FAULT", || node.said("Entering BACKUP STATE") == 1);
     place.ip("link set vrrp.51 up");
-    lab.wait(LIMIT, "it serves again", || address_is_on(&place, "vrrp.51"));
+    lab.wait(LIMIT, "the node holds the VIP again", || address_is_on(&place, "vrrp.51"));
 }
 
 #[test]
@@ -242,7 +246,7 @@ fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
         let pair =
             Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &["use_vmac", "vmac_xmit_base"]);
         let serves = || pair.master.has("10.0.0.100/24");
-        pair.lab.holds(Duration::from_secs(4), "node 1 serves", serves);
+        pair.lab.holds(Duration::from_secs(4), "node 1 holds the VIP", serves);
         let frames = pair.judged_frames();
         let sent: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == "10.0.0.100").collect();
         let alone = sent.windows(2).filter(|two| two[1].at - two[0].at > Duration::from_millis(800)).count();
@@ -276,6 +280,7 @@ fn virtual_mac(protocol: Protocol) -> &'static str {
 }
 
 /// Asserts that announcements and ARP replies associate the VIP only with the virtual MAC address.
+//=> assert_virtual_mac_only
 fn assert_told(frames: &Frames, protocol: Protocol) {
     let (mac, vip) = (virtual_mac(protocol), protocol.bare_vip());
     let announced: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == vip).collect();

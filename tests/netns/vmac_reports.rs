@@ -19,6 +19,7 @@ const PARENT: &[u8] = &[0x02, 0, 0, 0, 0, 1];
 const VIRTUAL: &[u8] = &[0x00, 0x00, 0x5e, 0x00];
 
 /// Classifies a frame that must not come from a virtual MAC address. Returns `None` for any other frame.
+//=> classify
 fn said(frame: &[u8]) -> Option<&'static str> {
     const IGMP: u8 = 2;
     const HOP_BY_HOP: u8 = 0;
@@ -43,6 +44,7 @@ fn said(frame: &[u8]) -> Option<&'static str> {
     }
 }
 
+//=> kernel_packets_from
 fn all_said_by(tap: &Tap, sender: &[u8]) -> Vec<&'static str> {
     let frames = tap.seen(|frame| frame.bytes[6..].starts_with(sender));
     frames.iter().filter_map(|frame| said(&frame.bytes)).collect()
@@ -88,7 +90,7 @@ fn a_vmac_asks_no_neighbour_from_the_address_of_its_parent() {
         lab.bridge.output("ping -c 1 -W 1 2001:db8::100");
         assert!(neighbour().contains("2001:db8::fe"), "{}", neighbour());
         let is_judged = || !["DELAY", "PROBE"].iter().any(|state| neighbour().contains(state));
-        lab.wait(LIMIT, "the kernel has made up its mind about the neighbour", is_judged);
+        lab.wait(LIMIT, "the neighbour probe has finished", is_judged);
         let question = "neighbour solicitation of the parent";
         assert!(!all_said_by(&tap, VIRTUAL).contains(&question));
     });
@@ -119,7 +121,7 @@ fn a_kernel_without_nftables_is_told_once_and_the_vmac_serves() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &["use_vmac"]);
     let node = lab.place(1).start_by(&lacking(NO_NFTABLES), Program::Subject, &text);
-    lab.wait(LIMIT, "it serves", || node.has("10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     assert!(node.stop(LIMIT).success());
     let told =
         node.log().lines().filter(|line| line.contains("nftables") || line.contains("firewall")).count();

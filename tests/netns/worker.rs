@@ -43,7 +43,7 @@ fn the_successor_of_a_worker_that_was_told_to_stop_begins_anew() {
     pair.lab.wait(Duration::from_secs(3), "another worker is BACKUP", begins);
     // The STOP notify scripts have run, so the new worker must go through a full transition to MASTER.
     let again = || pair.master.said("Entering MASTER STATE") == 2 && pair.master.has("10.0.0.100/24");
-    pair.lab.wait(pair.master_down() * 2, "it runs for the address again", again);
+    pair.lab.wait(pair.master_down() * 2, "the new worker becomes MASTER", again);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn signals_that_ask_for_nothing_end_nothing() {
         kill(worker, signal).unwrap();
     }
     let serves = || pair.master.has("10.0.0.100/24") && pair.master.worker() == Some(worker);
-    pair.lab.holds(pair.master_down(), "the same worker serves", serves);
+    pair.lab.holds(pair.master_down(), "the same worker holds the VIP", serves);
     assert_eq!(pair.backup.said("Entering MASTER STATE"), 0);
 }
 
@@ -74,17 +74,19 @@ fn a_hook_that_waited_when_the_worker_died_runs_once() {
 
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
-        lab.wait(Duration::from_secs(5), "it serves", || node.said("Entering MASTER STATE") == 1);
-        assert_eq!(said(), "backup\n", "the hook of MASTER waits for that of BACKUP");
+        lab.wait(Duration::from_secs(5), "the node holds the VIP", || {
+            node.said("Entering MASTER STATE") == 1
+        });
+        assert_eq!(said(), "backup\n", "the notify script of MASTER waits for that of BACKUP");
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
-        lab.wait(Duration::from_secs(5), "the hook of MASTER ran", || said() == "backup\nmaster\n");
+        lab.wait(Duration::from_secs(5), "the notify script of MASTER ran", || said() == "backup\nmaster\n");
 
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
         let replaced = || node.worker().is_some_and(|now| now != worker);
         lab.wait(Duration::from_secs(2), "another worker runs", replaced);
         let quiet = || said() == "backup\nmaster\n";
-        lab.holds(Duration::from_secs(1), "no hook runs again", quiet);
+        lab.holds(Duration::from_secs(1), "no notify script runs again", quiet);
     });
 }

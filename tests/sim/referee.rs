@@ -65,7 +65,6 @@ pub(crate) struct Record {
     answered: Instant,
     /// The advert interval before this event. The next field is the stall limit before this event.
     interval: Duration,
-    //=> stall_limit
     stall_limit: Duration,
 }
 
@@ -146,7 +145,7 @@ impl Record {
             self.changed = step.now;
         }
         self.interval = step.conf.interval.duration();
-        self.patience = step.conf.patience();
+        self.stall_limit = step.conf.patience();
         Ok(())
     }
 
@@ -208,18 +207,18 @@ impl Record {
             }
             Cause::Due if was_stalled => rule(orders.is_empty(), "advertised although it was stalled"),
             Cause::Due => self.check_pace(step, &orders),
-            Cause::Heard(advert_in) if was_stalled => {
-                let yields = advert_in.priority > 0
-                    && (step.conf.preemption == Preemption::Never || wins(advert_in, step));
+            Cause::Heard(received) if was_stalled => {
+                let yields = received.priority > 0
+                    && (step.conf.preemption == Preemption::Never || wins(received, step));
                 rule(!yields, "was stalled, received a winning advert, and stayed")?;
                 rule(orders.is_empty(), "advertised although it was stalled")
             }
-            Cause::Heard(advert_in) => {
+            Cause::Heard(received) => {
                 rule(
-                    advert_in.priority == 0 || !wins(advert_in, step),
+                    received.priority == 0 || !wins(received, step),
                     "stayed MASTER against a higher priority",
                 )?;
-                self.check_answer(step, advert_in, &orders)
+                self.check_answer(step, received, &orders)
             }
             Cause::Reload if was_stalled => rule(
                 !orders.iter().any(|did| matches!(did, Did::Send(_))),
@@ -246,9 +245,9 @@ impl Record {
 
     /// Checks the response to a lower-priority or priority 0 advert. Adverts that arrive just after a
     /// response share the next one.
-    fn check_answer(&mut self, step: &Step<'_>, advert_in: Said, orders: &[Did]) -> Ruling {
+    fn check_answer(&mut self, step: &Step<'_>, received: Said, orders: &[Did]) -> Ruling {
         // After a priority 0 advert, backups take over within the skew time unless they receive a response.
-        let gap = match advert_in.priority {
+        let gap = match received.priority {
             0 => ANSWER_GAP.min(step.conf.interval.duration() / 256),
             _ => ANSWER_GAP,
         };
@@ -262,7 +261,7 @@ impl Record {
         }
         let insists = step.now < self.answered + INSISTING;
         self.answered = step.now;
-        if advert_in.priority == 0 {
+        if received.priority == 0 {
             return rule(orders == [Did::Send(step.own)], "a release is answered by one advert");
         }
         let (advert, notice) = (Did::Send(step.own), Did::Notify(NoticeKind::HeardLowerPriority));
@@ -292,10 +291,10 @@ impl Record {
         self.listening_until = None;
         let orders = vrrp_orders(step);
         let release = match step.cause {
-            Cause::Heard(advert_in) => {
+            Cause::Heard(received) => {
                 let any = was_stalled && step.conf.preemption == Preemption::Never;
                 rule(
-                    advert_in.priority > 0 && (any || wins(advert_in, step)),
+                    received.priority > 0 && (any || wins(received, step)),
                     "yielded to a lower priority",
                 )?;
                 false
@@ -403,7 +402,7 @@ impl Record {
         let looks = step.deadline == Some(step.now + self.interval);
         let notices =
             matches!(step.cause, Cause::Due | Cause::Heard(_) | Cause::Reload | Cause::Slept) || looks;
-        if notices && self.listening_until.is_none() && step.now.since(self.last_sent) > self.patience {
+        if notices && self.listening_until.is_none() && step.now.since(self.last_sent) > self.stall_limit {
             self.listening_until = Some(step.now + self.interval);
         }
         self.listening_until.is_some()
@@ -428,13 +427,13 @@ impl Record {
         }
         let own = step.conf.interval;
         match (before, step.cause, &mut self.turn) {
-            (State::Backup, Cause::Heard(advert_in), Some(turn)) if step.now >= self.quiet_until => {
-                turn.hear(step.now, advert_in, step.conf, step.own);
+            (State::Backup, Cause::Heard(received), Some(turn)) if step.now >= self.quiet_until => {
+                turn.hear(step.now, received, step.conf, step.own);
             }
             (State::Backup, Cause::Reload, Some(turn)) => turn.reload(step.conf),
             (State::Backup, _, Some(_)) => {}
-            (State::Master, Cause::Heard(advert_in), _) => {
-                self.turn = Some(Turn::behind(step.now, advert_in));
+            (State::Master, Cause::Heard(received), _) => {
+                self.turn = Some(Turn::behind(step.now, received));
             }
             (State::Master, Cause::AddressGone, _) => {
                 self.turn = Some(Turn::from(step.now, Wait::Skew, own));
@@ -500,7 +499,7 @@ fn is_like(did: &[Did], wanted: &[Did]) -> bool {
 }
 
 /// Whether the advert's sender wins the election against this node (RFC 9568 §6.4.3).
-fn wins(advert_in: Said, step: &Step<'_>) -> bool {
-    let higher = advert_in.source > own_address(step.conf.family, step.node);
-    advert_in.priority > step.own || (advert_in.priority == step.own && higher)
+fn wins(received: Said, step: &Step<'_>) -> bool {
+    let higher = received.source > own_address(step.conf.family, step.node);
+    received.priority > step.own || (received.priority == step.own && higher)
 }

@@ -7,6 +7,7 @@ use std::fmt;
 pub(super) enum Then {
     Nothing,
     /// An advert with this priority arrives from 10.0.0.2.
+    //=> Advert
     Hear(u8),
     /// `ip` runs with these arguments.
     Ip(&'static str),

@@ -73,6 +73,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Returns `frame` with its counters, and the checksums that depend on them, set to zero.
+//=> without_counters
 fn lasting(frame: &[u8]) -> Vec<u8> {
     let mut frame = frame.to_vec();
     if frame[12..14] == [8, 0] {

@@ -54,6 +54,7 @@ const COLUMNS: &[(&str, Protocol)] =
 const NOT_APPLICABLE: &[(&str, Protocol)] = &[("4.6", Protocol::V3), ("4.6", Protocol::V3Ipv6)];
 
 /// A known violation of a rule, and how it shows.
+//=> Violation
 struct Miss {
     number: &'static str,
     protocols: &'static [Protocol],
@@ -65,6 +66,7 @@ struct Miss {
 const ALL: &[Protocol] = &[Protocol::V2, Protocol::V3, Protocol::V3Ipv6];
 
 /// Violations by keepalived 2.4.3 that vrrpd shares for compatibility.
+//=> SHARED_VIOLATIONS
 const BOTH_MISS: &[Miss] = &[Miss {
     number: "2.2",
     protocols: ALL,
@@ -73,6 +75,7 @@ const BOTH_MISS: &[Miss] = &[Miss {
 }];
 
 /// Violations by keepalived 2.4.3 only.
+//=> KEEPALIVED_VIOLATIONS
 const KEEPALIVED_MISSES: &[Miss] = &[
     Miss {
         number: "2.5",
@@ -134,6 +137,7 @@ fn the_published_list_is_kept() {
 }
 
 /// Describes how a result differs from the tables of known violations, or returns `None` if it matches.
+//=> unexpected_result
 fn complaint(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
     match (known_misses().find(|miss| miss.is_of(number, column)), verdict) {
         (None, Ok(())) => None,
@@ -144,6 +148,7 @@ fn complaint(number: &str, column: &str, verdict: &Verdict) -> Option<String> {
     }
 }
 
+//=> run_test
 fn judge(test: Test, protocol: Protocol) -> Verdict {
     catch_unwind(AssertUnwindSafe(|| test(protocol))).map_err(words)
 }
@@ -155,6 +160,7 @@ impl Miss {
 }
 
 /// Returns the message of a caught panic.
+//=> panic_message
 pub(crate) fn words(panic: Box<dyn Any + Send>) -> String {
     let text = panic.downcast_ref::<String>().cloned();
     text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()
@@ -172,6 +178,7 @@ fn test_of(number: &str) -> Test {
     TITLES.iter().find(|title| title.0 == number).expect("a title").2
 }
 
+//=> known_violations
 fn known_misses() -> impl Iterator<Item = &'static Miss> {
     let keepalived = KEEPALIVED_MISSES.iter().filter(|_| Program::keepalived_is_judged());
     BOTH_MISS.iter().chain(keepalived)

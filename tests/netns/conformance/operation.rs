@@ -15,6 +15,7 @@ use crate::tap::Tap;
 pub(super) const FORWARDS: &str = "a backup forwards what is sent to the virtual MAC address";
 
 /// Failure message of a master that publishes the VIP with the MAC address of the parent interface.
+//=> PUBLISHES_PARENT_MAC
 pub(super) const TELLS: &str = "the virtual address goes with the virtual MAC address alone";
 
 /// An advert interval that keeps the routers' timers far enough apart for a busy machine.
@@ -24,13 +25,13 @@ const SLOWLY: &[&str] = &["advert_int 1"];
 fn settle(bench: &Bench, serving: &Node, others: &[&Node]) {
     let vip = bench.protocol.vip();
     let alone = || serving.has(vip) && others.iter().all(|node| !node.has(vip));
-    bench.lab.wait(START, "one router alone serves", alone);
-    let since = bench.adverts().last().expect("it advertised").at;
-    bench.lab.holds(Duration::from_secs(4), "it goes on to serve alone", alone);
+    bench.lab.wait(START, "one router alone holds the VIP", alone);
+    let since = bench.adverts().last().expect("the node advertised").at;
+    bench.lab.holds(Duration::from_secs(4), "the same router alone holds the VIP", alone);
     let source = if bench.is_ipv6() { 22..38 } else { 26..30 };
     let adverts = bench.adverts_after(since + SLACK);
     let sources: BTreeSet<&[u8]> = adverts.iter().map(|advert| &advert.bytes[source.clone()]).collect();
-    assert_eq!(sources.len(), 1, "who advertises");
+    assert_eq!(sources.len(), 1, "number of routers that advertise");
 }
 
 pub(super) fn two_routers(protocol: Protocol) {
@@ -63,7 +64,7 @@ pub(super) fn initialize(protocol: Protocol) {
     bench.lab.wait(START, "an owner advertises", || !bench.adverts().is_empty());
     assert!(owner.said("Entering BACKUP STATE") == 0, "an owner waited");
     let announced = || !bench.told_after(Duration::ZERO).is_empty() && owner.has(protocol.vip());
-    bench.lab.wait(START, "an owner serves", announced);
+    bench.lab.wait(START, "an owner holds the VIP", announced);
     assert!(bench.told_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
 
     let bench = Bench::new(protocol);
@@ -71,7 +72,7 @@ pub(super) fn initialize(protocol: Protocol) {
     let _node = bench.start(LOW, &[]);
     bench.lab.wait(START, "another claims", || !bench.adverts().is_empty());
     let waited = bench.adverts()[0].at - began;
-    assert!(waited >= protocol.master_down(LOW), "it claims {waited:?} after its start");
+    assert!(waited >= protocol.master_down(LOW), "the node claims {waited:?} after its start");
 }
 
 /// Sets up forwarding between two links on the node under test, and a tap on the second link.
@@ -128,7 +129,7 @@ pub(super) fn master_down(protocol: Protocol) {
     let announced = || !bench.told_after(first).is_empty();
     bench.lab.wait(START, "the address is announced after the first advert", announced);
     assert!(bench.told_after(Duration::ZERO).iter().all(|mac| *mac == bench.virtual_mac()));
-    bench.lab.wait(START, "it serves", || node.has(protocol.vip()));
+    bench.lab.wait(START, "the node holds the VIP", || node.has(protocol.vip()));
 }
 
 pub(super) fn adverts_in_backup(protocol: Protocol) {
@@ -136,10 +137,10 @@ pub(super) fn adverts_in_backup(protocol: Protocol) {
     let node = bench.start_backup(LOW, &[]);
     bench.send(&bench.advert(0));
     bench.assert_claims(bench.last_sent(), protocol.skew(LOW), "the first advert after a release");
-    bench.lab.wait(START, "it serves", || node.has(protocol.vip()));
+    bench.lab.wait(START, "the node holds the VIP", || node.has(protocol.vip()));
 
     bench.send(&bench.advert(BETTER));
-    bench.lab.wait(START, "it yields", || !node.has(protocol.vip()));
+    bench.lab.wait(START, "the node yields", || !node.has(protocol.vip()));
     bench.lead(&bench.advert(LOW), 6);
     let last_respected = bench.last_sent();
     bench.lab.bell.wait(protocol.interval(), || false);
@@ -152,8 +153,8 @@ pub(super) fn shutdown_in_master(protocol: Protocol) {
     let node = bench.start_master(LOW, &[]);
     node.stop(START);
     let priority = if bench.is_ipv6() { 56 } else { 36 };
-    assert_eq!(bench.adverts().last().expect("it advertised").bytes[priority], 0, "the last advert");
-    assert!(!node.has(protocol.vip()), "it kept the address");
+    assert_eq!(bench.adverts().last().expect("the node advertised").bytes[priority], 0, "the last advert");
+    assert!(!node.has(protocol.vip()), "the node kept the address");
 
     // A backup stops without sending an advert.
     let bench = Bench::new(protocol);
@@ -187,6 +188,6 @@ pub(super) fn adverts_in_master(protocol: Protocol) {
         bench.send(&better);
         bench.lab.wait(START, &format!("{what} ends a master"), || !node.has(vip));
         bench.send(&advert(0));
-        bench.lab.wait(START, "it serves again", || node.has(vip));
+        bench.lab.wait(START, "the node holds the VIP again", || node.has(vip));
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn preempt_mode(protocol: Protocol) {
     let worse = LOW - 1;
     let bench = Bench::new(protocol);
     let node = bench.start(LOW, &["nopreempt"]);
-    bench.lab.wait(START, "it is BACKUP", || node.said("Entering BACKUP STATE") > 0);
+    bench.lab.wait(START, "the node is BACKUP", || node.said("Entering BACKUP STATE") > 0);
     let enough = 6;
     bench.lead(&bench.advert(worse), enough);
     node.kill();
@@ -64,5 +64,5 @@ pub(super) fn preempt_mode(protocol: Protocol) {
         bench.lab.bell.wait(protocol.interval(), || !bench.adverts().is_empty());
     }
     bench.assert_claims(last_respected, protocol.master_down(LOW), "the first advert beside a worse router");
-    bench.lab.wait(START, "it serves", || node.has(protocol.vip()));
+    bench.lab.wait(START, "the node holds the VIP", || node.has(protocol.vip()));
 }

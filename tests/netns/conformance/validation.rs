@@ -35,10 +35,10 @@ fn refused(protocol: Protocol, faults: &[fn(&mut Forged)]) {
     send_until("it does not go on", &|| bench.adverts().len() >= enough);
     node.assert_logged("Entering MASTER STATE", 1);
     let serves = || node.has(protocol.vip());
-    assert!(serves(), "a spoiled advert ended it");
+    assert!(serves(), "an invalid advert preempted the master");
 
     bench.send(&bench.advert(BETTER));
-    bench.lab.wait(START, "a right advert ends it", || !serves());
+    bench.lab.wait(START, "a valid advert preempts the master", || !serves());
 }
 
 pub(super) fn ttl(protocol: Protocol) {
