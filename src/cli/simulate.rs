@@ -136,7 +136,7 @@ pub fn simulate(asked: &Simulation) -> Outcome {
     };
     let report = match try_out(nodes, &asked.plan) {
         Ok(report) => report,
-        Err(why) => return wrong(&why),
+        Err(error) => return wrong(&error.to_string()),
     };
     let status = if report.is_met() { exit::OK } else { exit::FATAL };
     let out = if asked.json { report.json() } else { report.text() };

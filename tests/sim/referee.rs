@@ -293,10 +293,7 @@ impl Record {
         let release = match step.cause {
             Cause::Heard(received) => {
                 let any = was_stalled && step.conf.preemption == Preemption::Never;
-                rule(
-                    received.priority > 0 && (any || wins(received, step)),
-                    "yielded to a lower priority",
-                )?;
+                rule(received.priority > 0 && (any || wins(received, step)), "yielded to a lower priority")?;
                 false
             }
             Cause::LinkDown => false,

@@ -17,6 +17,7 @@ const KEPT: usize = 100_000;
 /// A bounded log of what the hosts have done.
 #[derive(Clone, Debug, Default)]
 pub struct History {
+    //=> entries
     happenings: VecDeque<Happening>,
 }
 
@@ -67,6 +68,7 @@ pub enum What {
 
 impl History {
     /// Returns the entries, oldest first.
+    //=> entries
     pub fn happenings(&self) -> impl Iterator<Item = &Happening> {
         self.happenings.iter()
     }

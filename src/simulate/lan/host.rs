@@ -6,21 +6,23 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::config::{InstanceKey, Model, Prefix, VrrpScript};
-use vrrpd_model::units::{IfIndex, IfName, Instant, MacAddr};
+use vrrpd_model::config::{InstanceKey, Model, OwnInterface, OwnKind, Prefix, VrrpScript};
+use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
-use vrrpd_proto::engine::{Engine, InstanceId, KnownLease, Listen, Ordered, ScriptId, Steered, Unmanaged};
+use vrrpd_proto::engine::{
+    Engine, InstanceId, KnownLease, Listen, ListenTo, Make, Ordered, ScriptId, Steered, Unmanaged,
+};
 use vrrpd_proto::packet::ReceivedClaim;
+use vrrpd_proto::takeover::fence;
 use vrrpd_proto::takeover::lease::Answer;
 use vrrpd_proto::takeover::services::{CallId, CallResult, Task};
-use vrrpd_proto::track::{Link, LinkAddress, Outcome};
+use vrrpd_proto::track::{Link, LinkAddress, Outcome, Over, OverKind};
 use vrrpd_proto::vrrp::{Past, Routing};
 
-use super::fences::FenceCall;
+use super::bfd::Carried;
 use super::saved::SavedServices;
 use super::services::Services;
-use super::sessions::Carried;
-use super::{Error, Packet};
+use super::{Error, Life, Packet};
 
 /// Index of a host's first interface. On a real host, 1 is the loopback interface.
 const FIRST_INDEX: IfIndex = IfIndex::new(2).expect("2 is not 0");
@@ -45,24 +47,6 @@ pub struct Interface {
     pub segment: usize,
     /// The host's own addresses on this interface.
     pub addresses: Vec<Prefix>,
-}
-
-/// The run state of a simulated host and its daemon.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> HostState
-pub enum Life {
-    /// The host is powered off and holds no addresses.
-    Off,
-    /// The daemon runs normally.
-    Running,
-    /// The daemon is paused, as by SIGSTOP, while the kernel and the clock continue.
-    Paused,
-    /// The whole machine is suspended, and its monotonic clock has stopped.
-    Suspended,
-    /// The VRRP process is dead, and its addresses are still in the kernel.
-    WorkerDead,
-    /// The daemon has stopped in an orderly way.
-    Stopped,
 }
 
 /// An interface in the simulated kernel, with the segment it is connected to.
@@ -107,6 +91,14 @@ pub(super) struct Held {
     pub(super) of: Option<InstanceId>,
     /// When the address's lifetime ends and the kernel removes it.
     pub(super) until: Option<Instant>,
+}
+
+/// A fence agent call in progress.
+#[derive(Clone, Debug)]
+pub(super) struct FenceCall {
+    pub(super) id: CallId,
+    pub(super) node: String,
+    pub(super) task: fence::Task,
 }
 
 /// A simulated host.
@@ -232,7 +224,7 @@ impl Host {
         &self.duties
     }
 
-    /// The answers to commands, with their numbers, that [`super::Lan::answers`] has not removed yet.
+    /// The answers to commands, with their numbers, that [`Lan::answers`](super::Lan::answers) has not removed yet.
     pub fn answers(&self) -> &[(u32, Steered)] {
         &self.answers
     }
@@ -328,6 +320,91 @@ impl Host {
         let held = self.held.iter().map(|((address, interface), held)| held.told(*address, *interface));
         links.chain(own.chain(held).map(Fact::Address)).collect()
     }
+
+    /// Returns the interface through which a packet for `destination` arrives from `segment`.
+    pub(super) fn interface_for(&self, segment: usize, destination: IpAddr) -> Option<IfIndex> {
+        let mut there = self.ports.iter().filter(|port| port.segment == segment && port.link.over.is_none());
+        let meant = |port: &&Port| destination.is_multicast() || port.has(destination);
+        there.find(meant).map(|port| port.link.index)
+    }
+
+    /// The interface on `segment` where this host waits for a peer to announce `address`.
+    pub(super) fn awaiting_interface(&self, segment: usize, address: IpAddr) -> Option<IfIndex> {
+        if self.holds_since(address).is_some() {
+            return None;
+        }
+        let vips = self.engine.as_ref()?.moving_vips().filter(|vip| vip.address == address);
+        let mut ports = vips.filter_map(|vip| self.port(vip.interface));
+        ports.find(|port| port.segment == segment && port.link.up).map(|port| port.link.index)
+    }
+
+    /// Whether the socket `listen` receives a packet that arrived on `interface`.
+    //=> socket_receives
+    pub(super) fn hears(&self, listen: Listen, interface: IfIndex, packet: &Packet) -> bool {
+        let is_over = |index| {
+            let over = self.port(index).and_then(|port| port.link.over);
+            over.is_some_and(|over| over.parent == Some(interface))
+        };
+        let by = listen.interface.is_none_or(|index| index == interface || is_over(index));
+        let to = match listen.to {
+            ListenTo::Group(group) => group == packet.destination,
+            ListenTo::Unicast => !packet.destination.is_multicast(),
+        };
+        let family = if packet.destination.is_ipv4() { Family::V4 } else { Family::V6 };
+        by && to && listen.family == family && listen.sealed == packet.headers.is_some()
+    }
+
+    pub(super) fn add_routing(&mut self, list: &[Routing]) {
+        let new: Vec<_> = list.iter().filter(|new| !self.routing.contains(new)).cloned().collect();
+        self.routing.extend(new);
+    }
+
+    pub(super) fn remove_routing(&mut self, list: &[Routing]) {
+        self.routing.retain(|held| !list.contains(held));
+    }
+
+    /// Creates a VMAC or an ipvlan. Its link state is that of its parent.
+    //=> create_interface
+    pub(super) fn make(&mut self, make: &Make, notifications: &mut Vec<Fact>) {
+        let Some(parent) = self.port(make.parent) else { return };
+        let own = &make.interface;
+        let (mac, kind, address) = match own.kind {
+            OwnKind::Vmac(mac) => (Some(mac), OverKind::PrivateMacvlan, None),
+            OwnKind::Ipvlan { address, .. } => (parent.link.mac, OverKind::IpvlanL2, address),
+        };
+        let before = self.ports.iter().find(|port| port.link.name == own.name);
+        let index = before.map_or_else(|| free_index(&self.ports), |port| port.link.index);
+        let link = Link {
+            up: parent.link.up,
+            mac,
+            mtu: parent.link.mtu,
+            over: Some(Over { parent: Some(make.parent), kind }),
+            vrf: make.vrf,
+            ..Link::plain(index, own.name.clone())
+        };
+        let link_local = make.link_local.and_then(|address| Prefix::new(address.into(), 64));
+        let addresses = link_local.into_iter().chain(address).collect();
+        let port = Port { link, segment: parent.segment, addresses };
+        notifications.push(Fact::Link(port.link.clone()));
+        notifications.extend(port.link_addresses().map(Fact::Address));
+        self.ports.retain(|port| port.link.index != index);
+        self.ports.push(port);
+    }
+
+    //=> remove_interface
+    pub(super) fn remove(&mut self, own: &OwnInterface, notifications: &mut Vec<Fact>) {
+        let Some(place) = self.ports.iter().position(|port| port.link.name == own.name) else { return };
+        let index = self.ports.remove(place).link.index;
+        self.held.retain(|(_, interface), _| *interface != index);
+        notifications.push(Fact::LinkGone(index));
+    }
+
+    /// Returns the next BFD deadline on the simulation clock, or `None` while the BFD process does not run.
+    pub(super) fn session_deadline(&self) -> Option<Instant> {
+        let speaks = matches!(self.life, Life::Running | Life::WorkerDead);
+        let deadline = self.sessions.as_ref().filter(|_| speaks)?.deadline();
+        (deadline != Instant::MAX).then(|| deadline + self.asleep)
+    }
 }
 
 impl Port {
@@ -354,7 +431,7 @@ fn link_address(interface: IfIndex, address: IpAddr, prefix_len: u8) -> LinkAddr
 }
 
 /// Returns an interface index above all those in use.
-pub(super) fn free_index(ports: &[Port]) -> IfIndex {
+fn free_index(ports: &[Port]) -> IfIndex {
     let last = ports.iter().map(|port| port.link.index.get()).max();
     last.and_then(|last| IfIndex::new(last.saturating_add(1))).unwrap_or(FIRST_INDEX)
 }

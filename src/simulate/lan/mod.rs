@@ -1,8 +1,7 @@
-//! A LAN in memory: the real engine of each host, one virtual clock, a network that delays, loses and cuts.
+//! A simulated LAN: the real engine of each host, a virtual clock, and a network that delays, loses and partitions.
 //!
-//! In: a checked `Model` for each host, a seed, and what is to happen to them. Out: who holds an address and since when,
-//! and what happened, as a [`History`] or to a [`Witness`] that sees every single event.
-//! Never here: sockets, the kernel, processes, a real clock, chance that the seed does not determine.
+//! A run depends only on its configurations, its seed and the operations applied to it. It uses no sockets, processes or
+//! real clock. An [observer](Witness) sees every event, and [`History`] is one that records them.
 //!
 //! ```
 //! use std::time::Duration;
@@ -17,41 +16,39 @@
 //! lan.settle(Duration::from_secs(600));
 //! lan.crash(0)?;
 //! lan.settle(Duration::from_secs(600));
-//! for happening in lan.witness.happenings() {
-//!     println!("{} host {}: {:?}", happening.at, happening.host, happening.what);
+//! for entry in lan.witness.happenings() {
+//!     println!("{} host {}: {:?}", entry.at, entry.host, entry.what);
 //! }
 //! # Ok(())
 //! # }
 //! ```
 
-mod carry_out;
+mod bfd;
 mod error;
-mod faults;
-mod fences;
 mod history;
 mod host;
-mod lan;
+mod host_state;
 mod network;
+mod observer;
 mod packet;
-mod patience;
+mod queue;
 mod random;
 mod saved;
 mod services;
-mod sessions;
+mod settle_time;
+mod simulator;
 mod store;
 mod wiring;
-mod witness;
 
 pub use error::Error;
-pub use history::History;
-pub use history::{Happening, What};
-pub use host::{Host, Interface, Life, Machine};
-pub use lan::Holder;
-pub use lan::Lan;
+pub use history::{Happening, History, What};
+pub use host::{Host, Interface, Machine};
+pub use host_state::Life;
 pub use network::Network;
+pub use observer::{Cause, Step, Witness};
 pub use packet::Packet;
 pub use random::Random;
 pub use services::Habit;
+pub use simulator::{Holder, Lan};
 pub use store::Store;
 pub use wiring::wire;
-pub use witness::{Cause, Step, Witness};

@@ -3,15 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use vrrpd_proto::takeover::services::{CallId, CallResult, How, Order, Task};
+use vrrpd_proto::takeover::services::{CallId, CallResult, How, Task};
 use vrrpd_proto::track::Outcome;
 
-use super::host::Fact;
-use super::lan::Coming;
-use super::{Error, Lan, Life, Witness};
-
 /// Duration of an ordinary agent call.
-const CALL: Duration = Duration::from_millis(200);
+pub(super) const CALL: Duration = Duration::from_millis(200);
 /// Duration of a call with [`Habit::Dawdles`].
 const LONG_CALL: Duration = Duration::from_secs(2);
 /// `OCF_ERR_GENERIC`.
@@ -133,7 +129,12 @@ impl Services {
     }
 
     /// Starts an agent. Returns the job number and the duration of the job.
-    fn spawn(&mut self, caller: (u32, CallId), service: &str, task: Task) -> (u64, Option<Duration>) {
+    pub(super) fn spawn(
+        &mut self,
+        caller: (u32, CallId),
+        service: &str,
+        task: Task,
+    ) -> (u64, Option<Duration>) {
         let habit = self.habits.get(&(service.to_owned(), task)).copied().unwrap_or_default();
         if task == Task::Start && !matches!(habit, Habit::Delegates(_)) {
             self.active.entry(service.to_owned()).or_insert(Activity::Partial);
@@ -146,7 +147,7 @@ impl Services {
     }
 
     /// Signals the agent of a call. Returns whether that terminates it.
-    fn signal(&mut self, caller: (u32, CallId), how: How) -> bool {
+    pub(super) fn signal(&mut self, caller: (u32, CallId), how: How) -> bool {
         let Some((&number, job)) = self.jobs.iter().find(|(_, job)| job.caller == Some(caller)) else {
             return false;
         };
@@ -158,6 +159,30 @@ impl Services {
             self.kill(number);
         }
         terminates
+    }
+
+    pub(super) fn set_behavior(&mut self, service: &str, task: Task, habit: Habit) {
+        self.habits.insert((service.to_owned(), task), habit);
+    }
+
+    /// Starts or stops a service without its agent.
+    pub(super) fn set_running(&mut self, service: &str, is_running: bool) {
+        if is_running {
+            self.active.insert(service.to_owned(), Activity::Running);
+        } else {
+            self.active.remove(service);
+        }
+    }
+
+    /// Completes a job. Returns the worker that waits for it, with its call ID and the result.
+    pub(super) fn finish(&mut self, number: u64) -> Option<(u32, CallId, CallResult)> {
+        let job = self.jobs.remove(&number)?;
+        let outcome = Outcome::Exited(self.apply(&job));
+        if job.task == Task::Stop && outcome != Outcome::Exited(0) {
+            *self.failed_stops.entry(job.service).or_default() += 1;
+        }
+        let (worker, id) = job.caller?;
+        Some((worker, id, if job.is_status_lost { CallResult::Unknown } else { outcome.into() }))
     }
 
     fn kill(&mut self, number: u64) {
@@ -190,76 +215,6 @@ impl Services {
                 Some(Activity::Partial) => FAILED,
                 None => NOT_RUNNING,
             },
-        }
-    }
-}
-
-impl<W: Witness> Lan<W> {
-    /// Sets how the agent of a service behaves in future calls for this task.
-    ///
-    /// # Errors
-    /// [`Error::NoHost`].
-    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: Habit) -> Result<(), Error> {
-        self.host_mut(host)?.services.habits.insert((service.to_owned(), task), habit);
-        Ok(())
-    }
-
-    /// A service exits by itself.
-    ///
-    /// # Errors
-    /// [`Error::NoHost`].
-    pub fn end_service(&mut self, host: usize, service: &str) -> Result<(), Error> {
-        self.host_mut(host)?.services.active.remove(service);
-        self.changed = self.now;
-        Ok(())
-    }
-
-    /// Starts a service without the daemon, as an init system or an operator would.
-    ///
-    /// # Errors
-    /// [`Error::NoHost`].
-    pub fn start_service(&mut self, host: usize, service: &str) -> Result<(), Error> {
-        self.host_mut(host)?.services.active.insert(service.to_owned(), Activity::Running);
-        self.changed = self.now;
-        Ok(())
-    }
-
-    pub(super) fn perform_service(&mut self, host: usize, order: &Order) {
-        if !matches!(order, Order::Call(_, _, Task::Monitor)) {
-            self.changed = self.now;
-        }
-        let worker = self.hosts[host].worker;
-        let services = &mut self.hosts[host].services;
-        match order {
-            Order::Call(id, service, task) => {
-                if let (number, Some(duration)) = services.spawn((worker, *id), &service.name, *task) {
-                    self.push(self.now + duration, host, Coming::Agent(number));
-                }
-            }
-            Order::End(id, how) => {
-                if services.signal((worker, *id), *how) {
-                    let ended = Fact::ServiceEnded(worker, *id, Outcome::Killed(9).into());
-                    self.push(self.now, host, Coming::Fact(ended));
-                }
-            }
-            Order::Release | Order::Withhold => {}
-        }
-    }
-
-    /// A job takes effect, whether or not the worker that started it is still there.
-    pub(super) fn finish_job(&mut self, host: usize, number: u64) {
-        if self.hosts[host].life == Life::Suspended {
-            return self.push(self.now + CALL, host, Coming::Agent(number));
-        }
-        let services = &mut self.hosts[host].services;
-        let Some(job) = services.jobs.remove(&number) else { return };
-        let outcome = Outcome::Exited(services.apply(&job));
-        if job.task == Task::Stop && outcome != Outcome::Exited(0) {
-            *services.failed_stops.entry(job.service).or_default() += 1;
-        }
-        if let Some((worker, id)) = job.caller {
-            let result = if job.is_status_lost { CallResult::Unknown } else { outcome.into() };
-            self.happen(host, Fact::ServiceEnded(worker, id, result));
         }
     }
 }

@@ -1,33 +1,15 @@
 //! A simulated etcd with leases. It can lose or delay requests and responses and lose its leader, but never
 //! loses data.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_model::units::{IfIndex, Instant};
-use vrrpd_proto::engine::{InstanceId, ToStore};
-use vrrpd_proto::takeover::lease::{Answer, Asker, Finding, LeaseId, Mark, Question};
-use vrrpd_proto::vrrp::InterfaceAddress;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::ToStore;
+use vrrpd_proto::takeover::lease::{Asker, Finding, LeaseId, Mark, Question};
 
-use super::host::Fact;
-use super::lan::Coming;
-use super::{Error, Host, Lan, Life, Witness};
-
-/// Maximum transit time of a delayed request.
-//=> MAX_REQUEST_DELAY
-const LATEST: Duration = Duration::from_secs(4);
 /// How long etcd keeps a node's request to take over a lease.
 //=> CHALLENGE_TTL
 const REQUEST: Duration = Duration::from_secs(4);
-/// How long before the end of a lease its addresses are due to expire.
-//=> EXPIRY_MARGIN
-const BEFORE: Duration = Duration::from_millis(1_200);
-/// Maximum delay with which the kernel removes an expired address.
-//=> MAX_EXPIRY_DELAY
-const LATE: Duration = Duration::from_millis(1_070);
-
-/// How long a worker waits before it replaces a store process that has died.
-const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 
 /// The simulated etcd cluster that all hosts share.
 #[derive(Debug, Default)]
@@ -62,12 +44,26 @@ impl Store {
     /// Whether etcd currently responds to every host without loss or delay.
     //=> is_healthy
     pub fn serves_all(&self, now: Instant) -> bool {
-        let elects = self.electing_until.is_some_and(|until| until > now);
+        let elects = self.election_end(now).is_some();
         !self.is_away && !self.is_full && !elects && self.cut.is_empty() && self.trouble == 0
     }
 
+    /// Starts a leader election that lasts for `time`, and extends all live leases beyond its end.
+    pub(super) fn start_election(&mut self, now: Instant, time: Duration) {
+        let ends = now + time;
+        self.electing_until = Some(ends);
+        for (_, lease, _) in self.leases.iter_mut().filter(|(_, ends, _)| *ends > now) {
+            *lease = ends + Duration::from_secs(6).max(lease.since(now));
+        }
+    }
+
+    /// Returns the end of the leader election, if one is in progress.
+    pub(super) fn election_end(&self, now: Instant) -> Option<Instant> {
+        self.electing_until.filter(|until| *until > now)
+    }
+
     /// Executes one request at the simulation time `now`.
-    fn answer(&mut self, now: Instant, asked: &ToStore) -> Finding {
+    pub(super) fn answer(&mut self, now: Instant, asked: &ToStore) -> Finding {
         self.leases.retain(|(_, ends, _)| *ends > now);
         self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(known, ..)| known == lease));
         self.requests.retain(|(.., ends)| *ends > now);
@@ -137,16 +133,7 @@ impl Store {
             | Question::Renew(_) => holder.map_or(Finding::Free, |(.., node)| Finding::HeldBy(node.clone())),
         }
     }
-}
 
-/// Returns the highest-priority challenger for the takeover of this request.
-//=> best_challenger
-fn best(requests: &[(String, Asker, Instant)], asked: &ToStore) -> Option<Asker> {
-    let theirs = requests.iter().filter(|(takeover, ..)| *takeover == asked.takeover);
-    theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.claim.priority, asker.address))
-}
-
-impl Store {
     fn mark(&mut self, lease: LeaseId, asked: &ToStore) {
         let Some(node) = &asked.mark else { return };
         self.marks.retain(|(takeover, mark)| (takeover, &mark.node) != (&asked.takeover, node));
@@ -154,126 +141,9 @@ impl Store {
     }
 }
 
-impl<W: Witness> Lan<W> {
-    /// Starts an etcd leader election, during which no request is answered. All leases get a new TTL
-    /// afterwards.
-    pub fn elect_leader(&mut self, time: Duration) {
-        let ends = self.now + time;
-        self.store.electing_until = Some(ends);
-        let from = self.now;
-        for (_, lease, _) in self.store.leases.iter_mut().filter(|(_, ends, _)| *ends > from) {
-            *lease = ends + Duration::from_secs(6).max(lease.since(from));
-        }
-    }
-
-    /// Kills the process that connects a host to the store. Requests in flight may still take effect, without a response.
-    ///
-    /// # Errors
-    /// [`Error::NoHost`].
-    pub fn kill_store_process(&mut self, host: usize) -> Result<(), Error> {
-        let now = self.now;
-        let host = self.host_mut(host)?;
-        host.store_process_since = now - host.asleep + RESPAWN_DELAY;
-        Ok(())
-    }
-
-    //=> send_store_request
-    pub(super) fn ask_store(&mut self, host: usize, asked: &ToStore) {
-        let Host { worker, asleep, store_process_since, .. } = self.hosts[host];
-        let sent = self.now - asleep;
-        if sent < store_process_since {
-            let finding = Finding::Unknown("the store process has died".to_owned());
-            let failure = Fact::StoreAnswered(worker, Answer { to: asked.id, sent, finding });
-            return self.push(self.now, host, Coming::Fact(failure));
-        }
-        let random = &mut self.random;
-        let way = match random.chance(self.store.trouble) {
-            true => random.up_to(LATEST),
-            false => Duration::from_micros(500) + random.up_to(Duration::from_millis(5)),
-        };
-        if !random.chance(self.store.trouble) {
-            self.push(
-                self.now + way + self.store.latency,
-                host,
-                Coming::Question(Box::new(asked.clone()), worker, sent),
-            );
-        }
-        let finding = Finding::Unknown("no answer".to_owned());
-        let silence = Fact::StoreAnswered(worker, Answer { to: asked.id, sent, finding });
-        self.push(self.now + asked.timeouts.total(), host, Coming::Fact(silence));
-    }
-
-    //=> handle_store_request
-    pub(super) fn store_hears(&mut self, host: usize, asked: &ToStore, worker: u32, sent: Instant) {
-        if self.store.is_away || self.store.cut.contains(&host) {
-            return;
-        }
-        if let Some(until) = self.store.electing_until.filter(|until| *until > self.now) {
-            // The request may still be executed after the election.
-            let again = Coming::Question(Box::new(asked.clone()), worker, sent);
-            return if self.random.chance(500) {
-                self.push(until, host, again)
-            };
-        }
-        let finding = self.store.answer(self.now, asked);
-        let way = Duration::from_micros(500) + self.random.up_to(Duration::from_millis(5));
-        if !self.random.chance(self.store.trouble) && sent >= self.hosts[host].store_process_since {
-            let answer = Fact::StoreAnswered(worker, Answer { to: asked.id, sent, finding });
-            self.push(self.now + way, host, Coming::Fact(answer));
-        }
-    }
-
-    /// Sets the time by which the kernel must remove the addresses of an instance, even if its worker is
-    /// dead.
-    //=> set_expiry
-    pub(super) fn expire(&mut self, host: usize, id: InstanceId, at: Option<Instant>) {
-        let Host { expiries, asleep, .. } = &mut self.hosts[host];
-        expiries.retain(|(known, _)| *known != id);
-        expiries.extend(at.map(|at| (id, at + *asleep)));
-        self.set_lifetimes(host, id);
-    }
-
-    /// Applies the instance's expiry time, if it has one, to these newly added addresses.
-    //=> apply_expiry
-    pub(super) fn limit(&mut self, host: usize, id: InstanceId, list: &[InterfaceAddress]) {
-        if !self.hosts[host].expiries.iter().any(|(known, _)| *known == id) {
-            return;
-        }
-        for placed in list {
-            let place = (placed.address.prefix.address(), placed.interface);
-            self.hosts[host].held.get_mut(&place).into_iter().for_each(|held| held.of = Some(id));
-        }
-        self.set_lifetimes(host, id);
-    }
-
-    fn set_lifetimes(&mut self, host: usize, id: InstanceId) {
-        let until = self.hosts[host].expiries.iter().find(|(known, _)| *known == id).map(|(_, at)| {
-            // Address lifetimes are whole seconds.
-            let left = at.since(self.now).saturating_sub(BEFORE).as_secs();
-            self.now + Duration::from_secs(left) + self.random.up_to(LATE)
-        });
-        let theirs = self.hosts[host].held.iter_mut().filter(|(_, held)| held.of == Some(id));
-        let places: Vec<(IpAddr, IfIndex)> = theirs
-            .map(|(place, held)| {
-                held.until = until;
-                *place
-            })
-            .collect();
-        for (address, interface) in places {
-            until.into_iter().for_each(|until| self.push(until, host, Coming::Expiry(address, interface)));
-        }
-    }
-
-    /// Removes an address whose lifetime has ended, unless the lifetime has been extended.
-    pub(super) fn address_expires(&mut self, host: usize, address: IpAddr, interface: IfIndex) {
-        let Host { held, life, .. } = &mut self.hosts[host];
-        let place = (address, interface);
-        if *life != Life::Suspended
-            && held.get(&place).is_some_and(|held| held.until.is_some_and(|until| until <= self.now))
-        {
-            let gone = held.remove(&place).map(|held| held.told(address, interface));
-            self.changed = self.now;
-            gone.into_iter().for_each(|gone| self.happen(host, Fact::AddressGone(gone)));
-        }
-    }
+/// Returns the highest-priority challenger for the takeover of this request.
+//=> best_challenger
+fn best(requests: &[(String, Asker, Instant)], asked: &ToStore) -> Option<Asker> {
+    let theirs = requests.iter().filter(|(takeover, ..)| *takeover == asked.takeover);
+    theirs.map(|(_, asker, _)| *asker).max_by_key(|asker| (asker.claim.priority, asker.address))
 }

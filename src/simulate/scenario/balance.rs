@@ -88,7 +88,7 @@ struct Director<'m> {
 /// Returns the addresses of all real servers in these configurations, as `--server` and `--expect` name them.
 pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTreeSet<SocketAddr> {
     let titles = models.flat_map(|model| rules::titles(model).collect::<Vec<_>>());
-    titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect::<BTreeSet<_>>()
+    titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect()
 }
 
 /// Runs the balancers of all nodes, and returns the timeline of each virtual server.
@@ -162,8 +162,7 @@ fn together(
         let after = list.partition_point(|(since, _)| *since <= time);
         after.checked_sub(1).and_then(|last| list.get(last)).map(|(_, what)| what)
     }
-    let mut times =
-        tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)).collect::<BTreeSet<_>>();
+    let mut times: BTreeSet<_> = tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)).collect();
     times.extend(owners.iter().flat_map(|owners| owners.iter().map(|(at, _)| *at)));
     let mut turns: Vec<(Time, Vec<usize>, Vec<String>)> = Vec::new();
     for time in times {
@@ -176,7 +175,7 @@ fn together(
         };
         nodes.sort_unstable();
         let reals = nodes.iter().filter_map(|node| at(tables.get(node)?, time)).flatten();
-        let reals = BTreeSet::from_iter(reals);
+        let reals: BTreeSet<_> = reals.collect();
         let reals: Vec<String> = reals.into_iter().cloned().collect();
         if turns.last().is_none_or(|(_, before, served)| (before, served) != (&nodes, &reals)) {
             turns.push((time, nodes, reals));

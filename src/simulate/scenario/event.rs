@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use vrrpd_model::text::nearest;
 
+use super::error::ArgumentError;
 use super::time::Time;
 
 /// The command-line option that specifies an event.
@@ -39,6 +40,17 @@ impl Kind {
             Self::Script => "--script",
             Self::Bfd => "--bfd",
             Self::Server => "--server",
+        }
+    }
+
+    /// Returns the form of the option's argument, for error messages.
+    fn syntax(self) -> &'static str {
+        match self {
+            Self::Kill | Self::Crash | Self::Stop | Self::Freeze => "NODE@TIME[+TIME]",
+            Self::Cut => "NODE-NODE@TIME[+TIME]",
+            Self::Script => "CHECK=fail|ok@NODE@TIME[+TIME]",
+            Self::Bfd => "NAME=down|up@NODE@TIME[+TIME]",
+            Self::Server => "ADDRESS:PORT=fail|ok[@NODE]@TIME[+TIME]",
         }
     }
 }
@@ -84,93 +96,85 @@ pub(super) struct Event {
 impl Event {
     /// Parses the argument of an event option. `nodes` lists the valid node names.
     //=> parse
-    pub(super) fn read(kind: Kind, argument: &str, nodes: &[String]) -> Result<Self, String> {
-        let wrong = |why: String| format!("{} {argument}: {why}", kind.option());
-        let form = match kind {
-            Kind::Cut => "NODE-NODE@TIME[+TIME]",
-            Kind::Script => "CHECK=fail|ok@NODE@TIME[+TIME]",
-            Kind::Bfd => "NAME=down|up@NODE@TIME[+TIME]",
-            Kind::Server => "ADDRESS:PORT=fail|ok[@NODE]@TIME[+TIME]",
-            _ => "NODE@TIME[+TIME]",
-        };
-        let (target, when) = argument.rsplit_once('@').ok_or_else(|| wrong(format!("expected {form}")))?;
-        let (at, lasting) = when.split_once('+').map_or((when, None), |(at, span)| (at, Some(span)));
-        let at = Time::read(at).map_err(wrong)?;
-        let lasting = lasting.map(Time::read).transpose().map_err(wrong)?;
-        let node = |name: &str| number_of(name, nodes).map_err(wrong);
+    pub(super) fn read(kind: Kind, argument: &str, nodes: &[String]) -> Result<Self, ArgumentError> {
+        let malformed = || ArgumentError::syntax(kind.syntax());
+        let (target, when) = argument.rsplit_once('@').ok_or_else(malformed)?;
+        let (at, duration) = when.split_once('+').map_or((when, None), |(at, span)| (at, Some(span)));
+        let at = Time::read(at)?;
+        let duration = duration.map(Time::read).transpose()?;
+        let node = |name: &str| number_of(name, nodes);
         let what = match kind {
             Kind::Kill => What::Kill(node(target)?),
             Kind::Crash => What::Crash(node(target)?),
             Kind::Stop => What::Stop(node(target)?),
             Kind::Freeze => What::Freeze(node(target)?),
             Kind::Cut => {
-                let (one, other) = pair(target, nodes).map_err(wrong)?;
+                let (one, other) = pair(target, nodes)?;
                 What::Cut(one, other)
             }
             Kind::Script | Kind::Bfd => {
-                let parts =
-                    target.rsplit_once('@').and_then(|(check, of)| Some((check.rsplit_once('=')?, of)));
-                let ((name, result), of) = parts.ok_or_else(|| wrong(format!("expected {form}")))?;
-                let (node, name) = (node(of)?, name.to_owned());
+                let (assignment, node_name) = target.rsplit_once('@').ok_or_else(malformed)?;
+                let (name, result) = assignment.rsplit_once('=').ok_or_else(malformed)?;
+                let (node, name) = (node(node_name)?, name.to_owned());
                 match kind {
-                    Kind::Bfd => What::Session { node, name, up: is_up(result).map_err(wrong)? },
-                    _ => What::Script { node, name, passes: passes(result).map_err(wrong)? },
+                    Kind::Bfd => What::Session { node, name, up: is_up(result)? },
+                    _ => What::Script { node, name, passes: passes(result)? },
                 }
             }
             Kind::Server => {
-                let (real, rest) = target.split_once('=').ok_or_else(|| wrong(format!("expected {form}")))?;
-                let (result, of) =
-                    rest.split_once('@').map_or((rest, None), |(result, of)| (result, Some(of)));
-                let real = real.parse().map_err(|_| wrong(format!("`{real}` is no ADDRESS:PORT")))?;
-                let node = of.map(node).transpose()?;
-                What::Server { node, real, passes: passes(result).map_err(wrong)? }
+                let (real, rest) = target.split_once('=').ok_or_else(malformed)?;
+                let (result, node_name) =
+                    rest.split_once('@').map_or((rest, None), |(result, name)| (result, Some(name)));
+                let real = real.parse().map_err(|_| ArgumentError::NotSocketAddress(real.to_owned()))?;
+                let node = node_name.map(node).transpose()?;
+                What::Server { node, real, passes: passes(result)? }
             }
         };
-        Ok(Self { what, at, until: lasting.map(|span| Time(at.0 + span.0)) })
+        Ok(Self { what, at, until: duration.map(|span| Time(at.0 + span.0)) })
     }
 }
 
-fn passes(result: &str) -> Result<bool, String> {
+fn passes(result: &str) -> Result<bool, ArgumentError> {
     match result {
         "ok" => Ok(true),
         "fail" => Ok(false),
-        other => Err(format!("`{other}` is neither ok nor fail")),
+        other => Err(ArgumentError::NotOkOrFail(other.to_owned())),
     }
 }
 
-fn is_up(state: &str) -> Result<bool, String> {
+fn is_up(state: &str) -> Result<bool, ArgumentError> {
     match state {
         "up" => Ok(true),
         "down" => Ok(false),
-        other => Err(format!("`{other}` is neither up nor down")),
+        other => Err(ArgumentError::NotUpOrDown(other.to_owned())),
     }
 }
 
 /// Returns the number of the node with this name. The error suggests a similar name.
-pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, String> {
+pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, ArgumentError> {
     nodes.iter().position(|node| node == name).ok_or_else(|| {
-        let meant = nearest(name, nodes.iter().map(String::as_str));
-        let rest = meant.map_or_else(
-            || format!("there are {}", nodes.join(", ")),
-            |meant| format!("did you mean `{meant}`?"),
-        );
-        format!("no node `{name}`; {rest}")
+        let suggestion = nearest(name, nodes.iter().map(String::as_str)).map(str::to_owned);
+        let name = name.to_owned();
+        match suggestion {
+            Some(suggestion) => ArgumentError::MisspeltNode { name, suggestion },
+            None => ArgumentError::UnknownNode { name, nodes: nodes.to_vec() },
+        }
     })
 }
 
 /// Parses `NODE-NODE`, where the node names may contain hyphens themselves.
 //=> parse_pair
-fn pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), String> {
+fn pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), ArgumentError> {
     let known = |name: &str| nodes.iter().position(|node| node == name);
     let splits = argument.match_indices('-').map(|(at, _)| (&argument[..at], &argument[at + 1..]));
     match splits.clone().find_map(|(one, other)| Some((known(one)?, known(other)?))) {
-        Some((one, other)) if one == other => Err("a node hears itself".to_owned()),
+        Some((one, other)) if one == other => Err(ArgumentError::SameNode),
         Some(pair) => Ok(pair),
         None => match splits.clone().next() {
             Some((one, other)) => {
                 number_of(one, nodes).and_then(|_| number_of(other, nodes)).map(|one| (one, one))
             }
-            None => Err("expected two nodes with a hyphen between them".to_owned()),
+            None => Err(ArgumentError::syntax("two nodes with a hyphen between them")),
         },
     }
 }
@@ -246,7 +250,8 @@ mod tests {
             (Kind::Script, "chk=bad@a@5s", "--script chk=bad@a@5s: `bad` is neither ok nor fail"),
         ];
         for (kind, argument, message) in cases {
-            assert_eq!(Event::read(kind, argument, &names()).unwrap_err(), message);
+            let error = Event::read(kind, argument, &names()).unwrap_err();
+            assert_eq!(error.in_option(kind.option(), argument).to_string(), message);
         }
     }
 }

@@ -7,10 +7,10 @@ use vrrpd_model::config::Model;
 use vrrpd_model::text::nearest;
 
 use super::balance::real_servers;
+use super::error::ArgumentError;
 use super::event::number_of;
 use super::record::Condition;
-use super::report::{Address, Change, Judgement, Traffic, VirtualServer};
-use super::run::no_server;
+use super::report::{Change, Judgement, Report, Traffic, VirtualServer};
 use super::time::Time;
 
 /// Overlap that `one-owner` tolerates. In a handover both nodes hold the VIP until the old master receives
@@ -19,6 +19,9 @@ const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
 
 /// The states that an expectation can name.
 const STATES: [&str; 3] = ["master", "backup", "fault"];
+
+/// The forms of an expectation, for error messages.
+const FORMS: &str = "one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME";
 
 /// A parsed `--expect` option.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,8 +59,7 @@ impl Expectation {
         nodes: &[String],
         models: impl Iterator<Item = &'m Model> + Clone,
         length: Time,
-    ) -> Result<Self, String> {
-        let wrong = |why: String| format!("--expect {words}: {why}");
+    ) -> Result<Self, ArgumentError> {
         let known = real_servers(models.clone());
         let mut names: Vec<&str> =
             models.flat_map(|model| &model.instances).map(|instance| instance.name.as_str()).collect();
@@ -67,49 +69,42 @@ impl Expectation {
         let named =
             names.iter().filter(|name| words.starts_with(&format!("{name}."))).max_by_key(|name| name.len());
         let rest = named.map_or(words, |name| &words[name.len() + 1..]);
+        let within_length =
+            |at: Time| if at > length { Err(ArgumentError::AfterEnd(length)) } else { Ok(at) };
         let what = match (rest, rest.split_once('<'), rest.split_once('=')) {
             ("one-owner", ..) => Expected::OneOwner,
-            (_, Some(("unserved", span)), _) => Expected::Unserved(Time::read(span).map_err(wrong)?),
-            (_, Some(("no-server", span)), _) => {
-                if known.is_empty() {
-                    return Err(wrong("there is no virtual server".to_owned()));
-                }
-                Expected::NoServer(Time::read(span).map_err(wrong)?)
-            }
-            (_, _, Some(("traffic", place))) => {
-                let form = || wrong("expected traffic=ADDRESS:PORT@TIME".to_owned());
-                let (real, at) = place.rsplit_once('@').ok_or_else(form)?;
-                let (real, at) = (real.parse().map_err(|_| form())?, Time::read(at).map_err(wrong)?);
-                if at > length {
-                    return Err(wrong(format!("the trial ends after {length}")));
-                }
+            (_, Some(("unserved", span)), _) => Expected::Unserved(Time::read(span)?),
+            (_, Some(("no-server", _)), _) if known.is_empty() => return Err(ArgumentError::NoVirtualServer),
+            (_, Some(("no-server", span)), _) => Expected::NoServer(Time::read(span)?),
+            (_, _, Some(("traffic", value))) => {
+                let malformed = || ArgumentError::syntax("traffic=ADDRESS:PORT@TIME");
+                let (real, at) = value.rsplit_once('@').ok_or_else(malformed)?;
+                let real = real.parse().map_err(|_| malformed())?;
+                let at = within_length(Time::read(at)?)?;
                 if !known.contains(&real) {
-                    return Err(wrong(no_server(real, &known)));
+                    return Err(ArgumentError::unknown_real_server(real, &known));
                 }
                 Expected::Traffic { real, at }
             }
-            (_, _, Some((state, place))) if STATES.contains(&state) => {
-                let (node, at) =
-                    place.rsplit_once('@').ok_or_else(|| wrong(format!("expected {state}=NODE@TIME")))?;
-                let (node, at) = (number_of(node, nodes).map_err(wrong)?, Time::read(at).map_err(wrong)?);
-                if at > length {
-                    return Err(wrong(format!("the trial ends after {length}")));
-                }
+            (_, _, Some((state, value))) if STATES.contains(&state) => {
+                let (node, at) = value
+                    .rsplit_once('@')
+                    .ok_or_else(|| ArgumentError::Syntax(format!("{state}=NODE@TIME")))?;
+                let node = number_of(node, nodes)?;
+                let at = within_length(Time::read(at)?)?;
                 if named.is_none() && names.len() > 1 {
-                    let first = names[0];
-                    return Err(wrong(format!(
-                        "there are {} instances; say which: {first}.{rest}",
-                        names.len()
-                    )));
+                    let example = format!("{}.{rest}", names[0]);
+                    return Err(ArgumentError::AmbiguousInstance { count: names.len(), example });
                 }
                 Expected::State { state: state.to_owned(), node, at }
             }
             _ => {
-                let meant = rest.split_once('.').and_then(|(name, _)| nearest(name, names.iter().copied()));
-                return Err(wrong(meant.map_or_else(
-                    || "expected one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME".to_owned(),
-                    |meant| format!("no such instance; did you mean `{meant}`?"),
-                )));
+                let suggestion =
+                    rest.split_once('.').and_then(|(name, _)| nearest(name, names.iter().copied()));
+                return Err(match suggestion {
+                    Some(suggestion) => ArgumentError::MisspeltInstance(suggestion.to_owned()),
+                    None => ArgumentError::syntax(FORMS),
+                });
             }
         };
         Ok(Self { words: words.to_owned(), instance: named.map(|name| (*name).to_owned()), what })
@@ -117,12 +112,8 @@ impl Expectation {
 
     /// Evaluates the expectation against the results of a scenario.
     //=> evaluate
-    pub(super) fn judge(
-        &self,
-        changes: &[Change],
-        addresses: &[Address],
-        servers: &[VirtualServer],
-    ) -> Judgement {
+    pub(super) fn judge(&self, report: &Report) -> Judgement {
+        let Report { changes, addresses, virtual_servers: servers, .. } = report;
         let is_meant = |name: &str| self.instance.as_deref().is_none_or(|meant| meant == name);
         let meant = || addresses.iter().filter(|address| is_meant(&address.instance));
         let (met, found) = match &self.what {

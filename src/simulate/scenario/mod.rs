@@ -3,17 +3,20 @@
 //! The result is a [`Report`], which renders as text, JSON or SVG. This module does no I/O.
 
 mod balance;
+mod error;
 mod event;
 mod expectation;
-mod picture;
 mod record;
 mod report;
 mod run;
+mod svg;
 #[cfg(test)]
 mod tests;
 mod text;
 mod time;
 
+pub use error::{ArgumentError, Error};
 pub use event::Kind;
 pub use report::Report;
 pub use run::{Node, Plan, try_out};
+pub use time::{ParseTimeError, Time};

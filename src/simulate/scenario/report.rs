@@ -6,10 +6,8 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use super::balance::Balanced;
-use super::expectation::Expectation;
 use super::record::{Owners, Record};
 use super::time::Time;
-use super::{picture, text};
 
 /// The result of a scenario. Within JSON schema 1, fields are only added. Times are seconds since the nodes
 /// started.
@@ -124,6 +122,7 @@ impl Address {
 }
 
 impl Report {
+    /// Builds the report of a finished run, without the results of its expectations.
     pub(super) fn new(
         nodes: Vec<String>,
         seconds: Time,
@@ -131,7 +130,6 @@ impl Report {
         addresses: &BTreeSet<(IpAddr, String)>,
         record: Record,
         balanced: Vec<Balanced>,
-        expectations: &[Expectation],
     ) -> Self {
         let name = |node: usize| nodes[node].clone();
         let changes = record.changes.into_iter().map(|change| Change {
@@ -168,8 +166,6 @@ impl Report {
                 VirtualServer { name: server, spans: spans.filter(|span| span.from < span.to).collect() }
             };
         let virtual_servers: Vec<_> = balanced.into_iter().map(traffic).collect();
-        let judge = |one: &Expectation| one.judge(&changes, &addresses, &virtual_servers);
-        let expectations = expectations.iter().map(judge).collect();
         let events = events.into_iter().map(|(at, what)| Event { at, what }).collect();
         let left_out = record.left_out;
         Self {
@@ -181,7 +177,7 @@ impl Report {
             hooks,
             addresses,
             virtual_servers,
-            expectations,
+            expectations: Vec::new(),
             left_out,
             notes: [],
         }
@@ -192,19 +188,9 @@ impl Report {
         self.expectations.iter().all(|one| one.met)
     }
 
-    /// Renders the report as text for a terminal.
-    pub fn text(&self) -> String {
-        text::text(self)
-    }
-
     /// Renders the report as one line of JSON.
     pub fn json(&self) -> String {
         // Serializing these types cannot fail.
         serde_json::to_string(self).unwrap_or_default() + "\n"
-    }
-
-    /// Renders the report as an SVG timeline, with one lane for each node and each VIP.
-    pub fn picture(&self) -> String {
-        picture::picture(self)
     }
 }

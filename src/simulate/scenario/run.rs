@@ -1,14 +1,14 @@
 //! Runs a scenario: starts all nodes together, applies the events at their times, and builds the report.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
-use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 
 use super::balance::{balance, real_servers};
+use super::error::{ArgumentError, Error};
 use super::event::{Event, Kind, What};
 use super::expectation::Expectation;
 use super::record::Record;
@@ -53,27 +53,37 @@ struct Turn<'e> {
     is_over: bool,
 }
 
+impl Turn<'_> {
+    fn error(&self, reason: ArgumentError) -> Error {
+        let (kind, argument) = self.words;
+        reason.in_option(kind.option(), argument)
+    }
+}
+
 /// Simulates `nodes` according to `plan`.
 ///
 /// # Errors
 /// An argument cannot be parsed, or names something that does not exist in the configurations.
 //=> run_scenario
-pub fn try_out(nodes: Vec<Node>, plan: &Plan) -> Result<Report, String> {
+pub fn try_out(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
     let names: Vec<String> = nodes.iter().map(|node| node.name.clone()).collect();
-    let event = |(kind, words): &(Kind, String)| Event::read(*kind, words, &names);
+    let event = |(kind, words): &(Kind, String)| {
+        Event::read(*kind, words, &names).map_err(|error| error.in_option(kind.option(), words))
+    };
     let events: Vec<Event> = plan.events.iter().map(event).collect::<Result<_, _>>()?;
     let turns = turns(&events, &plan.events);
     let last = turns.last().map(|turn| turn.at).unwrap_or_default();
     let length = match &plan.length {
-        Some(words) => Time::read(words).map_err(|why| format!("--for {why}"))?,
+        Some(words) => Time::read(words).map_err(Error::Length)?,
         None => Time(last.0 + USUAL),
     };
     if let Some(late) = turns.iter().find(|turn| turn.at > length) {
-        let (kind, words) = late.words;
-        return Err(format!("{} {words}: the trial ends after {length}", kind.option()));
+        return Err(late.error(ArgumentError::AfterEnd(length)));
     }
     let models = || nodes.iter().map(|node| &node.model);
-    let expectation = |words: &String| Expectation::read(words, &names, models(), length);
+    let expectation = |words: &String| {
+        Expectation::read(words, &names, models(), length).map_err(|error| error.in_option("--expect", words))
+    };
     let expectations: Vec<Expectation> =
         plan.expectations.iter().map(expectation).collect::<Result<_, _>>()?;
     let known = real_servers(models());
@@ -81,35 +91,34 @@ pub fn try_out(nodes: Vec<Node>, plan: &Plan) -> Result<Report, String> {
         if let What::Server { real, .. } = &event.what
             && !known.contains(real)
         {
-            return Err(format!("{} {words}: {}", kind.option(), no_server(*real, &known)));
+            return Err(ArgumentError::unknown_real_server(*real, &known).in_option(kind.option(), words));
         }
     }
     let models_with_servers: Vec<Model> =
         if known.is_empty() { Vec::new() } else { models().cloned().collect() };
-    let addresses = models().flat_map(served).collect::<BTreeSet<_>>();
+    let addresses: BTreeSet<_> = models().flat_map(served).collect();
 
-    let machines = wire(nodes.into_iter().map(|node| node.model)).map_err(|error| error.to_string())?;
+    let machines = wire(nodes.into_iter().map(|node| node.model))?;
     let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
-    let mut lan = Lan::new(machines, SEED, Record::default()).map_err(|error| error.to_string())?;
+    let mut lan = Lan::new(machines, SEED, Record::default())?;
     let began = lan.now();
     lan.witness = Record::new(began, addresses.iter().map(|(address, _)| *address));
     look(&mut lan, Record::look_at_addresses);
     for node in 0..names.len() {
-        lan.start(node).map_err(|error| error.to_string())?;
+        lan.start(node)?;
     }
     let mut happened = Vec::new();
     for turn in &turns {
         lan.run_until(began + turn.at.0);
-        let effect = take(&mut lan, turn, &interfaces).map_err(|why| {
-            let (kind, words) = turn.words;
-            format!("{} {words}: {why}", kind.option())
-        })?;
+        let effect = take(&mut lan, turn, &interfaces).map_err(|reason| turn.error(reason))?;
         happened.push((turn.at, in_words(turn, &names) + &effect));
         look(&mut lan, Record::look);
     }
     lan.run_until(began + length.0);
     let balanced = balance(&models_with_servers, &events, &lan.witness, length);
-    Ok(Report::new(names, length, happened, &addresses, lan.witness, balanced, &expectations))
+    let mut report = Report::new(names, length, happened, &addresses, lan.witness, balanced);
+    report.expectations = expectations.iter().map(|expectation| expectation.judge(&report)).collect();
+    Ok(report)
 }
 
 /// Returns the beginnings and ends of all events, sorted by time.
@@ -136,13 +145,6 @@ fn served(model: &Model) -> impl Iterator<Item = (IpAddr, String)> {
     model.instances.iter().flat_map(of)
 }
 
-pub(super) fn no_server(real: SocketAddr, known: &BTreeSet<SocketAddr>) -> String {
-    let names: Vec<String> = known.iter().map(ToString::to_string).collect();
-    let meant = nearest(&real.to_string(), names.iter().map(String::as_str))
-        .map(|meant| format!("; did you mean {meant}?"));
-    format!("no real server {real}{}", meant.unwrap_or_default())
-}
-
 //=> sample
 fn look(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])) {
     let now = lan.now();
@@ -154,7 +156,11 @@ fn look(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])) 
 /// Applies the beginning or end of an event. Returns a suffix for its description, which is empty unless it
 /// had no effect.
 //=> apply
-fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -> Result<String, String> {
+fn take(
+    lan: &mut Lan<Record>,
+    turn: &Turn<'_>,
+    interfaces: &[Vec<Interface>],
+) -> Result<String, ArgumentError> {
     let done = match (&turn.event.what, turn.is_over) {
         (What::Kill(node), false) => lan.crash(*node),
         (What::Crash(node), false) => lan.kill_daemon(*node),
@@ -169,7 +175,7 @@ fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -
         (What::Cut(one, other), is_over) => {
             let segments = shared(&interfaces[*one], &interfaces[*other]);
             if segments.is_empty() {
-                return Err("they share no network".to_owned());
+                return Err(ArgumentError::NoSharedNetwork);
             }
             for segment in segments {
                 for (from, to) in [(*one, *other), (*other, *one)] {
@@ -189,9 +195,9 @@ fn take(lan: &mut Lan<Record>, turn: &Turn<'_>, interfaces: &[Vec<Interface>]) -
         Err(crate::lan::Error::NotNow(_, life)) => {
             Ok(format!(", which changes nothing: it {} already", standing(life)))
         }
-        Err(crate::lan::Error::NoCheck(_, name)) => Err(format!("it has no vrrp_script `{name}`")),
-        Err(crate::lan::Error::NoSession(_, name)) => Err(format!("it has no bfd_instance `{name}`")),
-        Err(other) => Err(other.to_string()),
+        Err(crate::lan::Error::NoCheck(_, name)) => Err(ArgumentError::UnknownScript(name)),
+        Err(crate::lan::Error::NoSession(_, name)) => Err(ArgumentError::UnknownSession(name)),
+        Err(other) => Err(ArgumentError::Lan(other)),
     }
 }
 
@@ -208,11 +214,8 @@ fn standing(life: Life) -> &'static str {
 
 //=> shared_segments
 fn shared(one: &[Interface], other: &[Interface]) -> BTreeSet<usize> {
-    let there = other.iter().map(|interface| interface.segment).collect::<BTreeSet<_>>();
-    one.iter()
-        .map(|interface| interface.segment)
-        .filter(|segment| there.contains(segment))
-        .collect::<BTreeSet<_>>()
+    let there: BTreeSet<_> = other.iter().map(|interface| interface.segment).collect();
+    one.iter().map(|interface| interface.segment).filter(|segment| there.contains(segment)).collect()
 }
 
 //=> describe
@@ -234,8 +237,8 @@ fn in_words(turn: &Turn<'_>, names: &[String]) -> String {
         }
         (What::Server { node, real, passes }, is_over) => {
             let verb = if *passes == is_over { "does not answer" } else { "answers" };
-            let whom = node.map(|node| format!(" {}", names[node])).unwrap_or_default();
-            format!("{real} {verb}{whom}")
+            let node_name = node.map(|node| format!(" {}", names[node])).unwrap_or_default();
+            format!("{real} {verb}{node_name}")
         }
         (What::Script { node, name, passes }, is_over) => {
             let verb = if *passes == is_over { "fails" } else { "succeeds" };

@@ -117,7 +117,7 @@ fn what_cannot_happen_or_be_judged_is_refused_in_words() {
         ),
     ];
     for (events, expectations, message) in cases {
-        assert_eq!(try_out(pair(""), &plan(events, expectations)).unwrap_err(), message);
+        assert_eq!(try_out(pair(""), &plan(events, expectations)).unwrap_err().to_string(), message);
     }
 }
 
@@ -176,7 +176,7 @@ fn clients_find_the_real_servers_that_answer() {
     let both = [(Kind::Server, "10.0.1.1:80=fail@10s"), (Kind::Server, "10.0.1.2:80=fail@10s")];
     let report = try_out(nodes(), &plan(&both, &["no-server<5s"])).unwrap();
     assert!(!report.is_met(), "{}", report.text());
-    let wrong = |event| try_out(nodes(), &plan(&[(Kind::Server, event)], &[])).unwrap_err();
+    let wrong = |event| try_out(nodes(), &plan(&[(Kind::Server, event)], &[])).unwrap_err().to_string();
     let message = "--server 10.0.1.1:81=fail@5s: no real server 10.0.1.1:81; did you mean 10.0.1.1:80?";
     assert_eq!(wrong("10.0.1.1:81=fail@5s"), message);
 }

@@ -15,39 +15,42 @@ const MOST: usize = 1_000;
 //=> MAX_LISTED_SERVERS
 const NAMED: usize = 8;
 
-/// Renders the report as text for a terminal.
-pub(super) fn text(report: &Report) -> String {
-    // The second field sorts an event before the changes that it causes at the same time.
-    let mut lines: Vec<(Time, u8, String)> = Vec::new();
-    lines.extend(report.events.iter().map(|event| (event.at, 0, format!("-- {} --", visible(&event.what)))));
-    let width = report.nodes.iter().map(String::len).max().unwrap_or_default();
-    for change in &report.changes {
-        let (node, instance, state) =
-            (visible(&change.node), visible(&change.instance), change.state.to_uppercase());
-        let line = format!("{node:width$}  {instance} {state}  {}", visible(&change.reason));
-        lines.push((change.at, 1, line.trim_end().to_owned()));
+impl Report {
+    /// Renders the report as text for a terminal.
+    pub fn text(&self) -> String {
+        // The second field sorts an event before the changes that it causes at the same time.
+        let mut lines: Vec<(Time, u8, String)> = Vec::new();
+        lines
+            .extend(self.events.iter().map(|event| (event.at, 0, format!("-- {} --", visible(&event.what)))));
+        let width = self.nodes.iter().map(String::len).max().unwrap_or_default();
+        for change in &self.changes {
+            let (node, instance, state) =
+                (visible(&change.node), visible(&change.instance), change.state.to_uppercase());
+            let line = format!("{node:width$}  {instance} {state}  {}", visible(&change.reason));
+            lines.push((change.at, 1, line.trim_end().to_owned()));
+        }
+        for hook in &self.hooks {
+            let command = hook.command.join(" ");
+            lines.push((hook.at, 1, format!("{:width$}  runs {}", visible(&hook.node), visible(&command))));
+        }
+        lines.sort_by_key(|(at, kind, _)| (*at, *kind));
+        let mut text = String::new();
+        for (at, _, line) in lines.iter().take(MOST) {
+            let _ = writeln!(text, "{:>10.3}  {line}", at.seconds());
+        }
+        let left_out = self.left_out + lines.len().saturating_sub(MOST);
+        if left_out > 0 {
+            let _ = writeln!(text, "            ... and {left_out} more");
+        }
+        text.push('\n');
+        self.addresses.iter().for_each(|address| owners(&mut text, address));
+        self.virtual_servers.iter().for_each(|server| traffic(&mut text, server));
+        for one in &self.expectations {
+            let word = if one.met { "met" } else { "NOT MET" };
+            let _ = writeln!(text, "{word}: {}: {}", visible(&one.expected), visible(&one.found));
+        }
+        text
     }
-    for hook in &report.hooks {
-        let command = hook.command.join(" ");
-        lines.push((hook.at, 1, format!("{:width$}  runs {}", visible(&hook.node), visible(&command))));
-    }
-    lines.sort_by_key(|(at, kind, _)| (*at, *kind));
-    let mut text = String::new();
-    for (at, _, line) in lines.iter().take(MOST) {
-        let _ = writeln!(text, "{:>10.3}  {line}", at.seconds());
-    }
-    let left_out = report.left_out + lines.len().saturating_sub(MOST);
-    if left_out > 0 {
-        let _ = writeln!(text, "            ... and {left_out} more");
-    }
-    text.push('\n');
-    report.addresses.iter().for_each(|address| owners(&mut text, address));
-    report.virtual_servers.iter().for_each(|server| traffic(&mut text, server));
-    for one in &report.expectations {
-        let word = if one.met { "met" } else { "NOT MET" };
-        let _ = writeln!(text, "{word}: {}: {}", visible(&one.expected), visible(&one.found));
-    }
-    text
 }
 
 fn owners(text: &mut String, address: &Address) {

@@ -11,17 +11,26 @@ const LONGEST: Duration = Duration::from_secs(30 * 86_400);
 
 /// A duration, or a point in time measured from the start of the scenario.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Time(pub(super) Duration);
+pub struct Time(pub(super) Duration);
+
+/// Why a text is not a valid [`Time`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ParseTimeError {
+    #[error("`{0}` is no time; write 5s, 300ms or 1m30s")]
+    Invalid(String),
+    #[error("`{0}` is longer than {days} days", days = LONGEST.as_secs() / 86_400)]
+    TooLong(String),
+}
 
 impl Time {
     /// Parses a time such as `1m30s`.
     //=> parse
-    pub(super) fn read(text: &str) -> Result<Self, String> {
+    pub(super) fn read(text: &str) -> Result<Self, ParseTimeError> {
         let sum = if text.contains(char::is_alphabetic) { sum(text) } else { part(text, "s") };
         match sum {
             Some(time) if time <= LONGEST => Ok(Self(time)),
-            Some(_) => Err(format!("`{text}` is longer than {} days", LONGEST.as_secs() / 86_400)),
-            None => Err(format!("`{text}` is no time; write 5s, 300ms or 1m30s")),
+            Some(_) => Err(ParseTimeError::TooLong(text.to_owned())),
+            None => Err(ParseTimeError::Invalid(text.to_owned())),
         }
     }
 

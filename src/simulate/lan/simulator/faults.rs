@@ -7,19 +7,25 @@
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, Instant, MacAddr};
 use vrrpd_proto::engine::{Engine, Event, Listen, Steer, Steered};
+use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::track::Link;
 use vrrpd_proto::vrrp::{Duty, Past, Routing, State};
 
-use super::host::Fact;
-use super::saved::SavedServices;
-use super::{Cause, Error, Host, Lan, Life, Packet, Witness};
+use super::Lan;
+use crate::lan::host::Fact;
+use crate::lan::saved::SavedServices;
+use crate::lan::{Cause, Error, Habit, Host, Life, Packet, Witness};
+
+/// How long a worker waits before it replaces a store process that has died.
+const RESPAWN_DELAY: Duration = Duration::from_secs(1);
 
 /// The result of an operation on a host.
-pub(super) type Done = Result<(), Error>;
+type Done = Result<(), Error>;
 
 impl<W: Witness> Lan<W> {
     /// Starts a new daemon on a host where none runs. It does not resume the state of an earlier daemon.
@@ -275,7 +281,74 @@ impl<W: Witness> Lan<W> {
         Ok(())
     }
 
-    pub(super) fn host_mut(&mut self, host: usize) -> Result<&mut Host, Error> {
+    /// Sets how the agent of a service behaves in future calls for this task.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn set_agent(&mut self, host: usize, service: &str, task: Task, habit: Habit) -> Done {
+        self.host_mut(host)?.services.set_behavior(service, task, habit);
+        Ok(())
+    }
+
+    /// A service exits by itself.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn end_service(&mut self, host: usize, service: &str) -> Done {
+        self.host_mut(host)?.services.set_running(service, false);
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// Starts a service without the daemon, as an init system or an operator would.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn start_service(&mut self, host: usize, service: &str) -> Done {
+        self.host_mut(host)?.services.set_running(service, true);
+        self.changed = self.now;
+        Ok(())
+    }
+
+    /// Starts an etcd leader election, during which no request is answered. All leases get a new TTL
+    /// afterwards.
+    pub fn elect_leader(&mut self, time: Duration) {
+        self.store.start_election(self.now, time);
+    }
+
+    /// Kills the process that connects a host to the store. Requests in flight may still take effect, without a response.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn kill_store_process(&mut self, host: usize) -> Done {
+        let now = self.now;
+        let host = self.host_mut(host)?;
+        host.store_process_since = now - host.asleep + RESPAWN_DELAY;
+        Ok(())
+    }
+
+    /// Sets whether the path of a BFD session works, independently of the network. Paths work by default.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`], [`Error::NoSession`].
+    pub fn set_session(&mut self, host: usize, name: &str, up: bool) -> Done {
+        let known = self.host_mut(host)?;
+        if !known.model.bfd_instances.iter().any(|session| session.name == name) {
+            return Err(Error::NoSession(host, name.to_owned()));
+        }
+        if up {
+            known.pathless.remove(name);
+        } else {
+            known.pathless.insert(name.to_owned());
+        }
+        self.changed = self.now;
+        if self.hosts[host].life == Life::Running {
+            self.tell_sessions(host);
+        }
+        Ok(())
+    }
+
+    fn host_mut(&mut self, host: usize) -> Result<&mut Host, Error> {
         self.hosts.get_mut(host).ok_or(Error::NoHost(host))
     }
 

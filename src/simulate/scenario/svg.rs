@@ -32,20 +32,23 @@ struct Picture<'r> {
     lanes: usize,
 }
 
-/// Renders the report as an SVG timeline, with one lane for each node and each VIP.
-pub(super) fn picture(report: &Report) -> String {
-    let mut picture = Picture { report, svg: String::new(), y: TOP, lanes: 0 };
-    let mut instances: Vec<&str> = Vec::new();
-    for change in &report.changes {
-        if !instances.contains(&change.instance.as_str()) {
-            instances.push(&change.instance);
+impl Report {
+    /// Renders the report as an SVG timeline, with one lane for each node and each VIP.
+    //=> svg
+    pub fn picture(&self) -> String {
+        let mut picture = Picture { report: self, svg: String::new(), y: TOP, lanes: 0 };
+        let mut instances: Vec<&str> = Vec::new();
+        for change in &self.changes {
+            if !instances.contains(&change.instance.as_str()) {
+                instances.push(&change.instance);
+            }
         }
+        for instance in instances {
+            picture.instance(instance);
+        }
+        self.virtual_servers.iter().for_each(|server| picture.virtual_server(server));
+        picture.finish()
     }
-    for instance in instances {
-        picture.instance(instance);
-    }
-    report.virtual_servers.iter().for_each(|server| picture.virtual_server(server));
-    picture.finish()
 }
 
 fn escaped(text: &str) -> String {

@@ -1,28 +1,35 @@
 //! The simulation loop: the hosts, the virtual clock and the queue of future events.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+mod actions;
+mod faults;
+
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
-use vrrpd_proto::engine::{Action, Engine, Event, Listen, ToStore};
-use vrrpd_proto::takeover::services::CallId;
+use vrrpd_proto::bfd::{self, Arrival, News, Ordered, Sessions};
+use vrrpd_proto::engine::{Action, Engine, Event, Listen};
 use vrrpd_proto::track::Outcome;
 
+use super::bfd::{Carried, Ends, ends, scope_of};
 use super::host::{Fact, MOST_HOSTS};
-use super::patience::longest_wait;
-use super::services::Habit;
-use super::sessions::{Carried, Ends, ends};
-use super::store::Store;
-use super::{Cause, Error, History, Host, Life, Machine, Network, Packet, Random, Step, Witness};
+use super::queue::{Coming, Queue};
+use super::settle_time::longest_wait;
+use super::{
+    Cause, Error, Habit, History, Host, Life, Machine, Network, Packet, Random, Step, Store, Witness,
+};
 
 /// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
 //=> START_TIME
 const BEGINNING: Duration = Duration::from_secs(1_000);
 /// Number of packets that a socket queues before the kernel drops more.
 const SOCKET: usize = 256;
+/// TTL of a BFD packet that has crossed no router.
+//=> SINGLE_HOP_TTL
+const UNTOUCHED: u8 = 255;
 
 /// Simulated hosts, the network between them, and an etcd.
 pub struct Lan<W = History> {
@@ -42,20 +49,20 @@ pub struct Lan<W = History> {
     /// How many times a fence agent has powered a host off.
     //=> fence_count
     pub shots: u32,
-    pub(super) hosts: Vec<Host>,
-    pub(super) now: Instant,
+    hosts: Vec<Host>,
+    now: Instant,
     /// Time of the last change of a state or an address, or of the last injected fault.
-    pub(super) changed: Instant,
+    changed: Instant,
     /// Addresses that the current event has added. The next field has those it has removed.
     //=> added
-    pub(super) took: Vec<IpAddr>,
+    took: Vec<IpAddr>,
     //=> removed
-    pub(super) released: Vec<IpAddr>,
+    released: Vec<IpAddr>,
     /// For each host, the other ends of its BFD sessions.
     //=> bfd_peers
-    pub(super) ends: Vec<Ends>,
-    queue: BinaryHeap<Reverse<Pending>>,
-    order: u64,
+    ends: Vec<Ends>,
+    queue: Queue,
+    /// Buffer for the engine's actions, reused between events.
     actions: Vec<Action>,
 }
 
@@ -68,58 +75,11 @@ pub struct Holder {
     pub since: Instant,
 }
 
-struct Pending {
-    at: Instant,
-    order: u64,
-    host: usize,
-    what: Coming,
-}
-
-//=> Scheduled
-pub(super) enum Coming {
-    /// An advert arrives on this interface.
-    Packet(IfIndex, Rc<Packet>),
-    Session(Carried),
-    //=> Input
-    Fact(Fact),
-    /// A request reaches etcd, with the worker that sent it and the send time on that host's clock.
-    //=> StoreRequest
-    Question(Box<ToStore>, u32, Instant),
-    /// The lifetime of an address may have ended.
-    Expiry(IpAddr, IfIndex),
-    /// A fence agent that this worker called finishes.
-    Fence(u32, CallId),
-    /// The agent job with this number is finished.
-    Agent(u64),
-    /// The host is powered on after a reboot by a fence agent.
-    Power,
-}
-
 /// A timer of the host with this number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
     Engine(usize),
     Sessions(usize),
-}
-
-impl PartialEq for Pending {
-    fn eq(&self, other: &Self) -> bool {
-        (self.at, self.order) == (other.at, other.order)
-    }
-}
-
-impl Eq for Pending {}
-
-impl PartialOrd for Pending {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Pending {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.order).cmp(&(other.at, other.order))
-    }
 }
 
 impl<W: Witness> Lan<W> {
@@ -138,7 +98,7 @@ impl<W: Witness> Lan<W> {
         Ok(Self {
             network: Network::new(hosts.len()),
             random: Random::new(seed),
-            ends: ends(&hosts, &[]),
+            ends: ends(&hosts.iter().map(Host::model).collect::<Vec<_>>(), &[]),
             lateness: Duration::ZERO,
             witness,
             store: Store::default(),
@@ -149,8 +109,7 @@ impl<W: Witness> Lan<W> {
             changed: now,
             took: Vec::new(),
             released: Vec::new(),
-            queue: BinaryHeap::new(),
-            order: 0,
+            queue: Queue::default(),
             actions: Vec::new(),
         })
     }
@@ -175,7 +134,7 @@ impl<W: Witness> Lan<W> {
     pub fn run_until(&mut self, end: Instant) {
         loop {
             let timer = self.first_timer();
-            let coming = self.queue.peek().map(|Reverse(pending)| pending.at);
+            let coming = self.queue.next_time();
             // An event that arrives at the same instant as a timer is handled first.
             match (coming, timer) {
                 (Some(at), _) if at <= end && timer.is_none_or(|(due, _)| at <= due) => self.arrivals(),
@@ -227,17 +186,17 @@ impl<W: Witness> Lan<W> {
 
     //=> handle_next_scheduled
     fn arrivals(&mut self) {
-        let Some(Reverse(pending)) = self.queue.pop() else { return };
-        self.now = self.now.max(pending.at);
-        match pending.what {
-            Coming::Packet(interface, packet) => self.arrive(pending.host, interface, &packet),
-            Coming::Session(carried) => self.session_arrives(pending.host, carried),
-            Coming::Fact(fact) => self.happen(pending.host, fact),
-            Coming::Question(asked, worker, sent) => self.store_hears(pending.host, &asked, worker, sent),
-            Coming::Expiry(address, interface) => self.address_expires(pending.host, address, interface),
-            Coming::Fence(worker, id) => self.fence_agent_ends(pending.host, worker, id),
-            Coming::Agent(job) => self.finish_job(pending.host, job),
-            Coming::Power => self.power_comes(pending.host),
+        let Some((at, host, event)) = self.queue.pop() else { return };
+        self.now = self.now.max(at);
+        match event {
+            Coming::Packet(interface, packet) => self.arrive(host, interface, &packet),
+            Coming::Session(carried) => self.session_arrives(host, carried),
+            Coming::Fact(fact) => self.happen(host, fact),
+            Coming::Question(asked, worker, sent) => self.store_hears(host, &asked, worker, sent),
+            Coming::Expiry(address, interface) => self.address_expires(host, address, interface),
+            Coming::Fence(worker, id) => self.fence_agent_ends(host, worker, id),
+            Coming::Agent(job) => self.finish_job(host, job),
+            Coming::Power => self.power_comes(host),
         }
     }
 
@@ -256,7 +215,7 @@ impl<W: Witness> Lan<W> {
     }
 
     /// Delivers a packet to one socket, or queues it while the daemon is paused.
-    pub(super) fn receive(&mut self, host: usize, listen: Listen, packet: &Rc<Packet>) {
+    fn receive(&mut self, host: usize, listen: Listen, packet: &Rc<Packet>) {
         let Host { life, packets, .. } = &mut self.hosts[host];
         match life {
             Life::Paused => {
@@ -272,7 +231,7 @@ impl<W: Witness> Lan<W> {
 
     /// Delivers an input to the VRRP process, or queues it while the daemon is paused.
     //=> deliver
-    pub(super) fn happen(&mut self, host: usize, fact: Fact) {
+    fn happen(&mut self, host: usize, fact: Fact) {
         match self.hosts[host].life {
             Life::Paused => self.hosts[host].facts.push_back(fact),
             Life::Running | Life::Stopped => self.tell_fact(host, fact),
@@ -281,13 +240,13 @@ impl<W: Witness> Lan<W> {
     }
 
     //=> dispatch_packet
-    pub(super) fn tell_packet(&mut self, host: usize, listen: Listen, packet: &Packet, waited: Duration) {
+    fn tell_packet(&mut self, host: usize, listen: Listen, packet: &Packet, waited: Duration) {
         let cause = Cause::Packet { listen, packet, waited };
         self.tell(host, cause, Event::Packet(listen, packet.datagram(waited)));
     }
 
     //=> dispatch_input
-    pub(super) fn tell_fact(&mut self, host: usize, fact: Fact) {
+    fn tell_fact(&mut self, host: usize, fact: Fact) {
         match fact {
             Fact::Link(link) => self.tell(host, Cause::Link(&link), Event::Link(link.clone())),
             Fact::LinkGone(index) => self.tell(host, Cause::LinkGone, Event::LinkGone(index)),
@@ -325,7 +284,7 @@ impl<W: Witness> Lan<W> {
 
     /// Passes one event to a host's engine, executes the resulting actions, and calls the observer.
     //=> dispatch
-    pub(super) fn tell(&mut self, host: usize, cause: Cause<'_>, event: Event<'_>) {
+    fn tell(&mut self, host: usize, cause: Cause<'_>, event: Event<'_>) {
         let Host { engine: Some(engine), asleep, answers, duties, unmanaged, saved, .. } =
             &mut self.hosts[host]
         else {
@@ -369,7 +328,7 @@ impl<W: Witness> Lan<W> {
 
     /// Schedules the host's next wake-up, with a random delay as on a busy machine.
     //=> schedule_wake
-    pub(super) fn plan(&mut self, host: usize) {
+    fn plan(&mut self, host: usize) {
         let host = &mut self.hosts[host];
         let deadline = host.engine.as_ref().and_then(Engine::deadline).map(|deadline| deadline + host.asleep);
         if host.wake.map(|(deadline, _)| deadline) != deadline {
@@ -378,8 +337,139 @@ impl<W: Witness> Lan<W> {
         }
     }
 
-    pub(super) fn push(&mut self, at: Instant, host: usize, what: Coming) {
-        self.order += 1;
-        self.queue.push(Reverse(Pending { at, order: self.order, host, what }));
+    /// Starts the BFD process of a host, or gives it the host's new configuration.
+    //=> configure_bfd
+    fn speak(&mut self, host: usize) {
+        let ends = &self.ends[host];
+        let blocks = self.hosts[host].model.bfd_instances.iter();
+        let blocks: Vec<BfdInstance> =
+            blocks.filter(|session| ends.contains_key(&session.name)).cloned().collect();
+        if blocks.is_empty() && self.hosts[host].sessions.is_none() {
+            return;
+        }
+        self.hosts[host].sessions.get_or_insert_default();
+        self.order_sessions(host, |sessions, now, out| sessions.end_others(now, &blocks, out));
+        let (speaker, random) = (&mut self.hosts[host], &mut self.random);
+        let now = self.now - speaker.asleep;
+        if let Some(sessions) = &mut speaker.sessions {
+            sessions.reload(now, blocks, Vec::new(), || random.draw());
+            for index in 0..sessions.all().len() {
+                sessions.set_scope(index, Some(scope_of(index)));
+            }
+        }
+    }
+
+    /// Stops the BFD process of a host, which notifies its neighbors.
+    //=> stop_bfd
+    fn fall_silent(&mut self, host: usize) {
+        self.order_sessions(host, |sessions, now, out| sessions.end_others(now, &[], out));
+        self.hosts[host].sessions = None;
+    }
+
+    /// Pairs the BFD sessions again after a reload.
+    fn match_sessions(&mut self) {
+        let models: Vec<_> = self.hosts.iter().map(Host::model).collect();
+        self.ends = ends(&models, &self.ends);
+        for host in 0..self.hosts.len() {
+            if self.hosts[host].sessions.is_some() {
+                self.speak(host);
+            }
+        }
+    }
+
+    /// Sends the state of every BFD session to the VRRP process, as after its start.
+    //=> report_sessions
+    fn tell_sessions(&mut self, host: usize) {
+        let speaker = &self.hosts[host];
+        let all = speaker.sessions.iter().flat_map(|sessions| sessions.all());
+        let states: BTreeMap<_, _> =
+            all.map(|session| (session.config().name.as_str(), session.is_believed_up())).collect();
+        let is_up = |name: &str| states.get(name).copied().unwrap_or(!speaker.pathless.contains(name));
+        let names = speaker.model.bfd_instances.iter().map(|session| &session.name);
+        let news: Vec<(String, bool)> = names.map(|name| (name.clone(), is_up(name))).collect();
+        news.into_iter().for_each(|(name, up)| self.tell_session(host, name, up));
+    }
+
+    //=> report_session
+    fn tell_session(&mut self, host: usize, name: String, up: bool) {
+        let sent = self.now - self.hosts[host].asleep;
+        let news = News { name: name.clone(), up, sent };
+        self.tell(host, Cause::Session { name: &name, up }, Event::Bfd(news));
+    }
+
+    fn sessions_due(&mut self, host: usize) {
+        self.order_sessions(host, |sessions, now, out| {
+            sessions.due(now, out);
+        });
+    }
+
+    //=> run_sessions
+    fn order_sessions(&mut self, host: usize, act: impl FnOnce(&mut Sessions, Instant, &mut Vec<Ordered>)) {
+        let speaker = &mut self.hosts[host];
+        let Some(sessions) = &mut speaker.sessions else { return };
+        let mut orders = Vec::new();
+        act(sessions, self.now - speaker.asleep, &mut orders);
+        let name = |place: usize| sessions.all()[place].config().name.clone();
+        let orders: Vec<_> = orders.into_iter().map(|(place, order)| (name(place), order)).collect();
+        for (name, order) in orders {
+            match order {
+                bfd::Action::Send(packet) => self.carry(host, &name, &packet),
+                bfd::Action::Tell(up) => self.tell_session(host, name, up),
+            }
+        }
+    }
+
+    //=> send_bfd
+    fn carry(&mut self, from: usize, name: &str, packet: &bfd::Packet) {
+        let Some(Some((to, session))) = self.ends[from].get(name).cloned() else { return };
+        let is_cut = self.hosts[from].pathless.contains(name) || self.hosts[to].pathless.contains(&session);
+        if is_cut || !self.is_connected(from, to) {
+            return;
+        }
+        for journey in self.network.journeys(&mut self.random).into_iter().flatten() {
+            let carried = Carried { session: session.clone(), bytes: packet.encode() };
+            self.queue.push(self.now + journey, to, Coming::Session(carried));
+        }
+    }
+
+    /// Whether two hosts reach each other on a shared segment. Hosts that share none are assumed to be
+    /// connected by routers.
+    fn is_connected(&self, from: usize, to: usize) -> bool {
+        let ports = |host: usize| self.hosts[host].ports.iter();
+        let shared = ports(from).flat_map(|port| {
+            ports(to).filter(|there| there.segment == port.segment).map(move |there| (port, there))
+        });
+        let mut shared = shared.peekable();
+        shared.peek().is_none()
+            || shared.any(|(port, there)| {
+                port.link.up && there.link.up && self.network.reaches(port.segment, from, to)
+            })
+    }
+
+    /// Delivers a BFD packet, or queues it while the daemon is paused.
+    fn session_arrives(&mut self, host: usize, carried: Carried) {
+        let Host { life, session_packets, .. } = &mut self.hosts[host];
+        match life {
+            Life::Paused if session_packets.len() < SOCKET => session_packets.push(carried),
+            Life::Running | Life::WorkerDead => self.hear_session(host, &carried),
+            Life::Paused | Life::Suspended | Life::Off | Life::Stopped => {}
+        }
+    }
+
+    //=> receive_bfd
+    fn hear_session(&mut self, host: usize, carried: &Carried) {
+        let sessions = self.hosts[host].sessions.iter().flat_map(|sessions| sessions.all());
+        let mut blocks = sessions.map(|session| session.config()).enumerate();
+        let Some((index, session)) = blocks.find(|(_, session)| session.name == carried.session) else {
+            return;
+        };
+        let arrival = Arrival {
+            source: session.neighbor,
+            destination: session.source.unwrap_or(session.neighbor),
+            ttl: UNTOUCHED,
+            multihop: session.multihop,
+            scope: scope_of(index),
+        };
+        self.order_sessions(host, |sessions, now, out| sessions.hear(now, &arrival, &carried.bytes, out));
     }
 }

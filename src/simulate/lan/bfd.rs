@@ -1,0 +1,62 @@
+//! Pairs the BFD sessions of the simulated hosts. Both ends run the real BFD state machine.
+
+use std::collections::BTreeMap;
+
+use vrrpd_model::config::{BfdInstance, Model};
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::bfd::{LENGTH, Scope};
+
+/// Maps the name of a BFD session to the host and the session name at its other end, or to `None` if a reload
+/// has removed that end. Sessions that are not listed lead to an external router, and are up unless their
+/// path is set down.
+//=> BfdPeers
+pub(super) type Ends = BTreeMap<String, Option<(usize, String)>>;
+
+/// A BFD packet in transit, with the receiver's name for the session.
+#[derive(Debug)]
+//=> BfdPacket
+pub(super) struct Carried {
+    pub(super) session: String,
+    pub(super) bytes: [u8; LENGTH],
+}
+
+/// Pairs the BFD sessions of all hosts. `before` is the pairing before the last reload.
+//=> pair_sessions
+pub(super) fn ends(hosts: &[&Model], before: &[Ends]) -> Vec<Ends> {
+    let mut all: Vec<Ends> = vec![Ends::new(); hosts.len()];
+    for (host, one) in hosts.iter().enumerate() {
+        for session in &one.bfd_instances {
+            if all[host].contains_key(&session.name) {
+                continue;
+            }
+            let others = hosts.iter().enumerate().filter(|(other, _)| *other != host);
+            let mut others =
+                others.flat_map(|(other, of)| of.bfd_instances.iter().map(move |it| (other, of, it)));
+            let fits = |(other, of, theirs): &(usize, &&Model, &BfdInstance)| {
+                !all[*other].contains_key(&theirs.name)
+                    && session.multihop == theirs.multihop
+                    && leads_to(session, of, theirs)
+                    && leads_to(theirs, one, session)
+            };
+            if let Some((other, _, theirs)) = others.find(fits) {
+                all[host].insert(session.name.clone(), Some((other, theirs.name.clone())));
+                all[other].insert(theirs.name.clone(), Some((host, session.name.clone())));
+            } else if before.get(host).is_some_and(|ends| ends.contains_key(&session.name)) {
+                all[host].insert(session.name.clone(), None);
+            }
+        }
+    }
+    all
+}
+
+/// Whether the neighbor of session `one` can be the host with `model` and the session `other`. An address
+/// that a host has as a neighbor is not its own.
+fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
+    let watches = model.bfd_instances.iter().any(|session| session.neighbor == one.neighbor);
+    !watches && other.source.is_none_or(|source| source == one.neighbor)
+}
+
+/// Each session gets an interface of its own, because several sessions may have the same neighbor address.
+pub(super) fn scope_of(index: usize) -> Scope {
+    Scope { vrf: None, interface: u32::try_from(index + 1).ok().and_then(IfIndex::new) }
+}

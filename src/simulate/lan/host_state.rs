@@ -1,0 +1,19 @@
+//! The run state of a simulated host.
+
+/// The run state of a simulated host and its daemon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> HostState
+pub enum Life {
+    /// The host is powered off and holds no addresses.
+    Off,
+    /// The daemon runs normally.
+    Running,
+    /// The daemon is paused, as by SIGSTOP, while the kernel and the clock continue.
+    Paused,
+    /// The whole machine is suspended, and its monotonic clock has stopped.
+    Suspended,
+    /// The VRRP process is dead, and its addresses are still in the kernel.
+    WorkerDead,
+    /// The daemon has stopped in an orderly way.
+    Stopped,
+}

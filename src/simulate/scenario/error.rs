@@ -1,0 +1,90 @@
+//! Errors in the command-line arguments of a scenario.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use vrrpd_model::text::nearest;
+
+use super::time::{ParseTimeError, Time};
+use crate::lan;
+
+/// Why a scenario cannot run.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// The argument of an event option or of `--expect` is invalid.
+    #[error("{option} {argument}: {reason}")]
+    Argument { option: &'static str, argument: String, reason: ArgumentError },
+    /// The argument of `--for` is invalid.
+    #[error("--for {0}")]
+    Length(ParseTimeError),
+    /// The configurations cannot be turned into simulated hosts.
+    #[error(transparent)]
+    Lan(#[from] lan::Error),
+}
+
+/// What is wrong with the argument of an event option or of `--expect`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ArgumentError {
+    /// The argument does not have the given form.
+    #[error("expected {0}")]
+    Syntax(String),
+    #[error(transparent)]
+    Time(#[from] ParseTimeError),
+    /// A time lies after the end of the scenario, which has the given length.
+    #[error("the trial ends after {0}")]
+    AfterEnd(Time),
+    #[error("`{0}` is no ADDRESS:PORT")]
+    NotSocketAddress(String),
+    #[error("`{0}` is neither ok nor fail")]
+    NotOkOrFail(String),
+    #[error("`{0}` is neither up nor down")]
+    NotUpOrDown(String),
+    /// No node has this name, and none has a similar one.
+    #[error("no node `{name}`; there are {}", .nodes.join(", "))]
+    UnknownNode { name: String, nodes: Vec<String> },
+    #[error("no node `{name}`; did you mean `{suggestion}`?")]
+    MisspeltNode { name: String, suggestion: String },
+    /// `--cut` names the same node twice.
+    #[error("a node hears itself")]
+    SameNode,
+    /// `--cut` names two nodes that are not on a common segment.
+    #[error("they share no network")]
+    NoSharedNetwork,
+    #[error("no such instance; did you mean `{0}`?")]
+    MisspeltInstance(String),
+    /// A state expectation does not name its instance, although there are several.
+    #[error("there are {count} instances; say which: {example}")]
+    AmbiguousInstance { count: usize, example: String },
+    #[error("there is no virtual server")]
+    NoVirtualServer,
+    #[error("no real server {0}")]
+    UnknownRealServer(SocketAddr),
+    #[error("no real server {address}; did you mean {suggestion}?")]
+    MisspeltRealServer { address: SocketAddr, suggestion: String },
+    #[error("it has no vrrp_script `{0}`")]
+    UnknownScript(String),
+    #[error("it has no bfd_instance `{0}`")]
+    UnknownSession(String),
+    #[error(transparent)]
+    Lan(lan::Error),
+}
+
+impl ArgumentError {
+    pub(super) fn syntax(form: &str) -> Self {
+        Self::Syntax(form.to_owned())
+    }
+
+    /// Returns the error for a real server that is not among `known`, with a suggestion if one is similar.
+    pub(super) fn unknown_real_server(address: SocketAddr, known: &BTreeSet<SocketAddr>) -> Self {
+        let names: Vec<String> = known.iter().map(ToString::to_string).collect();
+        match nearest(&address.to_string(), names.iter().map(String::as_str)) {
+            Some(suggestion) => Self::MisspeltRealServer { address, suggestion: suggestion.to_owned() },
+            None => Self::UnknownRealServer(address),
+        }
+    }
+
+    /// Adds the option and the argument in which this error was found.
+    pub(super) fn in_option(self, option: &'static str, argument: &str) -> Error {
+        Error::Argument { option, argument: argument.to_owned(), reason: self }
+    }
+}
