@@ -82,7 +82,7 @@ say "the network tests: real daemons in namespaces"
 # keepalived before 2.4 has neither auth_hmac nor v3_checksum_as_v2, and takes over when a reload changes the advertised
 # addresses. A second vrrpd can be the peer in those tests.
 needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_together
-    the_successor_of_a_dead_worker_is_believed nodes_with_and_without_an_option a_storm_of_reloads)
+    adverts_of_a_replacement_worker_are_accepted nodes_with_and_without_an_option a_storm_of_reloads)
 # These compare with keepalived 2.4 itself.
 needs_keepalived_2_4=(configurations_do_what_they_do keepalived_2_4::)
 left_out=

@@ -1,4 +1,4 @@
-# A node that is connected to the network namespaces of tests/netns/frozen.rs. It runs until that test stops QEMU.
+# A node that is connected to the network namespaces of tests/netns/frozen_vm.rs. It runs until that test stops QEMU.
 
 for module in virtio_pci virtio_net; do modprobe $module; done
 eventually "the network interface exists" "nsenter -t 1 -n ip link" eth0

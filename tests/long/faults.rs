@@ -8,8 +8,8 @@ use vrrpd::units::Instant;
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::{Life, Random};
 
-use crate::conf::{Conf, pick, prio, secs, us};
-use crate::watched::Lan;
+use crate::harness::conf::{Conf, pick, prio, secs, us};
+use crate::harness::lan::Lan;
 
 /// Minimum total of simulated hours.
 const HOURS: u64 = 10_000;

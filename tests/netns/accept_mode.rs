@@ -64,17 +64,17 @@ fn whether_an_ipv6_master_answers_follows_its_accept_mode() {
 }
 
 #[test]
-fn a_neighbour_that_changes_its_mac_is_believed_by_master_and_backup() {
+fn master_and_backup_learn_the_new_mac_of_a_neighbour() {
     for serves in [true, false] {
         let bench = Bench::new(Protocol::V3Ipv6);
         let start = if serves { Bench::start_master } else { Bench::start_backup };
         let node = start(&bench, HIGH, &["no_accept"]);
         node.place().ip("neighbour replace 2001:db8::50 lladdr 02:00:00:00:00:50 dev eth0 nud reachable");
-        let told = neighbour_advertisement("2001:db8::50".parse().unwrap(), [0x02, 0, 0, 0, 0, 0x51]);
-        bench.send_frame(&told);
-        let believed =
+        let reported = neighbour_advertisement("2001:db8::50".parse().unwrap(), [0x02, 0, 0, 0, 0, 0x51]);
+        bench.send_frame(&reported);
+        let is_accepted =
             || node.place().ask("neighbour show to 2001:db8::50 dev eth0").contains("02:00:00:00:00:51");
-        bench.lab.wait(SLACK, "the neighbour entry is updated", believed);
+        bench.lab.wait(SLACK, "the neighbour entry is updated", is_accepted);
         assert_eq!(node.has("2001:db8::100/64"), serves);
     }
 }
@@ -178,8 +178,8 @@ fn a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more(
 }
 
 #[test]
-fn iptables_and_ipsets_are_served_by_nftables_and_that_is_said_once() {
-    differs("iptables_and_ipsets_are_served_by_nftables_and_that_is_said_once", || {
+fn iptables_and_ipsets_use_nftables_and_that_is_logged_once() {
+    differs("iptables_and_ipsets_use_nftables_and_that_is_logged_once", || {
         let lab = lab();
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
         let lines = "global_defs {\n    vrrp_iptables INPUT OUTPUT\n    vrrp_ipsets guard";
@@ -193,8 +193,8 @@ fn iptables_and_ipsets_are_served_by_nftables_and_that_is_said_once() {
 }
 
 #[test]
-fn what_somebody_flushes_comes_back_at_once_and_is_said_once() {
-    differs("what_somebody_flushes_comes_back_at_once_and_is_said_once", || {
+fn a_flushed_ruleset_is_restored_and_logged_once() {
+    differs("a_flushed_ruleset_is_restored_and_logged_once", || {
         let lab = lab();
         let node = serving(&lab, Protocol::V3, HIGH, &["no_accept"]);
         for _ in 0..2 {

@@ -119,7 +119,7 @@ fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
 }
 
 #[test]
-fn who_removes_addresses_again_and_again_is_named_once() {
+fn a_process_that_keeps_removing_the_vip_is_logged_once() {
     let protocol = Protocol::V3;
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
@@ -168,8 +168,8 @@ impl Batch {
 
 /// The kernel rejects IPv6 addresses while `disable_ipv6` is set, and accepts them once it is cleared.
 #[test]
-fn an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_any_more() {
-    differs("an_address_that_was_refused_comes_as_soon_as_it_may_unless_it_is_not_wanted_any_more", || {
+fn a_rejected_address_is_retried_while_it_is_configured() {
+    differs("a_rejected_address_is_retried_while_it_is_configured", || {
         let lab = Lab::new(1);
         let capture = Capture::start(&lab);
         let place = lab.place(1);
@@ -240,8 +240,8 @@ mod exclusive {
     /// The netlink socket of a stopped daemon overflows, and the removal of the VIP is among the lost
     /// notifications.
     #[test]
-    fn an_address_that_was_removed_while_notices_were_lost_comes_back() {
-        differs("an_address_that_was_removed_while_notices_were_lost_comes_back", || {
+    fn a_vip_removed_during_a_netlink_overflow_is_restored() {
+        differs("a_vip_removed_during_a_netlink_overflow_is_restored", || {
             let protocol = Protocol::V3;
             let lab = Lab::new(1);
             // With a short interval the daemon would treat the pause as a possible takeover and restore
@@ -274,7 +274,7 @@ mod exclusive {
 
     /// The kernel sends two notifications per address, and SIGTERM arrives while they are pending.
     #[test]
-    fn a_stop_is_heard_among_the_notices_of_thousands_of_addresses() {
+    fn a_stop_is_handled_among_thousands_of_address_notifications() {
         const COUNT: u32 = 4_000;
         let lab = Lab::new(1);
         let addresses: String = (1..=COUNT).map(|n| format!("2001:db8:9::{n:x}/128\n")).collect();

@@ -1,13 +1,13 @@
 #!/bin/sh
-# A resource agent for the laboratory. It writes down what it is asked, and whether the address is there then; files tell it to
-# fail or to hang.
+# A resource agent for the network tests. It logs each call, and whether the node held the VIP at that moment.
+# The flag files SERVICE.fail-ACTION and SERVICE.hang-ACTION make an action fail or hang.
 case $1 in
 meta-data)
     cat <<END
 <?xml version="1.0"?>
 <resource-agent name="lab">
 <parameters>
-<parameter name="folder" required="1"><content type="string"/></parameter>
+<parameter name="directory" required="1"><content type="string"/></parameter>
 </parameters>
 <actions>
 <action name="start" timeout="5s"/>
@@ -19,13 +19,13 @@ END
     exit 0
     ;;
 esac
-own=$OCF_RESKEY_folder/$OCF_RESOURCE_INSTANCE
+own=$OCF_RESKEY_directory/$OCF_RESOURCE_INSTANCE
 has=without
 ip address show dev eth0 | grep -q 10.0.0.100/24 && has=with
 # Decided before the call is logged, because a test may remove the file as soon as it sees the log line.
 hangs=false
 [ -e "$own.hang-$1" ] && hangs=true
-[ "$1" = monitor ] || echo "$1 $OCF_RESOURCE_INSTANCE $has" >>"$OCF_RESKEY_folder/log"
+[ "$1" = monitor ] || echo "$1 $OCF_RESOURCE_INSTANCE $has" >>"$OCF_RESKEY_directory/log"
 if $hangs; then
     trap '' TERM
     while :; do sleep 0.1; done

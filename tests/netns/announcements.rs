@@ -63,7 +63,7 @@ fn one_group_without_an_interval_for_arp_lets_bursts_go() {
 }
 
 #[test]
-fn what_a_master_gives_up_is_announced_no_more() {
+fn queued_announcements_are_dropped_on_leaving_master() {
     let lab = Lab::new(1);
     let global = "vrrp_garp_interval 0.2\n    vrrp_garp_master_delay 0";
     let node = lab.place(1).start(Program::Subject, &configuration(global, "", ""));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -29,7 +29,7 @@ fn signed_by(tap: &Tap, node: u8) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn a_new_master_goes_on_from_the_sequence_number_that_it_heard() {
+fn a_new_master_continues_the_received_sequence_numbers() {
     for subject in [SubjectIs::Master, SubjectIs::Backup] {
         let pair = Pair::settled(Protocol::V2Ah, subject);
         let tap = Tap::new(&pair.lab);
@@ -49,9 +49,10 @@ fn a_reload_goes_on_counting() {
     pair.lab.wait(Duration::from_secs(3), "an advert", || !sealed_by(&tap, 1).is_empty());
     pair.master.rewrite(&Protocol::V2Ah.configuration(1, HIGH - 1, &[]));
     pair.master.signal(Signal::SIGHUP);
-    let told = |frame: &Vec<u8>| frame[60] == HIGH - 1;
-    pair.lab
-        .wait(Duration::from_secs(4), "an advert after the reload", || sealed_by(&tap, 1).iter().any(told));
+    let reported = |frame: &Vec<u8>| frame[60] == HIGH - 1;
+    pair.lab.wait(Duration::from_secs(4), "an advert after the reload", || {
+        sealed_by(&tap, 1).iter().any(reported)
+    });
     pair.lab
         .holds(pair.master_down(), "node 2 accepts the adverts", || pair.backup.said("Entering MASTER") == 0);
     let numbers: Vec<u32> = sealed_by(&tap, 1).iter().map(|frame| sequence(frame)).collect();
@@ -59,8 +60,8 @@ fn a_reload_goes_on_counting() {
 }
 
 #[test]
-fn the_successor_of_a_dead_worker_is_believed() {
-    differs("the_successor_of_a_dead_worker_is_believed", || {
+fn adverts_of_a_replacement_worker_are_accepted() {
+    differs("adverts_of_a_replacement_worker_are_accepted", || {
         for protocol in [Protocol::V2Ah, Protocol::V2AhUnicast, Protocol::V2Hmac] {
             let pair = Pair::settled(protocol, SubjectIs::Master);
             let worker = pair.master.worker().expect("the vrrp pid file names a process");
@@ -73,7 +74,7 @@ fn the_successor_of_a_dead_worker_is_believed() {
 }
 
 #[test]
-fn a_node_that_starts_again_is_heard_by_those_that_know_its_numbers() {
+fn a_restarted_node_is_accepted_by_peers_that_know_its_sequence_numbers() {
     for subject in [SubjectIs::Master, SubjectIs::Backup] {
         let protocol = Protocol::V2Ah;
         let pair = Pair::settled(protocol, subject);
@@ -95,8 +96,8 @@ fn a_node_that_starts_again_is_heard_by_those_that_know_its_numbers() {
 }
 
 #[test]
-fn a_master_that_starts_again_at_once_is_believed_at_once() {
-    differs("a_master_that_starts_again_at_once_is_believed_at_once", || {
+fn a_master_that_restarts_immediately_is_accepted_immediately() {
+    differs("a_master_that_restarts_immediately_is_accepted_immediately", || {
         let protocol = Protocol::V2Ah;
         let pair = Pair::settled(protocol, SubjectIs::Master);
         let claims = || pair.backup.said("Entering MASTER STATE") > 0;
@@ -134,12 +135,12 @@ fn replay(protocol: Protocol, recorded: impl Fn(&Tap) -> Vec<Vec<u8>>) {
 }
 
 #[test]
-fn replayed_adverts_with_a_header_keep_nobody_waiting() {
+fn replayed_ah_adverts_do_not_delay_a_takeover() {
     replay(Protocol::V2Ah, |tap| sealed_by(tap, 1));
 }
 
 #[test]
-fn replayed_signed_adverts_keep_nobody_waiting() {
+fn replayed_signed_adverts_do_not_delay_a_takeover() {
     replay(Protocol::V3Hmac, |tap| signed_by(tap, 1));
 }
 
@@ -190,15 +191,15 @@ fn modes_go_together_as_an_operator_turns_them_on_node_by_node() {
         (plain(1, HIGH), in_mode("enforce", 2, LOW), false),
         (in_mode("permissive", 1, HIGH), plain(2, LOW), false),
     ];
-    for (better, worse, believed) in cases {
+    for (high, low, is_accepted) in cases {
         for programs in [SubjectIs::Master.programs(), SubjectIs::Backup.programs()] {
             let lab = Lab::new(2);
-            let first = start(&lab, 1, programs[0], &better);
+            let first = start(&lab, 1, programs[0], &high);
             wait_until_serving(&lab, &first, Protocol::V3Hmac);
-            let second = start(&lab, 2, programs[1], &worse);
+            let second = start(&lab, 2, programs[1], &low);
             lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || second.said("Entering BACKUP STATE") > 0);
             let claimed = || second.said("Entering MASTER STATE") > 0;
-            if believed {
+            if is_accepted {
                 let span = Protocol::V3Hmac.master_down(LOW) * 3 / 2;
                 lab.holds(span, "node 2 accepts the adverts of node 1", || !claimed());
             } else {

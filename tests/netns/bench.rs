@@ -53,14 +53,14 @@ impl Bench {
         self.start_backup_of(&self.advert(BETTER), priority, lines)
     }
 
-    pub(crate) fn start_backup_of(&self, better: &Forged, priority: u8, lines: &[&str]) -> Node {
+    pub(crate) fn start_backup_of(&self, high: &Forged, priority: u8, lines: &[&str]) -> Node {
         let node = self.start(priority, lines);
         let began = Instant::now();
         while node.said("Entering BACKUP STATE") == 0 {
             assert!(began.elapsed() < START, "the node is not BACKUP after {START:?}");
-            self.lead(better, 1);
+            self.lead(high, 1);
         }
-        self.lead(better, 2);
+        self.lead(high, 2);
         node
     }
 
@@ -79,9 +79,9 @@ impl Bench {
 
     /// Sends `times` adverts, one interval apart, and asserts that the router under test sends none.
     //=> advertise
-    pub(crate) fn lead(&self, better: &Forged, times: usize) {
+    pub(crate) fn lead(&self, high: &Forged, times: usize) {
         for _ in 0..times {
-            self.send(better);
+            self.send(high);
             let sent = self.last_sent();
             let silent = || self.adverts_after(sent).is_empty();
             self.lab.holds(self.protocol.interval(), "the router yields to the higher priority", silent);

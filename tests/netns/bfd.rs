@@ -12,10 +12,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, User, chown};
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::bell::Lines;
+use crate::cli::ask;
 use crate::lab::Lab;
 use crate::node::{Node, Place, Program};
+use crate::notifier::Lines;
 use crate::wire::Wire;
 
 /// Time limit for a session to come up. Until then both ends send about one packet per second.
@@ -47,7 +47,7 @@ const SINGLE_HOP: [&str; 2] = ["one", "one6"];
 const MULTIHOP: [&str; 2] = ["many", "many6"];
 
 fn is_up(node: &Node, name: &str) -> bool {
-    let count = |words: &str| node.said(&format!("({name}) Entering {words}"));
+    let count = |text: &str| node.said(&format!("({name}) Entering {text}"));
     count("Up") > count("Down")
 }
 
@@ -120,8 +120,8 @@ fn follow_keepalived(our_sessions: &str, their_sessions: &str, names: &[&str]) {
     // An orderly stop is signalled to the neighbor as Administratively Down.
     let stopped = Instant::now();
     ours.stop(SLACK * 2);
-    let words = "Remote diagnostic - Administratively Down";
-    lab.wait(SLACK, "the neighbor receives Administratively Down", || theirs.said_since(stopped, words));
+    let text = "Remote diagnostic - Administratively Down";
+    lab.wait(SLACK, "the neighbor receives Administratively Down", || theirs.said_since(stopped, text));
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn either_end_may_wait_for_the_other() {
 }
 
 #[test]
-fn no_neighbor_notices_reloads_and_deaths_of_the_process_that_speaks() {
+fn no_neighbor_notices_reloads_and_crashes_of_the_bfd_process() {
     let lab = Lab::new(3);
     let ours = lab.place(1).start(Program::Subject, &Neighbors::sessions());
     let neighbors = Neighbors::start(&lab, &ours);
@@ -184,8 +184,8 @@ fn no_neighbor_notices_that_another_program_takes_over() {
     let neighbors = Neighbors::start(&lab, &ours);
     for _ in 0..2 {
         let before = speaker(&ours);
-        let (status, said) = ask(&ours, &["upgrade"]);
-        assert_eq!(status, Some(0), "{said}");
+        let (status, output) = ask(&ours, &["upgrade"]);
+        assert_eq!(status, Some(0), "{output}");
         lab.wait(MEET, "a new BFD process takes over", || {
             speaker(&ours).is_some_and(|pid| Some(pid) != before)
         });
@@ -276,10 +276,10 @@ impl Frr {
 
     /// Applies a configuration command to a BFD peer through vtysh.
     //=> configure_peer
-    fn order(&self, peer: &str, words: &str) {
+    fn order(&self, peer: &str, text: &str) {
         let mut vtysh = Command::new("vtysh");
         vtysh.arg("--vty_socket").arg(self.directory.path()).args(["-c", "configure terminal", "-c", "bfd"]);
-        let output = vtysh.args(["-c", peer, "-c", words]).output().expect("vtysh of the package frr");
+        let output = vtysh.args(["-c", peer, "-c", text]).output().expect("vtysh of the package frr");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
     }
 }
@@ -311,8 +311,8 @@ fn frr_is_a_neighbor_over_both_families_that_may_go_out_of_service() {
     let names = [SINGLE_HOP, MULTIHOP].concat();
     meet(&lab, &[&ours], &names);
     frr.order(PEER, "shutdown");
-    let words = "(one) Entering Down state (Local diagnostic - Neighbor Signaled Session Down";
-    lab.wait(SLACK, "the event is logged", || ours.said(words) == 1);
+    let text = "(one) Entering Down state (Local diagnostic - Neighbor Signaled Session Down";
+    lab.wait(SLACK, "the event is logged", || ours.said(text) == 1);
     frr.order(PEER, "no shutdown");
     meet(&lab, &[&ours], &names);
     drop(frr);

@@ -11,9 +11,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::bell::Lines;
 use crate::lab::Lab;
 use crate::namespace::Namespace;
+use crate::notifier::Lines;
 use crate::protocol::Protocol;
 use crate::wire::Wire;
 
@@ -59,7 +59,7 @@ pub(crate) struct Capture {
     bridge: Arc<Namespace>,
     tcpdump: RefCell<Child>,
     directory: TempDir,
-    bell: crate::bell::Bell,
+    bell: crate::notifier::Bell,
 }
 
 /// One captured VRRP advert.
@@ -110,9 +110,9 @@ impl Capture {
         command.args(["-i", "br0", "-U", "--immediate-mode", "-Z", "root", "-w"]);
         command.arg(directory.path().join("pcap")).arg(FILTER).stderr(Stdio::piped()).stdout(Stdio::null());
         let mut tcpdump = lab.bridge.inside(move || command.spawn()).expect("tcpdump is needed");
-        let said = Lines::default();
-        said.follow(tcpdump.stderr.take().unwrap(), &lab.bell);
-        lab.wait(LIMIT, "tcpdump listens", || said.count(|line| line.contains("listening on")) > 0);
+        let output = Lines::default();
+        output.follow(tcpdump.stderr.take().unwrap(), &lab.bell);
+        lab.wait(LIMIT, "tcpdump listens", || output.count(|line| line.contains("listening on")) > 0);
         Self { bridge: Arc::clone(&lab.bridge), tcpdump: tcpdump.into(), directory, bell: lab.bell.clone() }
     }
 

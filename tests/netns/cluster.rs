@@ -206,9 +206,9 @@ impl Store {
     pub(crate) fn leader(&self, lab: &Lab) -> usize {
         let leads = |number: &usize| {
             let url = format!("http://10.0.0.{number}:2379/v3/maintenance/status");
-            let said = lab.place(*number).output(&format!("curl --silent --max-time 2 --data {{}} {url}"));
-            let said: serde_json::Value = serde_json::from_str(&said).unwrap();
-            said["leader"].is_string() && said["leader"] == said["header"]["member_id"]
+            let output = lab.place(*number).output(&format!("curl --silent --max-time 2 --data {{}} {url}"));
+            let output: serde_json::Value = serde_json::from_str(&output).unwrap();
+            output["leader"].is_string() && output["leader"] == output["header"]["member_id"]
         };
         STORE.iter().position(leads).expect("etcd has a leader")
     }

@@ -3,13 +3,13 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::asked::ask;
-use crate::checks::executable;
+use crate::cli::ask;
 use crate::frames::losing_advert;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::Program;
-use crate::notices::{Reader, configuration, folder};
+use crate::notify_fifos::{Reader, configuration, public_directory};
+use crate::script::executable;
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(10);
@@ -17,11 +17,11 @@ const LIMIT: Duration = Duration::from_secs(10);
 const END: Duration = Duration::from_secs(20);
 
 #[test]
-fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
-    differs("a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over", || {
-        let folder = folder();
-        let (fifo, told) = (folder.path().join("fifo"), folder.path().join("told"));
-        let script = executable(folder.path(), "alert", &format!("echo \"$*\" >>{}", told.display()));
+fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
+    differs("a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end", || {
+        let directory = public_directory();
+        let (fifo, reported) = (directory.path().join("fifo"), directory.path().join("told"));
+        let script = executable(directory.path(), "alert", &format!("echo \"$*\" >>{}", reported.display()));
         let global =
             [format!("notify_fifo {}", fifo.display()), format!("@vrrpd notify_alert {}", script.display())];
         let lab = Lab::new(1);
@@ -30,7 +30,7 @@ fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
         let mut reader = Reader::open(&fifo);
         let mut lines = |event: &str| {
             let line = format!("ALERT \"VI_1\" MASTER 200 CONFLICT {event} second_master 10.0.0.77");
-            reader.lines().iter().filter(|said| **said == line).count()
+            reader.lines().iter().filter(|output| **output == line).count()
         };
         let wire = Wire::new(&lab.bridge, "br0");
         wire.send(&losing_advert(1));
@@ -39,9 +39,9 @@ fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
             wire.send(&losing_advert(1));
             lines("BEGIN") == 1
         });
-        let (status, said) = ask(&node, &["status", "--check"]);
-        assert_eq!(status, Some(1), "{said}");
-        assert!(said.contains("10.0.0.77 stays MASTER too, with priority 1"), "{said}");
+        let (status, output) = ask(&node, &["status", "--check"]);
+        assert_eq!(status, Some(1), "{output}");
+        assert!(output.contains("10.0.0.77 stays MASTER too, with priority 1"), "{output}");
         assert!(
             ask(&node, &["metrics"])
                 .1
@@ -49,10 +49,10 @@ fn a_conflict_is_told_once_when_it_lasts_and_once_when_it_is_over() {
         );
         lab.wait(END, "the conflict has ended", || lines("END") == 1);
         assert_eq!((lines("BEGIN"), ask(&node, &["status", "--check"]).0), (1, Some(0)));
-        let words = ["BEGIN", "END"]
+        let text = ["BEGIN", "END"]
             .map(|event| format!("ALERT VI_1 MASTER 200 CONFLICT {event} second_master 10.0.0.77\n"));
         lab.wait(LIMIT, "the script has received both alerts", || {
-            fs::read_to_string(&told).unwrap_or_default() == words.concat()
+            fs::read_to_string(&reported).unwrap_or_default() == text.concat()
         });
     });
 }

@@ -172,7 +172,7 @@ fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
 }
 
 #[test]
-fn a_daemon_that_was_away_for_too_long_begins_anew() {
+fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &Protocol::V2.configuration(1, HIGH, &[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));

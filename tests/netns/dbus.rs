@@ -10,13 +10,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(20);
-const NOBODY: u32 = 65_534;
+const NOBODY_UID: u32 = 65_534;
 /// The only user whose calls to the daemon object the test bus rejects.
 const DENIED_USER: u32 = 1;
 const INSTANCE: &str = "/org/keepalived/Vrrp1/Instance/eth0/51/IPv4";
@@ -31,7 +31,7 @@ fn configuration(more: &str) -> String {
 
 /// A private bus and a monitor of its signals. Both are killed when the test ends.
 struct Bus {
-    folder: TempDir,
+    directory: TempDir,
     processes: Vec<Child>,
 }
 
@@ -44,32 +44,32 @@ impl Drop for Bus {
 impl Bus {
     /// Writes the bus configuration without starting the bus.
     fn new() -> Self {
-        let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
-        fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
+        let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
+        fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).unwrap();
         let text = format!(
             "<busconfig><listen>{}</listen><auth>EXTERNAL</auth><policy context=\"default\"><allow user=\"*\"/>\
              <allow own=\"*\"/><allow send_destination=\"*\"/><allow eavesdrop=\"true\"/></policy>\
              <policy user=\"{DENIED_USER}\"><deny send_interface=\"org.keepalived.Vrrp1.Vrrp\"/></policy></busconfig>",
-            Self::address(&folder)
+            Self::address(&directory)
         );
-        fs::write(folder.path().join("bus.conf"), text).unwrap();
-        Self { folder, processes: Vec::new() }
+        fs::write(directory.path().join("bus.conf"), text).unwrap();
+        Self { directory, processes: Vec::new() }
     }
 
-    fn address(folder: &TempDir) -> String {
-        format!("unix:path={}", folder.path().join("bus").display())
+    fn address(directory: &TempDir) -> String {
+        format!("unix:path={}", directory.path().join("bus").display())
     }
 
     //=> start_bus
     fn begin(&mut self, lab: &Lab) {
-        let file = self.folder.path().join("bus.conf");
+        let file = self.directory.path().join("bus.conf");
         let mut daemon = Command::new("dbus-daemon");
         daemon.args(["--nofork", "--nopidfile"]).arg(format!("--config-file={}", file.display()));
         self.processes.push(daemon.stderr(Stdio::null()).spawn().expect("dbus is installed"));
-        lab.wait(LIMIT, "there is a bus", || self.folder.path().join("bus").exists());
-        let said = File::create(self.folder.path().join("said")).unwrap();
+        lab.wait(LIMIT, "there is a bus", || self.directory.path().join("bus").exists());
+        let said = File::create(self.directory.path().join("said")).unwrap();
         let mut monitor = Command::new("dbus-monitor");
-        monitor.args(["--address", &Self::address(&self.folder), "type=signal"]);
+        monitor.args(["--address", &Self::address(&self.directory), "type=signal"]);
         self.processes.push(monitor.stdout(said).stderr(Stdio::null()).spawn().unwrap());
         lab.wait(LIMIT, "the monitor is connected", || !self.said().is_empty());
     }
@@ -79,18 +79,18 @@ impl Bus {
         for mut process in self.processes.drain(..) {
             let _ended = process.kill().and_then(|()| process.wait());
         }
-        let _gone = fs::remove_file(self.folder.path().join("bus"));
+        let _gone = fs::remove_file(self.directory.path().join("bus"));
     }
 
     /// Starts a daemon that uses this bus as its system bus.
     fn start(&self, lab: &Lab, number: u8, text: &str) -> Node {
-        let address = format!("DBUS_SYSTEM_BUS_ADDRESS={}", Self::address(&self.folder));
+        let address = format!("DBUS_SYSTEM_BUS_ADDRESS={}", Self::address(&self.directory));
         lab.place(number.into()).start_by(&["env", &address], Program::Subject, text)
     }
 
     //=> monitor_output
     fn said(&self) -> String {
-        fs::read_to_string(self.folder.path().join("said")).unwrap()
+        fs::read_to_string(self.directory.path().join("said")).unwrap()
     }
 
     /// Returns the instance states and the daemon signals that the monitor has received.
@@ -107,7 +107,7 @@ impl Bus {
     /// Calls the method `member` of the object `path` as `user`, and returns the reply or the error.
     fn call(&self, user: u32, path: &str, member: &str, words: &[&str]) -> String {
         let mut command = Command::new("dbus-send");
-        command.arg(format!("--bus={}", Self::address(&self.folder)));
+        command.arg(format!("--bus={}", Self::address(&self.directory)));
         command.args(["--print-reply=literal", "--dest=org.keepalived.Vrrp1", path, member]).args(words);
         let output = command.uid(user).output().unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap().trim().to_owned()
@@ -116,14 +116,14 @@ impl Bus {
     /// Calls a method as root and disconnects without waiting for the reply.
     fn call_and_disconnect(&self, path: &str, member: &str) {
         let mut command = Command::new("dbus-send");
-        command.arg(format!("--bus={}", Self::address(&self.folder)));
+        command.arg(format!("--bus={}", Self::address(&self.directory)));
         command.args(["--type=method_call", "--dest=org.keepalived.Vrrp1", path, member]);
         assert!(command.status().unwrap().success());
     }
 
     fn state(&self) -> String {
         let words = ["string:org.keepalived.Vrrp1.Instance", "string:State"];
-        self.call(NOBODY, INSTANCE, "org.freedesktop.DBus.Properties.Get", &words)
+        self.call(NOBODY_UID, INSTANCE, "org.freedesktop.DBus.Properties.Get", &words)
     }
 
     /// The strings in the properties of the instance with this VRID: its name and its state.
@@ -160,7 +160,7 @@ fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
         bus.begin(&lab);
         let is_shown = |state: &str| state.contains("uint32 2") && state.contains("Master");
         lab.wait(LIMIT, "the node finds the bus", || is_shown(&bus.state()));
-        let below = bus.call(NOBODY, "/", "org.freedesktop.DBus.Introspectable.Introspect", &[]);
+        let below = bus.call(NOBODY_UID, "/", "org.freedesktop.DBus.Introspectable.Introspect", &[]);
         assert!(below.contains("<node name=\"org\"/>"), "{below}");
         bus.end();
         lab.wait(LIMIT, "the bus is missed", || node.said("not on D-Bus, trying again") == 2);
@@ -196,7 +196,7 @@ fn every_call_that_the_bus_policy_allows_is_executed() {
             (DAEMON, reload, "Reload complete"),
         ] {
             assert_eq!(node.said(line), 0, "{line}");
-            assert_eq!(bus.call(NOBODY, path, member, &[]), "", "{member}");
+            assert_eq!(bus.call(NOBODY_UID, path, member, &[]), "", "{member}");
             lab.wait(LIMIT, line, || node.said(line) == 1);
             // While the supervisor is stopped it relays nothing, so the caller is gone before its call is read.
             node.signal(Signal::SIGSTOP);

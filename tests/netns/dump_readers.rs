@@ -91,8 +91,8 @@ fn known_state(line: &str) -> String {
 /// Returns the address and the interface of a list item, which are its first and third words.
 fn address(line: &str) -> Option<(String, String)> {
     let item = line.strip_prefix("     ")?;
-    let words: Vec<&str> = item.split(' ').collect();
-    Some((words[0].to_owned(), words[2].to_owned()))
+    let text: Vec<&str> = item.split(' ').collect();
+    Some((text[0].to_owned(), text[2].to_owned()))
 }
 
 /// The counters of an instance, keyed by `Section/Key`.
@@ -138,9 +138,9 @@ pub(crate) fn monitors_read_json(text: &str) -> Vec<Value> {
 }
 
 /// Requests a dump and waits, as VyOS does, until the file `name` has been closed after writing.
-pub(crate) fn vyos_waits_for(folder: &Path, name: &str, ask: impl FnOnce()) {
+pub(crate) fn vyos_waits_for(directory: &Path, name: &str, ask: impl FnOnce()) {
     let inotify = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
-    inotify.add_watch(folder, AddWatchFlags::IN_CLOSE_WRITE).unwrap();
+    inotify.add_watch(directory, AddWatchFlags::IN_CLOSE_WRITE).unwrap();
     ask();
     let began = Instant::now();
     loop {

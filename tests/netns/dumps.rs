@@ -98,7 +98,7 @@ fn send(to: Pid, signal: i32) {
 
 /// keepalived runs the same configuration in a second lab, and both dumps must parse to the same values.
 #[test]
-fn monitors_understand_our_dumps_as_they_understand_keepalived_s() {
+fn monitors_parse_our_dumps_like_those_of_keepalived() {
     let read = |program| {
         let lab = Lab::new(1);
         let node = lab.place(1).start(program, CONFIGURATION);
@@ -152,7 +152,7 @@ fn both_processes_take_the_signals_and_clearing_starts_from_0() {
 
 /// Dump signals may arrive before there is anything to dump, and must not terminate the daemon.
 #[test]
-fn signals_during_the_start_end_nobody() {
+fn dump_signals_during_the_start_terminate_no_process() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Subject, CONFIGURATION);
     lab.wait(SECONDS, "the daemon starts", || node.said("Starting") > 0);
@@ -164,7 +164,7 @@ fn signals_during_the_start_end_nobody() {
 }
 
 #[test]
-fn a_dump_that_cannot_be_written_is_said_and_leaves_the_old_one() {
+fn a_failed_dump_is_logged_and_keeps_the_old_file() {
     let lab = Lab::new(1);
     let named = |path: &str| {
         CONFIGURATION.replace("script_user root", &format!("script_user root\n    state_dump_file {path}"))
@@ -241,9 +241,9 @@ fn counts_alike(protocol: Protocol) {
     assert!(differ.is_empty(), "{protocol:?}:\n{}", differ.join("\n"));
     master.stop(SECONDS);
     for (_, node) in nodes {
-        let heard =
+        let received =
             || exporter_reads_stats(&node.dumps(STATS, "keepalived.stats"))["VI_1"]["Priority Zero/Received"];
-        lab.wait(SECONDS, "the release is counted", || heard() == 1);
+        lab.wait(SECONDS, "the release is counted", || received() == 1);
     }
 }
 

@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::cluster::ADDRESS;
 use crate::etcd_server::{Etcd, URL, installed, newest};
 use crate::lab::Lab;

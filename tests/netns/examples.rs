@@ -9,10 +9,10 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
-use crate::checks::executable;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
+use crate::script::executable;
 
 const IDS: [&str; 2] = ["node1", "node2"];
 const FIRST: &str = "10.0.0.100/24";
@@ -76,7 +76,7 @@ fn the_pair_with_a_password_and_a_process_check_follows_the_process() {
 }
 
 #[test]
-fn two_crossing_instances_serve_one_address_each_and_a_survivor_serves_both() {
+fn two_crossing_instances_hold_one_vip_each_and_a_survivor_holds_both() {
     let (lab, nodes) = (Lab::new(2), pair_of("two-instances-crossing.conf"));
     let [first, second] = nodes(&lab);
     let each_its_own = || first.has(FIRST) && !first.has(SECOND) && second.has(SECOND) && !second.has(FIRST);

@@ -67,10 +67,10 @@ fn kill(protocol: Protocol, subject: SubjectIs) {
     pair.lab.holds(BURST, "node 2 holds the VIP", || pair.backup.has(protocol.vip()));
 
     let frames = pair.judged_frames();
-    let heard = frames.last_of(1).at;
+    let received = frames.last_of(1).at;
     let first = frames.of(2).next().expect("node 2 advertises").at;
-    assert!(first > heard, "node 2 sent before node 1 had died: {frames:#?}");
-    assert_due(first - heard, pair.master_down(), "the first advert");
+    assert!(first > received, "node 2 sent before node 1 had died: {frames:#?}");
+    assert_due(first - received, pair.master_down(), "the first advert");
     assert_announced(&frames, protocol, first);
 }
 
@@ -102,8 +102,8 @@ fn lose_the_link(protocol: Protocol, subject: SubjectIs) {
 
     let frames = pair.judged_frames();
     let took = frames.of(2).next().expect("node 2 advertised").at;
-    let heard = frames.of(1).rfind(|advert| advert.at < took).expect("node 1 advertised").at;
-    assert_due(took - heard, pair.master_down(), "the first advert of node 2");
+    let received = frames.of(1).rfind(|advert| advert.at < took).expect("node 1 advertised").at;
+    assert_due(took - received, pair.master_down(), "the first advert of node 2");
     assert_eq!(frames.last_of(1).priority, HIGH);
 }
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A power switch for the laboratory: fence_dummy, which keeps in a file whether a machine is on, and a machine that is a namespace.
-# A file `broken` beside the other one lets it fail.
+# A fence agent for the network tests. It kills the processes of a network namespace, and records the power state in a
+# file through fence_dummy. A file named `broken` in the same directory makes it fail.
 read_option() { printf '%s\n' "$options" | sed -n "s/^$1=//p"; }
 options=$(cat)
 action=$(read_option action)
@@ -16,7 +16,7 @@ if [ -e "${file%/*}/broken" ]; then
 fi
 if [ "$action" = off ]; then
     for process in $(ip netns pids "$(read_option netns)"); do
-        # That is who listens for the laboratory.
+        # The `ip monitor` process belongs to the test harness.
         [ "$(cat "/proc/$process/comm")" = ip ] || kill -9 "$process"
     done
 fi

@@ -146,21 +146,21 @@ pub(crate) fn packet(source: IpAddr, destination: IpAddr, ttl: u8, protocol: u8,
 /// Builds an unsolicited neighbour advertisement that maps `address` to `mac` (RFC 4861 §7.2.6).
 pub(crate) fn neighbour_advertisement(address: Ipv6Addr, mac: [u8; 6]) -> Vec<u8> {
     const ICMPV6: u8 = 58;
-    let everybody = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
+    let all_nodes = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
     let mut message = vec![136, 0, 0, 0, 0x20, 0, 0, 0];
     message.extend(address.octets());
     message.extend([2, 1]);
     message.extend(mac);
-    let pseudo_header = [&address.octets()[..], &everybody.octets(), &[0, ICMPV6, 0, message.len() as u8]];
+    let pseudo_header = [&address.octets()[..], &all_nodes.octets(), &[0, ICMPV6, 0, message.len() as u8]];
     let sum = checksum(&[pseudo_header.concat(), message.clone()].concat()).to_be_bytes();
     message[2..4].copy_from_slice(&sum);
-    frame([0x33, 0x33, 0, 0, 0, 1], &packet(address.into(), everybody.into(), 255, ICMPV6, &message))
+    frame([0x33, 0x33, 0, 0, 0, 1], &packet(address.into(), all_nodes.into(), 255, ICMPV6, &message))
 }
 
 /// Computes the Internet checksum (RFC 1071).
 pub(crate) fn checksum(bytes: &[u8]) -> u16 {
-    let words = bytes.chunks(2).map(|pair| u64::from(pair[0]) << 8 | u64::from(*pair.get(1).unwrap_or(&0)));
-    let mut sum: u64 = words.sum();
+    let text = bytes.chunks(2).map(|pair| u64::from(pair[0]) << 8 | u64::from(*pair.get(1).unwrap_or(&0)));
+    let mut sum: u64 = text.sum();
     while sum > 0xffff {
         sum = (sum & 0xffff) + (sum >> 16);
     }

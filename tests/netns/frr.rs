@@ -8,10 +8,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, User, chown};
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::bell::Lines;
 use crate::bench::{Bench, START};
+use crate::cli::ask;
 use crate::node::Place;
+use crate::notifier::Lines;
 use crate::pair::SLACK;
 use crate::protocol::{HIGH, LOW, Protocol};
 
@@ -27,12 +27,12 @@ macro_rules! with_protocols {
             use crate::protocol::Protocol::$protocol;
 
             #[test]
-            fn a_better_frr_is_followed_and_succeeded() {
+            fn a_higher_priority_frr_is_followed_and_succeeded() {
                 super::frr_is_better($protocol);
             }
 
             #[test]
-            fn a_worse_frr_follows_and_succeeds() {
+            fn a_lower_priority_frr_follows_and_succeeds() {
                 super::frr_is_worse($protocol);
             }
 
@@ -86,8 +86,8 @@ impl Frr {
     }
 
     //=> count_log
-    fn said(&self, words: &str) -> usize {
-        self.log.count(|line| line.contains(words))
+    fn said(&self, text: &str) -> usize {
+        self.log.count(|line| line.contains(text))
     }
 
     /// Kills all processes of the node, like a power failure.

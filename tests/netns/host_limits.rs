@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::checks::write_executable;
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::lacking::{OLD_IPV6, lacking};
 use crate::node::{Place, Program};
 use crate::pair::wait_until_serving;
 use crate::protocol::{HIGH, Protocol};
+use crate::script::write_executable;
+use crate::seccomp::{OLD_IPV6, lacking};
 
 const LIMIT: Duration = Duration::from_secs(8);
 
@@ -41,11 +41,11 @@ fn many(place: &Place, line: &str) -> String {
 #[test]
 fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep_that_limit() {
     let lab = Lab::new(1);
-    let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
-    let (script, heard) = (folder.path().join("hook"), folder.path().join("limits"));
+    let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
+    let (script, received) = (directory.path().join("hook"), directory.path().join("limits"));
     // The daemon disables transparent huge pages for itself, but programs that a script starts may need them.
     let huge = "$(grep THP_enabled /proc/self/status)";
-    let text = format!("#!/bin/sh\necho $(ulimit -Sn) $(ulimit -Hn) {huge} >> {}\n", heard.display());
+    let text = format!("#!/bin/sh\necho $(ulimit -Sn) $(ulimit -Hn) {huge} >> {}\n", received.display());
     write_executable(&script, &text);
     let text = many(&lab.place(1), &format!("notify_master {}", script.display()));
     let node = lab.place(1).start_by(&["prlimit", "--nofile=48:4096"], Program::Subject, &text);
@@ -54,12 +54,12 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
         (1..=INSTANCES).all(|number| addresses.contains(&format!("10.9.2.{number}/32")))
     };
     lab.wait(LIMIT, "all instances are MASTER", served);
-    let heard = || fs::read_to_string(&heard).unwrap_or_default();
-    lab.wait(LIMIT, "all notify scripts have run", || heard().lines().count() == INSTANCES);
+    let received = || fs::read_to_string(&received).unwrap_or_default();
+    lab.wait(LIMIT, "all notify scripts have run", || received().lines().count() == INSTANCES);
     let own = fs::read_to_string("/proc/self/status").unwrap();
     let huge = own.lines().find(|line| line.starts_with("THP_enabled")).unwrap_or_default();
     let wanted: Vec<&str> = ["48", "4096"].into_iter().chain(huge.split_whitespace()).collect();
-    assert!(heard().lines().all(|line| line == wanted.join(" ")), "{}", heard());
+    assert!(received().lines().all(|line| line == wanted.join(" ")), "{}", received());
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn beyond_the_hard_limit_of_open_files_the_log_names_it() {
 }
 
 #[test]
-fn a_kernel_without_the_newer_options_of_ipv6_sockets_serves() {
-    differs("a_kernel_without_the_newer_options_of_ipv6_sockets_serves", || {
+fn a_kernel_without_the_newer_ipv6_socket_options_is_supported() {
+    differs("a_kernel_without_the_newer_ipv6_socket_options_is_supported", || {
         let lab = Lab::new(1);
         for lines in [&[][..], &["use_vmac"]] {
             let text = Protocol::V3Ipv6.configuration(1, HIGH, lines);

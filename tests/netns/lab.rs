@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::bell::Bell;
 use crate::namespace::Namespace;
 use crate::node::Place;
+use crate::notifier::Bell;
 
 /// Time limit for new links to come up.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -104,8 +104,8 @@ impl Lab {
         // The kernel sends three solicitations, one second apart.
         for _ in 0..50 {
             let entry = self.bridge.ask(&format!("neighbour show to {address} dev br0"));
-            let mut words = entry.split_whitespace().skip_while(|word| *word != "lladdr");
-            if let Some(answer) = words.nth(1) {
+            let mut text = entry.split_whitespace().skip_while(|word| *word != "lladdr");
+            if let Some(answer) = text.nth(1) {
                 return Some(answer.to_owned());
             }
             if entry.contains("FAILED") {

@@ -8,8 +8,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::checks::executable;
 use crate::cluster::{ADDRESS, Cluster, STORE, configuration};
+use crate::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -25,7 +25,7 @@ fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_keeps_its_lease() {
 }
 
 #[test]
-fn a_process_that_asks_the_store_and_hangs_is_replaced_before_the_address_goes() {
+fn a_hung_etcd_client_is_replaced_before_the_vip_expires() {
     let cluster = Cluster::new();
     let client = || {
         let log = cluster.nodes[0].log();
@@ -41,42 +41,45 @@ fn a_process_that_asks_the_store_and_hangs_is_replaced_before_the_address_goes()
 }
 
 #[test]
-fn a_switchover_succeeds_while_the_first_server_of_the_store_is_off() {
+fn a_switchover_succeeds_while_the_first_etcd_endpoint_is_down() {
     let cluster = Cluster::new();
     cluster.lab.place(STORE[0]).unplug();
     // Allow time for the master to switch endpoints and for the remaining members to elect a leader.
     cluster.stays(Duration::from_secs(4), 0);
     let began = Instant::now();
-    let (status, said) = crate::asked::ask(&cluster.nodes[0], &["switchover", "web"]);
-    assert_eq!(status, Some(0), "{said}");
+    let (status, output) = crate::cli::ask(&cluster.nodes[0], &["switchover", "web"]);
+    assert_eq!(status, Some(0), "{output}");
     let times = cluster.until(1, began);
     assert!(times.two.is_zero() && times.none < Duration::from_millis(1_500), "{times:?}");
 }
 
 #[test]
-fn a_backup_that_asks_at_the_wrong_place_says_so_before_its_turn() {
+fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     let right = configuration(100, "release");
     let wrong = right.replace(":2379", ":2378");
     let cluster = Cluster::of(
         |number, priority| if number == 1 { configuration(priority, "release") } else { wrong.clone() },
     );
     let node = &cluster.nodes[1];
-    let told = || node.said("this node could not get its lease");
-    cluster.lab.wait(LIMIT, "the problem is logged", || told() > 0);
-    let ask = |words: &[&str]| crate::asked::ask(node, words);
+    let reported = || node.said("this node could not get its lease");
+    cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
+    let ask = |text: &[&str]| crate::cli::ask(node, text);
     assert!(ask(&["why", "web"]).1.contains("It could not get its lease: since "));
-    let (status, said) = ask(&["status", "--check"]);
-    assert!(status == Some(1) && said.contains("the store of its lease does not answer: 10.0.0."), "{said}");
+    let (status, output) = ask(&["status", "--check"]);
+    assert!(
+        status == Some(1) && output.contains("the store of its lease does not answer: 10.0.0."),
+        "{output}"
+    );
     node.rewrite(&right);
     node.signal(Signal::SIGHUP);
     cluster.lab.wait(LIMIT, "etcd answers", || node.said("the store answers again") > 0);
     cluster.lab.wait(LIMIT, "all is well", || ask(&["status", "--check"]).0 == Some(0));
-    assert_eq!(told(), 1);
+    assert_eq!(reported(), 1);
     cluster.stays(Duration::from_secs(1), 0);
 }
 
 #[test]
-fn a_node_that_has_waited_takes_over_by_an_etcd_that_was_built_anew() {
+fn a_backup_takes_over_after_etcd_has_been_rebuilt() {
     let mut cluster = Cluster::new();
     let node = &cluster.nodes[1];
     let tried = || node.said("Starting store child process") > 0;
@@ -168,14 +171,14 @@ mod exclusive {
             add.args(["-f", "10", "ip", "-force", "-batch"]).arg(&orders);
             add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         };
-        let mut somebody = cluster.nodes[0].place().namespace().inside(start).unwrap();
+        let mut adder = cluster.nodes[0].place().namespace().inside(start).unwrap();
         cluster.stays(Duration::from_millis(100), 0);
         let began = Instant::now();
         cluster.nodes[0].signal(Signal::SIGTERM);
-        let told = || cluster.nodes[0].said("an address is still here") > 0;
-        cluster.lab.wait(LIMIT, "the event is logged", told);
-        somebody.kill().unwrap();
-        somebody.wait().unwrap();
+        let reported = || cluster.nodes[0].said("an address is still here") > 0;
+        cluster.lab.wait(LIMIT, "the event is logged", reported);
+        adder.kill().unwrap();
+        adder.wait().unwrap();
         cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.serves()[1]);
         assert!(began.elapsed() > Duration::from_secs(4), "{:?}", began.elapsed());
     }

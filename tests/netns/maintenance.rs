@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
@@ -27,27 +27,30 @@ fn alone(lab: &Lab) -> Node {
 }
 
 //=> run_ok
-fn told(node: &Node, words: &[&str]) -> String {
-    let (status, said) = ask(node, words);
-    assert_eq!(status, Some(0), "{words:?}: {said}");
-    said
+fn told(node: &Node, text: &[&str]) -> String {
+    let (status, output) = ask(node, text);
+    assert_eq!(status, Some(0), "{text:?}: {output}");
+    output
 }
 
 #[test]
-fn a_node_in_maintenance_stays_out_whatever_is_killed_and_comes_back_when_told() {
-    differs("a_node_in_maintenance_stays_out_whatever_is_killed_and_comes_back_when_told", || {
+fn maintenance_survives_crashes_until_it_is_turned_off() {
+    differs("maintenance_survives_crashes_until_it_is_turned_off", || {
         let lab = Lab::new(2);
         let first = alone(&lab);
         let second = lab.place(2).start(Program::Subject, &configuration("web", 100));
         lab.wait(LIMIT, "node 2 runs", || second.said("Startup complete") > 0);
         told(&second, &["wait", "web", "served"]);
-        let said = told(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
-        assert!(said.contains("10.0.0.2 serves web"), "{said}");
+        let output = told(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
+        assert!(output.contains("10.0.0.2 serves web"), "{output}");
         assert!(second.has(VIP) && !first.has(VIP));
         let stays_out = |what: &str| {
             lab.holds(Duration::from_millis(800), what, || !first.has(VIP));
-            let said = told(&first, &["status"]);
-            assert!(said.contains("BACKUP") && said.contains(", by root: new kernel"), "{what}: {said}");
+            let output = told(&first, &["status"]);
+            assert!(
+                output.contains("BACKUP") && output.contains(", by root: new kernel"),
+                "{what}: {output}"
+            );
         };
         second.kill();
         stays_out("nobody else serves");
@@ -77,16 +80,16 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
     differs("maintenance_that_cannot_be_or_cannot_be_written_changes_nothing", || {
         let lab = Lab::new(1);
         let node = alone(&lab);
-        let (status, said) = ask(&node, &["maintenance", "on", "web"]);
+        let (status, output) = ask(&node, &["maintenance", "on", "web"]);
         assert_eq!(status, Some(1));
-        assert!(said.contains("nobody took over") && said.contains("still MASTER"), "{said}");
+        assert!(output.contains("nobody took over") && output.contains("still MASTER"), "{output}");
         assert!(node.has(VIP));
         // A directory in place of the temporary file makes the write fail, as a full disk would.
         let file = node.directory().join("vrrp.pid.d/maintenance.new");
         fs::create_dir_all(file.join("full")).unwrap();
-        let (status, said) = ask(&node, &["maintenance", "on", "web", "--force"]);
+        let (status, output) = ask(&node, &["maintenance", "on", "web", "--force"]);
         assert_eq!(status, Some(1));
-        assert!(said.contains("nothing was changed"), "{said}");
+        assert!(output.contains("nothing was changed"), "{output}");
         assert!(node.has(VIP));
         fs::remove_dir_all(&file).unwrap();
         told(&node, &["maintenance", "on", "web", "--force", "--for", "2s"]);
@@ -96,8 +99,8 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
 }
 
 #[test]
-fn a_damaged_file_puts_nobody_into_maintenance() {
-    differs("a_damaged_file_puts_nobody_into_maintenance", || {
+fn a_damaged_maintenance_file_is_ignored() {
+    differs("a_damaged_maintenance_file_is_ignored", || {
         let lab = Lab::new(1);
         let node = alone(&lab);
         told(&node, &["maintenance", "on", "web", "--force"]);

@@ -39,7 +39,7 @@ fn reload(lab: &Lab, node: &Node, number: usize) {
 }
 
 #[test]
-fn a_reload_of_an_unchanged_file_tells_the_kernel_nothing() {
+fn a_reload_of_an_unchanged_file_changes_nothing_in_the_kernel() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &full());
     lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
@@ -47,10 +47,10 @@ fn a_reload_of_an_unchanged_file_tells_the_kernel_nothing() {
     lab.wait(LIMIT, "the rule, which is added last", rule);
     // Let the remaining netlink notifications of the startup arrive.
     lab.holds(Duration::from_millis(500), "the node holds the VIP", || node.has("10.0.0.100/24"));
-    let (told, settings) = (node.place().times_told(""), node.place().settings());
+    let (reported, settings) = (node.place().times_told(""), node.place().settings());
     (1..=3).for_each(|number| reload(&lab, &node, number));
     lab.holds(Duration::from_millis(500), "the node holds the VIP", || node.has("10.0.0.100/24"));
-    assert_eq!(node.place().times_told(""), told);
+    assert_eq!(node.place().times_told(""), reported);
     assert_eq!(node.place().settings(), settings);
 }
 
@@ -82,7 +82,7 @@ fn held(pid: Pid) -> (usize, u64) {
 }
 
 #[test]
-fn a_reload_is_over_at_once_however_seldom_the_worker_has_something_to_do() {
+fn a_reload_is_fast_even_with_a_long_advert_interval() {
     let v2 = Protocol::V2.configuration(1, 255, &[]).replace("advert_int 1", "advert_int 100");
     let v3 = Protocol::V3.configuration(1, 255, &["advert_int 40"]);
     for seldom in [v2, v3] {
@@ -102,7 +102,7 @@ fn a_reload_is_over_at_once_however_seldom_the_worker_has_something_to_do() {
 }
 
 #[test]
-fn a_storm_of_reloads_at_1_s_is_not_noticed_and_its_last_word_counts() {
+fn a_storm_of_reloads_at_1_s_is_not_noticed_and_the_last_one_applies() {
     a_storm_of_reloads(Protocol::V2, Protocol::V2.interval());
 }
 
@@ -177,7 +177,7 @@ mod exclusive {
     use super::*;
 
     #[test]
-    fn a_storm_of_reloads_at_100_ms_is_not_noticed_and_its_last_word_counts() {
+    fn a_storm_of_reloads_at_100_ms_is_not_noticed_and_the_last_one_applies() {
         a_storm_of_reloads(Protocol::V3, Duration::from_millis(100));
     }
 }

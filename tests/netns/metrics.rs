@@ -49,7 +49,7 @@ fn get(from: &Namespace, to: &str, path: &str) -> (String, String) {
 /// A running Prometheus server, which is killed on drop.
 struct Prometheus {
     child: Child,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Drop for Prometheus {
@@ -60,25 +60,25 @@ impl Drop for Prometheus {
 
 /// Starts Prometheus in the bridge's namespace. It scrapes both nodes every second.
 fn prometheus(lab: &Lab) -> Prometheus {
-    let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
+    let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
     let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/prometheus-rules.yml");
     let text = format!(
         "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [{rules}]\nscrape_configs:\n\
          - job_name: vrrpd\n  static_configs: [{{targets: ['10.0.0.1:9165', '10.0.0.2:9165']}}]\n"
     );
-    let file = folder.path().join("prometheus.yml");
+    let file = directory.path().join("prometheus.yml");
     fs::write(&file, text).unwrap();
     lab.bridge.ip("link set lo up");
     let mut command = Command::new("prometheus");
     command.arg(format!("--config.file={}", file.display()));
-    command.arg(format!("--storage.tsdb.path={}", folder.path().join("data").display()));
+    command.arg(format!("--storage.tsdb.path={}", directory.path().join("data").display()));
     command
         .arg("--web.listen-address=127.0.0.1:9090")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     let child = lab.bridge.inside(|| command.spawn()).expect("prometheus is installed");
-    Prometheus { child, _folder: folder }
+    Prometheus { child, _directory: directory }
 }
 
 /// Evaluates a PromQL expression. Returns `None` if it is invalid or has no result.
@@ -115,7 +115,7 @@ fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
         let served =
             "sum by (address) (vrrpd_address_served) == 1 and sum by (address) (vrrpd_address_ready) == 2";
         lab.wait(LIMIT, "both are read", || {
-            result(&lab, served).is_some_and(|said| said.contains("10.0.0.100"))
+            result(&lab, served).is_some_and(|output| output.contains("10.0.0.100"))
         });
         nodes[0].signal(Signal::SIGTERM);
         lab.wait(LIMIT, "Prometheus sees the failover", || {
@@ -206,7 +206,7 @@ fn a_browser_takes_no_name_for_markup() {
 }
 
 #[test]
-fn the_alerts_say_what_they_should() {
+fn the_example_alert_rules_pass_their_tests() {
     let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/prometheus-rules-tests.yml");
     assert!(Command::new("promtool").args(["test", "rules", tests]).status().unwrap().success());
 }

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use vrrpd_test_support::namespace;
 pub(crate) use vrrpd_test_support::namespace::{settings, write_sysctl};
 
-use crate::bell::{Bell, Lines};
+use crate::notifier::{Bell, Lines};
 
 /// A [`namespace::Namespace`] together with the output of its `ip monitor`.
 pub(crate) struct Namespace {

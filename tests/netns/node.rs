@@ -15,8 +15,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::bell::{Bell, Lines};
 use crate::namespace::Namespace;
+use crate::notifier::{Bell, Lines};
 
 /// Time limit for an event that is certain to happen, such as the exit of a killed process or the arrival of a log line.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -112,8 +112,8 @@ impl Place {
 
     /// Returns the number of `ip monitor` lines of this host that contain the given text.
     //=> count_events
-    pub(crate) fn times_told(&self, words: &str) -> usize {
-        self.namespace.address_log.count(|line| line.contains(words))
+    pub(crate) fn times_told(&self, text: &str) -> usize {
+        self.namespace.address_log.count(|line| line.contains(text))
     }
 
     /// Takes the bridge port down, so that `eth0` loses its carrier.
@@ -223,6 +223,8 @@ impl Place {
 
     fn spawn(&self, from: &Namespace, log: &Lines, command: &mut Command) -> (Child, JoinHandle<()>) {
         command.stdout(Stdio::null()).stderr(Stdio::piped()).stdin(Stdio::null());
+        // Network namespaces do not isolate the host's system bus.
+        command.env("DBUS_SYSTEM_BUS_ADDRESS", "unix:path=/nonexistent");
         let program = command.get_program().to_owned();
         let spawned = from.inside(|| command.spawn());
         let mut child = spawned.unwrap_or_else(|error| panic!("cannot start {program:?}: {error}"));
@@ -361,8 +363,8 @@ impl Node {
 
     /// Returns the number of log lines so far that contain the given text.
     //=> count_log
-    pub(crate) fn said(&self, words: &str) -> usize {
-        self.log.count(|line| line.contains(words))
+    pub(crate) fn said(&self, text: &str) -> usize {
+        self.log.count(|line| line.contains(text))
     }
 
     /// Asserts that exactly `count` log lines contain `text`.

@@ -12,7 +12,7 @@ use crate::protocol::{HIGH, Protocol};
 const LIMIT: Duration = Duration::from_secs(8);
 
 #[test]
-fn what_is_not_to_be_released_stays_and_no_peer_is_told() {
+fn dont_release_vrrp_leaves_the_vip_in_place() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let lines = ["use_vmac vm51", "virtual_routes {\n        10.9.0.0/16 dev eth0\n    }"];
@@ -32,7 +32,7 @@ fn what_is_not_to_be_released_stays_and_no_peer_is_told() {
 }
 
 #[test]
-fn without_vrrp_nobody_serves() {
+fn a_checker_only_daemon_holds_no_vip() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &[]);
     let node = lab.place(1).start_with(Program::Subject, &text, &["-C"]);
@@ -49,13 +49,13 @@ fn both_processes_log_to_files() {
     if Program::keepalived_is_judged() {
         return;
     }
-    let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
-    let file = folder.path().join("vrrpd.log");
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
+    let file = directory.path().join("vrrpd.log");
     let options = [format!("--log-file={}", file.display()), "--flush-log-file".to_owned()];
     let text = Protocol::V2.configuration(1, HIGH, &[]);
     let node = lab.place(1).start_with(Program::Subject, &text, &[&options[0], &options[1]]);
     let says = |name: &str, words: &str| {
-        fs::read_to_string(folder.path().join(name)).is_ok_and(|text| text.contains(words))
+        fs::read_to_string(directory.path().join(name)).is_ok_and(|text| text.contains(words))
     };
     lab.wait(LIMIT, "the line of the worker", || says("vrrpd_vrrp.log", "(VI_1) Entering BACKUP STATE"));
     assert!(says("vrrpd.log", "Starting vrrpd"));

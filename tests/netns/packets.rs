@@ -36,8 +36,8 @@ fn is_right(frame: &[u8], destination: Option<[u8; 4]>) -> bool {
         covered.extend([&frame[26..30], &destination, &[0, 112, 0, len]].concat());
     }
     covered.extend(&frame[34..]);
-    let words = covered.chunks(2).map(|pair| u64::from(pair[0]) << 8 | u64::from(pair[1]));
-    words.sum::<u64>() % 0xffff == 0
+    let text = covered.chunks(2).map(|pair| u64::from(pair[0]) << 8 | u64::from(pair[1]));
+    text.sum::<u64>() % 0xffff == 0
 }
 
 const GROUP: [u8; 4] = [224, 0, 0, 18];
@@ -93,7 +93,7 @@ fn both(protocol: Protocol, first: &[&str], second: &[&str]) -> [String; 2] {
 }
 
 #[test]
-fn nodes_with_and_without_an_option_believe_each_other_as_keepalived_does() {
+fn nodes_with_and_without_an_option_accept_each_other_as_keepalived_does() {
     use Protocol::{V3, V3Ipv6, V3Unicast};
     let old = "old_unicast_checksum";
     let own_ttl = ["unicast_ttl 64"];
@@ -105,7 +105,7 @@ fn nodes_with_and_without_an_option_believe_each_other_as_keepalived_does() {
     };
     let group6 = both(V3Ipv6, &[], &[]).map(|text| global(text, "vrrp_mcast_group6 ff02::99"));
     let one_group = both(V3, &[], &["mcast_dst_ip 224.0.0.99"]);
-    let strangers = both(V3Unicast, &[], &["check_unicast_src"])
+    let unlisted = both(V3Unicast, &[], &["check_unicast_src"])
         .map(|text| text.replace("        10.0.0.1\n", "        10.0.0.9\n"));
     let checked = both(V3Unicast, &["check_unicast_src"], &["check_unicast_src"]);
     let cases = [
@@ -131,19 +131,19 @@ fn nodes_with_and_without_an_option_believe_each_other_as_keepalived_does() {
         ("TTL 64 below the range", V3Unicast, ranged("min_ttl 65"), false),
         ("TTL 64 above the range", V3Unicast, ranged("max_ttl 63"), false),
         ("a peer where peers are checked", V3Unicast, checked, true),
-        ("a stranger where peers are checked", V3Unicast, strangers, false),
+        ("an unlisted sender where peers are checked", V3Unicast, unlisted, false),
         ("strict mode on both", V3, both(V3, &["strict_mode"], &["strict_mode"]), true),
         ("native_ipv6 on both", V3Ipv6, both(V3Ipv6, &["native_ipv6"], &["native_ipv6"]), true),
     ];
-    for (what, protocol, texts, believed) in cases {
+    for (what, protocol, texts, is_accepted) in cases {
         for subject in [SubjectIs::Master, SubjectIs::Backup] {
-            assert_eq!(believes(subject, protocol, texts.clone()), believed, "{what}, {subject:?}");
+            assert_eq!(believes(subject, protocol, texts.clone()), is_accepted, "{what}, {subject:?}");
         }
     }
 }
 
 #[test]
-fn a_master_with_other_addresses_is_believed() {
+fn a_master_with_other_addresses_is_accepted() {
     for protocol in [Protocol::V2, Protocol::V3, Protocol::V3Ipv6] {
         let bench = Bench::new(protocol);
         let mut master = bench.advert(BETTER);

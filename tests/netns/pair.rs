@@ -61,10 +61,10 @@ impl Pair {
         let master = lab.place(1).start(one, &first);
         wait_until_serving(&lab, &master, protocol);
         let backup = lab.place(2).start(two, &second);
-        let heard = protocol.interval() * 2;
+        let received = protocol.interval() * 2;
         lab.wait(Duration::from_secs(5), "node 2 is BACKUP", || backup.said("Entering BACKUP STATE") > 0);
         let silent = || backup.said("Entering MASTER STATE") == 0 && !backup.has(protocol.vip());
-        lab.holds(heard, "node 2 leaves the address to the higher-priority node", silent);
+        lab.holds(received, "node 2 leaves the address to the higher-priority node", silent);
         Self { master, backup, capture, protocol, lab }
     }
 

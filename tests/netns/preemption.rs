@@ -39,13 +39,13 @@ in_both_roles! {
 }
 
 fn preempt(protocol: Protocol, subject: SubjectIs) {
-    let (lab, worse, better, capture) = worse_first(protocol, subject, &[]);
+    let (lab, low, high, capture) = worse_first(protocol, subject, &[]);
     let due = protocol.master_down(HIGH);
-    lab.wait(due + START, "the higher-priority node has the address", || better.has(protocol.vip()));
-    let took = better.uptime();
+    lab.wait(due + START, "the higher-priority node has the address", || high.has(protocol.vip()));
+    let took = high.uptime();
     assert!(took + EARLY >= due, "{took:?} after its start, before its down time of {due:?}");
-    lab.wait(SLACK, "the lower-priority node gives way", || !worse.has(protocol.vip()));
-    let settled = || better.has(protocol.vip()) && !worse.has(protocol.vip());
+    lab.wait(SLACK, "the lower-priority node gives way", || !low.has(protocol.vip()));
+    let settled = || high.has(protocol.vip()) && !low.has(protocol.vip());
     lab.holds(protocol.interval() * 2, "the higher-priority node alone holds the VIP", settled);
 
     let frames = capture.frames();
@@ -61,14 +61,14 @@ fn preempt(protocol: Protocol, subject: SubjectIs) {
 
 //=> no_preemption
 fn wait_for_its_turn(protocol: Protocol, subject: SubjectIs) {
-    let (lab, worse, better, _capture) = worse_first(protocol, subject, &["nopreempt"]);
-    lab.wait(START, "the higher-priority node is BACKUP", || better.said("Entering BACKUP STATE") > 0);
-    let waits = || worse.has(protocol.vip()) && !better.has(protocol.vip());
+    let (lab, low, high, _capture) = worse_first(protocol, subject, &["nopreempt"]);
+    lab.wait(START, "the higher-priority node is BACKUP", || high.said("Entering BACKUP STATE") > 0);
+    let waits = || low.has(protocol.vip()) && !high.has(protocol.vip());
     lab.holds(protocol.master_down(HIGH) * 3 / 2, "the lower-priority node keeps the VIP", waits);
 
-    worse.kill();
+    low.kill();
     let due = protocol.master_down(HIGH) + SLACK;
-    lab.wait(due, "the higher-priority node has the address", || better.has(protocol.vip()));
+    lab.wait(due, "the higher-priority node has the address", || high.has(protocol.vip()));
 }
 
 /// Starts the lower-priority node 2, waits until it is MASTER, and then starts the higher-priority node 1.
@@ -77,8 +77,8 @@ fn worse_first(protocol: Protocol, subject: SubjectIs, lines: &[&str]) -> (Lab, 
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);
     let [one, two] = subject.programs();
-    let worse = lab.place(2).start(two, &protocol.configuration(2, LOW, &[]));
-    wait_until_serving(&lab, &worse, protocol);
-    let better = lab.place(1).start(one, &protocol.configuration(1, HIGH, lines));
-    (lab, worse, better, capture)
+    let low = lab.place(2).start(two, &protocol.configuration(2, LOW, &[]));
+    wait_until_serving(&lab, &low, protocol);
+    let high = lab.place(1).start(one, &protocol.configuration(1, HIGH, lines));
+    (lab, low, high, capture)
 }

@@ -9,11 +9,11 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::checks::{executable, write_executable};
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::Protocol;
+use crate::script::{executable, write_executable};
 
 const LIMIT: Duration = Duration::from_secs(8);
 
@@ -51,12 +51,12 @@ fn served(lab: &Lab, node: &Node) -> Pid {
 }
 
 #[test]
-fn checks_and_hooks_run_as_the_daemon_was_started() {
-    let folder = TempDir::new().unwrap();
+fn scripts_run_with_the_original_priority_of_the_daemon() {
+    let directory = TempDir::new().unwrap();
     let [check, hook] = ["check", "hook"].map(|name| {
-        let said = folder.path().join(format!("{name}.stat"));
-        let text = format!("cat /proc/self/stat >{0}.new && mv {0}.new {0}", said.display());
-        (executable(folder.path(), name, &text), said)
+        let output = directory.path().join(format!("{name}.stat"));
+        let text = format!("cat /proc/self/stat >{0}.new && mv {0}.new {0}", output.display());
+        (executable(directory.path(), name, &text), output)
     });
     let tracked = "track_script {\n    check\n    }";
     let notify = format!("notify_master {}", hook.0.display());
@@ -66,14 +66,14 @@ fn checks_and_hooks_run_as_the_daemon_was_started() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &text);
     assert_eq!(scheduling(served(&lab, &node))[0], "-5");
-    for (_, said) in [check, hook] {
-        lab.wait(LIMIT, "the process runs", || said.exists());
-        assert_eq!(scheduling_in(&fs::read_to_string(&said).unwrap())[0], scheduling(node.supervisor())[0]);
+    for (_, output) in [check, hook] {
+        lab.wait(LIMIT, "the process runs", || output.exists());
+        assert_eq!(scheduling_in(&fs::read_to_string(&output).unwrap())[0], scheduling(node.supervisor())[0]);
     }
 }
 
 #[test]
-fn the_worker_runs_as_the_file_says() {
+fn the_vrrp_process_applies_its_process_settings() {
     let lab = Lab::new(1);
     let global = "vrrp_rt_priority 20\n    vrrp_rlimit_rttime 2000000\n    vrrp_cpu_affinity 0\n    \
                   process_name parent\n    vrrp_process_name child\n    umask 027";
@@ -90,7 +90,7 @@ fn the_worker_runs_as_the_file_says() {
 
 /// The checker process applies its settings even while it waits for IPVS.
 #[test]
-fn the_process_that_balances_runs_as_the_file_says() {
+fn the_checker_process_applies_its_process_settings() {
     let server = "virtual_server 10.0.0.200 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
                   real_server 10.0.0.7 80 {\n TCP_CHECK {\n }\n }\n}\n";
     let cases = [
@@ -144,7 +144,7 @@ fn only_a_limit_that_was_asked_for_ends_a_busy_worker() {
 }
 
 #[test]
-fn a_nice_level_counts_without_real_time() {
+fn a_nice_level_applies_without_real_time() {
     let lab = Lab::new(1);
     let node =
         lab.place(1).start(Program::Subject, &configuration("", "vrrp_priority -5\n    process_names"));
@@ -188,7 +188,7 @@ fn the_daemon_enters_the_namespace_that_the_file_names() {
 }
 
 #[test]
-fn the_option_counts_more_than_the_file() {
+fn the_namespace_option_overrides_the_configuration() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let options = ["-s", place.namespace_name()];
@@ -202,8 +202,8 @@ fn a_missing_namespace_ends_the_start_with_a_status() {
     differs("a_missing_namespace_ends_the_start_with_a_status", || {
         let lab = Lab::new(1);
         let missing = configuration("net_namespace none-such", "");
-        let (status, said) = lab.place(1).run(Program::Subject, &missing, &[]);
-        assert_eq!(status, Some(1), "{said}");
+        let (status, output) = lab.place(1).run(Program::Subject, &missing, &[]);
+        assert_eq!(status, Some(1), "{output}");
     });
 }
 
@@ -220,25 +220,25 @@ fn a_reload_does_not_move_the_daemon() {
 
 /// The scripts use bash, which keeps the inherited signal mask and passes it to its children.
 #[test]
-fn no_script_is_deaf_to_signals() {
+fn no_script_inherits_blocked_signals() {
     let lab = Lab::new(1);
-    let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
-    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).unwrap();
+    let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
+    fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o777)).unwrap();
     let script = |name: &str| {
         let text = format!(
             "#!/bin/bash\nwhile read -r key mask; do\n[ $key != SigBlk: ] || echo $mask > {0}/{name}.new\ndone < /proc/$$/status\n\
              mv {0}/{name}.new {0}/{name}.mask\n",
-            folder.path().display()
+            directory.path().display()
         );
-        write_executable(&folder.path().join(name), &text);
-        folder.path().join(name).display().to_string()
+        write_executable(&directory.path().join(name), &text);
+        directory.path().join(name).display().to_string()
     };
     let names = ["up", "own_check", "check", "own_hook", "hook", "reader", "down"];
     let [up, own_check, check, own_hook, hook, reader, down] = names.map(script);
     let global = format!(
         "script_user root\n    startup_script {up}\n    shutdown_script {down}\n    \
          vrrp_notify_fifo {}/fifo\n    vrrp_notify_fifo_script {reader}",
-        folder.path().display()
+        directory.path().display()
     );
     let checks = format!(
         "vrrp_script own {{\n    script {own_check}\n}}\n\
@@ -257,7 +257,7 @@ fn no_script_is_deaf_to_signals() {
     let node = lab.place(1).start(Program::Subject, &text);
     served(&lab, &node);
     let mask =
-        |name: &str| fs::read_to_string(folder.path().join(format!("{name}.mask"))).unwrap_or_default();
+        |name: &str| fs::read_to_string(directory.path().join(format!("{name}.mask"))).unwrap_or_default();
     lab.wait(LIMIT, "all have run", || names[..6].iter().all(|name| mask(name).ends_with('\n')));
     assert!(node.stop(LIMIT).success());
     assert_eq!(names.map(mask), names.map(|_| "0000000000000000\n".to_owned()), "{names:?}");
@@ -267,13 +267,13 @@ fn no_script_is_deaf_to_signals() {
 #[test]
 fn scripts_run_before_everything_and_after_it() {
     let lab = Lab::new(1);
-    let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
-    let heard = folder.path().join("heard");
+    let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
+    let received = directory.path().join("heard");
     let script = |name: &str, line: &str| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         let text = format!(
             "#!/bin/sh\n{line}\necho {name} $* $(ip -o addr show | grep -c 10.0.0.100/24) >> {}\n",
-            heard.display()
+            received.display()
         );
         write_executable(&path, &text);
         path.display().to_string()
@@ -285,16 +285,16 @@ fn scripts_run_before_everything_and_after_it() {
     );
     let node = lab.place(1).start(Program::Subject, &configuration("", &global));
     served(&lab, &node);
-    assert_eq!(fs::read_to_string(&heard).unwrap(), "up a b 0\n");
+    assert_eq!(fs::read_to_string(&received).unwrap(), "up a b 0\n");
     assert!(node.stop(LIMIT).success());
-    assert_eq!(fs::read_to_string(&heard).unwrap(), "up a b 0\ndown 0\n");
+    assert_eq!(fs::read_to_string(&received).unwrap(), "up a b 0\ndown 0\n");
 }
 
 #[test]
 fn a_startup_script_that_hangs_is_ended_and_the_daemon_starts() {
     let lab = Lab::new(1);
-    let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
-    let path = folder.path().join("hangs");
+    let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
+    let path = directory.path().join("hangs");
     write_executable(&path, "#!/bin/sh\ntrap '' TERM\nwhile :; do sleep 1; done\n");
     let global =
         format!("script_user root\n    startup_script {}\n    startup_script_timeout 1", path.display());

@@ -9,10 +9,10 @@ use std::time::Duration;
 use nix::unistd::{User, chown};
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::checks::executable;
+use crate::cli::ask;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
+use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 /// An election and a few agent calls on a busy machine.

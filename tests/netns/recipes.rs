@@ -12,10 +12,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, User, chown};
 use tempfile::TempDir;
 
-use crate::bell::Lines;
 use crate::lab::Lab;
 use crate::namespace::Namespace;
 use crate::node::{Node, Program};
+use crate::notifier::Lines;
 
 const ADDRESS: &str = "10.0.0.100/24";
 /// Time limit for an election at the default interval and for the startup of the other programs.
@@ -65,11 +65,11 @@ impl Drop for Beside {
 
 #[test]
 fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
-    let folder = TempDir::with_prefix("vrrpd-corosync-").unwrap();
+    let directory = TempDir::with_prefix("vrrpd-corosync-").unwrap();
     let lab = Lab::new(3);
     let mut voters = Vec::new();
     for number in 1..=3 {
-        let state = folder.path().join(number.to_string());
+        let state = directory.path().join(number.to_string());
         fs::create_dir(&state).unwrap();
         let node = |one| format!("node {{\n nodeid: {one}\n name: n{one}\n ring0_addr: 10.0.0.{one}\n}}\n");
         let nodes: String = (1..=3).map(node).collect();
@@ -79,7 +79,7 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
              nodelist {{\n{nodes}}}\n",
             state.display()
         );
-        let file = folder.path().join(format!("{number}.conf"));
+        let file = directory.path().join(format!("{number}.conf"));
         fs::write(&file, text).unwrap();
         // Each Corosync gets a private `/run`, because they would share a pid file otherwise.
         let run = format!("mount -t tmpfs run /run && exec corosync -f -c {}", file.display());
@@ -127,8 +127,8 @@ fn the_address_stays_as_long_as_one_of_two_paths_holds() {
 
 #[test]
 fn a_file_takes_a_node_out_and_brings_it_back() {
-    let (lab, folder) = (Lab::new(2), TempDir::with_prefix("vrrpd-standby-").unwrap());
-    let standby = folder.path().join("standby");
+    let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-standby-").unwrap());
+    let standby = directory.path().join("standby");
     let file = recipe("A file takes").replace("/run/standby", &standby.to_string_lossy());
     let first = lab.place(1).start(Program::Subject, &file);
     let others = file.replace("priority 150", "priority 100").replace("/standby\n", "/other\n");
@@ -142,17 +142,17 @@ fn a_file_takes_a_node_out_and_brings_it_back() {
 
 #[test]
 fn the_address_follows_the_leader_of_postgresql() {
-    let folder = TempDir::with_prefix("vrrpd-patroni-").unwrap();
+    let directory = TempDir::with_prefix("vrrpd-patroni-").unwrap();
     let lab = Lab::new(2);
     lab.bridge.ip("link set lo up");
     let store = "http://10.0.0.254:2379";
     let mut etcd = Command::new("etcd");
-    etcd.arg("--data-dir").arg(folder.path().join("etcd"));
+    etcd.arg("--data-dir").arg(directory.path().join("etcd"));
     etcd.args(["--listen-client-urls", store, "--advertise-client-urls", store]);
     etcd.args(["--listen-peer-urls", "http://10.0.0.254:2380"]);
     let _store = Beside::start(&lab, &lab.bridge, &mut etcd);
     let [first, second] = pair(&lab, "The address of the database");
-    let mut leaders = [1, 2].map(|number| patroni(&lab, &folder, number));
+    let mut leaders = [1, 2].map(|number| patroni(&lab, &directory, number));
 
     let limit = Duration::from_secs(120);
     lab.wait(limit, "the leader has the address", || first.has(ADDRESS) || second.has(ADDRESS));
@@ -168,12 +168,12 @@ fn the_address_follows_the_leader_of_postgresql() {
 }
 
 /// Starts Patroni with its own PostgreSQL on a node.
-fn patroni(lab: &Lab, folder: &TempDir, number: usize) -> Beside {
+fn patroni(lab: &Lab, directory: &TempDir, number: usize) -> Beside {
     let user = User::from_name("postgres").unwrap().expect("the package postgresql is needed");
-    let home = folder.path().join(format!("node{number}"));
+    let home = directory.path().join(format!("node{number}"));
     fs::create_dir(&home).unwrap();
     chown(&home, Some(user.uid), Some(user.gid)).unwrap();
-    chown(folder.path(), Some(user.uid), Some(user.gid)).unwrap();
+    chown(directory.path(), Some(user.uid), Some(user.gid)).unwrap();
     let versions = fs::read_dir("/usr/lib/postgresql").unwrap();
     let programs = versions.map(|entry| entry.unwrap().path().join("bin")).max().unwrap();
     let (home, programs) = (home.display(), programs.display());
@@ -196,7 +196,7 @@ postgresql:
   parameters: {{unix_socket_directories: '{home}', fsync: 'off'}}
 "
     );
-    let file = folder.path().join(format!("{number}.yml"));
+    let file = directory.path().join(format!("{number}.yml"));
     fs::write(&file, text).unwrap();
     let mut command = Command::new("patroni");
     command.arg(file).uid(user.uid.as_raw()).gid(user.gid.as_raw()).env("HOME", home.to_string());

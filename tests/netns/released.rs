@@ -15,12 +15,12 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::checks::executable;
+use crate::cli::ask;
 use crate::cluster::{self, ADDRESS};
 use crate::etcd_server::{self, Etcd};
 use crate::lab::Lab;
 use crate::node::{Node, Program};
+use crate::script::executable;
 
 /// Set in the guest, where the scenario itself runs.
 const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::Node;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
-use crate::checks::executable;
 use crate::lab::Lab;
 use crate::node::Program;
+use crate::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(10);
 /// Observation time after each step, long enough for an unwanted notify script to run.
@@ -62,10 +62,10 @@ const STEPS: &[Step] = &[
 ];
 
 #[test]
-fn hooks_hear_what_a_reload_changes_and_nothing_else() {
-    let (lab, folder) = (Lab::new(1).with_second_link(), TempDir::with_prefix("vrrpd-lab-").unwrap());
-    let heard = folder.path().join("heard");
-    let hook = executable(folder.path(), "hook", &format!("echo \"$2 $3 $4\" >> {}", heard.display()));
+fn notify_scripts_run_only_for_what_a_reload_changes() {
+    let (lab, directory) = (Lab::new(1).with_second_link(), TempDir::with_prefix("vrrpd-lab-").unwrap());
+    let received = directory.path().join("heard");
+    let hook = executable(directory.path(), "hook", &format!("echo \"$2 $3 $4\" >> {}", received.display()));
     let configuration = |instances: &[Instance]| {
         let mut text = "global_defs {\n script_user root\n}\n".to_owned();
         for name in ["pass", "fail"] {
@@ -84,7 +84,7 @@ fn hooks_hear_what_a_reload_changes_and_nothing_else() {
         text
     };
     let take = || {
-        let text = fs::read_to_string(&heard).unwrap_or_default();
+        let text = fs::read_to_string(&received).unwrap_or_default();
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         lines.sort();
         lines
@@ -93,7 +93,7 @@ fn hooks_hear_what_a_reload_changes_and_nothing_else() {
     let node = lab.place(1).start(Program::Subject, &configuration(&[A]));
     lab.wait(LIMIT, "the first instance is MASTER", || take() == ["A MASTER 255"]);
     for (what, instances, held, hears) in STEPS {
-        fs::write(&heard, "").unwrap();
+        fs::write(&received, "").unwrap();
         node.rewrite(&configuration(instances));
         node.signal(Signal::SIGHUP);
         let holds = |last: u8| node.has(&format!("10.0.0.{last}/24")) == held.contains(&last);

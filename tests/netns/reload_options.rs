@@ -33,8 +33,8 @@ fn serving(lab: &Lab, configuration: &str) -> Node {
 }
 
 /// Returns the sorted file names in a directory.
-fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let mut names: Vec<String> =
         entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
     names.sort();
@@ -42,9 +42,9 @@ fn names(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn reload_check_config_refuses_what_would_be_reported_and_says_where() {
-    let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
-    let report = folder.path().join("report");
+fn reload_check_config_rejects_any_warning_and_writes_a_report() {
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
+    let report = directory.path().join("report");
     let good = configuration(&format!("reload_check_config {}", report.display()));
     let node = serving(&lab, &good);
     node.rewrite(&with_another_address(&good).replace("priority 255", "priority 255\n    bogus 1"));
@@ -60,8 +60,8 @@ fn reload_check_config_refuses_what_would_be_reported_and_says_where() {
 
 #[test]
 fn a_reload_comes_at_the_time_that_a_file_names() {
-    let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
-    let file = folder.path().join("time");
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
+    let file = directory.path().join("time");
     let good = configuration(&format!("reload_time_file {}", file.display()));
     let node = serving(&lab, &good);
     node.rewrite(&with_another_address(&good));
@@ -74,9 +74,9 @@ fn a_reload_comes_at_the_time_that_a_file_names() {
 }
 
 #[test]
-fn every_configuration_that_is_read_is_kept_where_the_file_says() {
-    let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
-    let copies = folder.path().join("copies");
+fn every_configuration_is_saved_in_config_save_dir() {
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
+    let copies = directory.path().join("copies");
     let text = configuration(&format!("config_save_dir {}", copies.display()));
     let node = serving(&lab, &text.replace("priority 255", "priority 255 # highest"));
     let kept = |number: u32| format!("keepalived.conf.{}.{number}", node.supervisor());
@@ -90,11 +90,11 @@ fn every_configuration_that_is_read_is_kept_where_the_file_says() {
 #[test]
 fn a_file_is_there_while_a_reload_is_under_way() {
     differs("a_file_is_there_while_a_reload_is_under_way", || {
-        let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
-        let marker = folder.path().join("reloading");
+        let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
+        let marker = directory.path().join("reloading");
         let node = serving(&lab, &configuration(&format!("reload_file {}", marker.display())));
         let watch = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
-        watch.add_watch(folder.path(), AddWatchFlags::IN_CREATE | AddWatchFlags::IN_DELETE).unwrap();
+        watch.add_watch(directory.path(), AddWatchFlags::IN_CREATE | AddWatchFlags::IN_DELETE).unwrap();
         node.signal(Signal::SIGHUP);
         let mut seen = Vec::new();
         lab.wait(LIMIT, "the file is created and removed", || {

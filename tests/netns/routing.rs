@@ -141,7 +141,7 @@ fn what_keepalived_does_not_get_into_the_kernel_is_there() {
 }
 
 #[test]
-fn a_tracked_route_or_rule_that_somebody_removes_costs_a_cycle_through_backup() {
+fn removing_a_tracked_route_or_rule_causes_a_cycle_through_backup() {
     let (lab, place) = lab();
     let routes =
         ["10.1.0.0/16 via 192.0.2.9", "10.2.0.0/16 dev eth1 no_track", "2001:db8:1::/48 dev eth1 metric 9"];
@@ -282,7 +282,7 @@ static_rules {
 ";
 
 #[test]
-fn static_entries_stand_whatever_the_state_and_are_put_back() {
+fn static_entries_exist_in_every_state_and_are_restored() {
     let (lab, place) = lab();
     let node = place.start(Program::Subject, &configuration(GROUPED, &[], &[]));
     let stand =

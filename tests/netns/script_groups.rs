@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
-use crate::checks::executable;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::protocol::{HIGH, Protocol};
+use crate::script::executable;
 
 /// Returns the output of `id -G`, primary group first, in a notify script that runs as `account`. The daemon sees a
 /// group database in which root and daemon are also members of group 4712.

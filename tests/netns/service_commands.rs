@@ -7,10 +7,10 @@ use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::checks::executable;
+use crate::cli::ask;
 use crate::lab::Lab;
 use crate::node::Node;
+use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 const TIMEOUT: Duration = Duration::from_secs(30);

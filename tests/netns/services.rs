@@ -8,10 +8,10 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::checks::executable;
+use crate::cli::ask;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
+use crate::script::executable;
 
 const ADDRESS: &str = "10.0.0.100/24";
 /// Time limit for an election and for the timeouts of hung agents.
@@ -19,7 +19,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 /// The test agent `agent.sh`, with a directory per node in which it logs its calls.
 pub(crate) struct Agents {
-    folder: TempDir,
+    directory: TempDir,
     agent: PathBuf,
     /// How many lines of each node's log have been returned.
     lines_read: [Cell<usize>; 2],
@@ -27,22 +27,22 @@ pub(crate) struct Agents {
 
 impl Agents {
     pub(crate) fn new() -> Self {
-        let folder = TempDir::with_prefix("vrrpd-agent-").unwrap();
+        let directory = TempDir::with_prefix("vrrpd-agent-").unwrap();
         let body = include_str!("agent.sh").split_once('\n').unwrap().1;
-        let agent = executable(folder.path(), "agent", body);
+        let agent = executable(directory.path(), "agent", body);
         for number in 1..=2 {
-            fs::create_dir(folder.path().join(number.to_string())).unwrap();
+            fs::create_dir(directory.path().join(number.to_string())).unwrap();
         }
-        Self { folder, agent, lines_read: Default::default() }
+        Self { directory, agent, lines_read: Default::default() }
     }
 
     pub(crate) fn configuration(&self, number: usize, priority: u8, lines: &str) -> String {
         let agent = self.agent.display();
-        let folder = self.folder.path().join(number.to_string());
-        let folder = folder.display();
+        let directory = self.directory.path().join(number.to_string());
+        let directory = directory.display();
         let service = |name: &str| {
             format!(
-                "vrrp_service {name} {{\n agent {agent}\n params {{\n  folder {folder}\n }}\n start_timeout 2\n \
+                "vrrp_service {name} {{\n agent {agent}\n params {{\n  directory {directory}\n }}\n start_timeout 2\n \
                  stop_timeout 2\n interval 0.3\n}}\n"
             )
         };
@@ -58,7 +58,7 @@ impl Agents {
     /// Returns the agent calls on this node since this method was last called.
     //=> calls
     pub(crate) fn asked(&self, number: usize) -> String {
-        let log = self.folder.path().join(format!("{number}/log"));
+        let log = self.directory.path().join(format!("{number}/log"));
         let text = fs::read_to_string(&log).unwrap_or_default();
         // The log is never truncated, because the agent may be appending to it.
         let already_read = self.lines_read[number - 1].replace(text.lines().count());
@@ -66,12 +66,12 @@ impl Agents {
     }
 
     pub(crate) fn runs(&self, number: usize, service: &str) -> bool {
-        self.folder.path().join(format!("{number}/{service}.runs")).exists()
+        self.directory.path().join(format!("{number}/{service}.runs")).exists()
     }
 
     /// Returns the fencing token with which a service was started.
     pub(crate) fn token(&self, number: usize, service: &str) -> Option<u64> {
-        fs::read_to_string(self.folder.path().join(format!("{number}/{service}.runs")))
+        fs::read_to_string(self.directory.path().join(format!("{number}/{service}.runs")))
             .ok()?
             .trim()
             .parse()
@@ -81,12 +81,12 @@ impl Agents {
     /// Creates a flag file such as `fs.hang-start`, which makes the agent hang or fail.
     //=> set_flag
     fn tell(&self, number: usize, what: &str) {
-        fs::write(self.folder.path().join(format!("{number}/{what}")), "").unwrap();
+        fs::write(self.directory.path().join(format!("{number}/{what}")), "").unwrap();
     }
 
     //=> remove_file
     fn forget(&self, number: usize, what: &str) {
-        fs::remove_file(self.folder.path().join(format!("{number}/{what}"))).unwrap();
+        fs::remove_file(self.directory.path().join(format!("{number}/{what}"))).unwrap();
     }
 
     /// Whether the node holds the VIP and runs both services.
@@ -149,7 +149,7 @@ fn a_removed_vip_is_restored_while_the_services_keep_running() {
 }
 
 #[test]
-fn an_agent_that_hangs_holds_up_nobody_for_ever() {
+fn a_hung_agent_blocks_no_node_forever() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "nopreempt");
     agents.tell(1, "fs.hang-monitor");
@@ -209,7 +209,7 @@ fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
 }
 
 #[test]
-fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_changes() {
+fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let good = agents.configuration(1, 150, "");
     let node = lab.place(1).start(Program::Subject, &good);
@@ -219,9 +219,9 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
         fs::write(node.directory().join("daemon.conf"), text).unwrap();
         node.signal(Signal::SIGHUP);
     };
-    reload(&good.replace("  folder ", "  foldre "));
-    let told = || node.said("has the parameter `foldre`, which its agent does not know") > 0;
-    lab.wait(LIMIT, "the error is logged", told);
+    reload(&good.replace("  directory ", "  directroy "));
+    let reported = || node.said("has the parameter `directroy`, which its agent does not know") > 0;
+    lab.wait(LIMIT, "the error is logged", reported);
     lab.holds(Duration::from_secs(1), "the node keeps the VIP", || agents.serves(&node, 1));
     reload(&good.replace("stop_timeout 2", "stop_timeout 3"));
     lab.wait(LIMIT, "the reload completes", || node.said("Startup complete") + node.said("eload") > 2);
@@ -234,8 +234,8 @@ fn a_reload_that_names_nobody_changes_nothing_and_a_good_one_restarts_what_it_ch
 
 /// Uses the agents of Debian's `resource-agents` package.
 #[test]
-fn agents_of_pacemaker_run_without_it_or_are_told_of() {
-    let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());
+fn pacemaker_agents_run_or_get_a_warning() {
+    let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());
     let file = |agent: &str, params: &str| {
         format!(
             "vrrp_instance web {{\n interface eth0\n virtual_router_id 51\n priority 255\n virtual_ipaddress {{\n  \
@@ -243,7 +243,7 @@ fn agents_of_pacemaker_run_without_it_or_are_told_of() {
              {params}\n }}\n}}\nvrrp_takeover web {{\n services {{\n  one\n  address\n }}\n}}\n"
         )
     };
-    for (agent, params, is_right, words) in [
+    for (agent, params, is_right, text) in [
         ("Filesystem", "device /dev/vg/db\n  directory /srv/db\n  fstype xfs", true, ""),
         ("Filesystem", "device /dev/vg/db\n  directory /srv/db\n  fstyp xfs", false, "`fstype`"),
         ("Filesystm", "device /dev/vg/db", false, "ocf:heartbeat:Filesystem"),
@@ -252,11 +252,11 @@ fn agents_of_pacemaker_run_without_it_or_are_told_of() {
         ("mysql", "datadir /srv/db\n  trace_ra 1\n  OCF_CHECK_LEVEL 10", true, ""),
         ("ethmonitor", "interface eth0", true, "which fails without Pacemaker"),
     ] {
-        let (status, said) = lab.place(1).run(Program::Subject, &file(agent, params), &["-t"]);
-        let says_it = said.contains(words) && said.is_empty() == words.is_empty();
-        assert!(says_it && (status == Some(0)) == is_right, "{agent}: {status:?} {said}");
+        let (status, output) = lab.place(1).run(Program::Subject, &file(agent, params), &["-t"]);
+        let says_it = output.contains(text) && output.is_empty() == text.is_empty();
+        assert!(says_it && (status == Some(0)) == is_right, "{agent}: {status:?} {output}");
     }
-    let state = folder.path().join("runs");
+    let state = directory.path().join("runs");
     let node = lab.place(1).start(Program::Subject, &file("Dummy", &format!("state {}", state.display())));
     lab.wait(LIMIT, "the node holds the VIP", || node.has(ADDRESS));
     fs::remove_file(&state).expect("the service ran before the address came");

@@ -9,11 +9,11 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::checks::executable;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::Protocol;
+use crate::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(10);
 const VIP: &str = "10.0.0.100/24";
@@ -62,18 +62,18 @@ fn a_stop_at_any_moment_of_a_start_is_an_orderly_one() {
 fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
     differs("a_stop_during_the_startup_script_ends_that_and_leaves_nothing", || {
         let lab = Lab::new(1);
-        let folder = TempDir::with_prefix("vrrpd-lab-").unwrap();
+        let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
         let script = executable(
-            folder.path(),
+            directory.path(),
             "up",
-            &format!("touch {0}/begun; sleep 60; touch {0}/done", folder.path().display()),
+            &format!("touch {0}/begun; sleep 60; touch {0}/done", directory.path().display()),
         );
         let global =
             format!("global_defs {{\n    script_user root\n    startup_script {}\n}}\n", script.display());
         let node = lab
             .place(1)
             .start(Program::Subject, &format!("{global}{}", Protocol::V2.configuration(1, 255, &[])));
-        lab.wait(LIMIT, "the script runs", || folder.path().join("begun").exists());
+        lab.wait(LIMIT, "the script runs", || directory.path().join("begun").exists());
         node.signal(Signal::SIGHUP);
         assert!(node.stop(LIMIT).success(), "{:?}", node.exit_status());
         // The daemon signals the script's `sleep` but cannot wait for it.
@@ -85,8 +85,8 @@ fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
 }
 
 #[test]
-fn who_ends_the_command_that_starts_a_daemon_gets_none() {
-    differs("who_ends_the_command_that_starts_a_daemon_gets_none", || {
+fn terminating_the_foreground_process_aborts_the_start() {
+    differs("terminating_the_foreground_process_aborts_the_start", || {
         let lab = Lab::new(1);
         let mut ended = 0;
         let usual = Protocol::V2.configuration(1, 255, &[]);
@@ -144,25 +144,30 @@ fn signals_during_a_stop_change_nothing_of_it() {
 }
 
 /// Starts a daemon whose reloads are slow, because its FIFO script ignores SIGTERM.
-fn reloading(lab: &Lab, folder: &TempDir) -> Node {
-    let reader =
-        executable(folder.path(), "reads", "trap '' TERM; echo >> ${0}_begun; while :; do sleep 0.1; done");
+fn reloading(lab: &Lab, directory: &TempDir) -> Node {
+    let reader = executable(
+        directory.path(),
+        "reads",
+        "trap '' TERM; echo >> ${0}_begun; while :; do sleep 0.1; done",
+    );
     let global = format!(
         "global_defs {{\n script_user root\n vrrp_notify_fifo {}\n vrrp_notify_fifo_script {}\n}}\n",
-        folder.path().join("fifo").display(),
+        directory.path().join("fifo").display(),
         reader.display()
     );
     let text = format!("{global}{}", Protocol::V2.configuration(1, 255, &[]));
     let node = lab.place(1).start(Program::Subject, &text);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP) && folder.path().join("reads_begun").exists());
+    lab.wait(LIMIT, "the node holds the VIP", || {
+        node.has(VIP) && directory.path().join("reads_begun").exists()
+    });
     node
 }
 
 #[test]
 fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
     differs("a_worker_that_dies_while_a_reload_waits_is_replaced_at_once", || {
-        let (lab, folder) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
-        let node = reloading(&lab, &folder);
+        let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
+        let node = reloading(&lab, &directory);
         // An old modification time makes the reload start without waiting for the file to settle.
         let written = SystemTime::now() - Duration::from_secs(60);
         let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
@@ -192,13 +197,13 @@ fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
             file.set_modified(SystemTime::now()).unwrap();
             node.said("Reloading") == 1
         });
-        let told = Instant::now();
+        let reported = Instant::now();
         node.signal(Signal::SIGTERM);
         lab.wait(LIMIT, "the daemon exits", || {
             file.set_modified(SystemTime::now()).unwrap();
             node.exit_status().is_some()
         });
-        assert!(told.elapsed() < Duration::from_millis(500), "{:?}", told.elapsed());
+        assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
         assert!(!node.has(VIP));
     });
 }

@@ -24,7 +24,7 @@ const NETWORK_SOCKETS: &str = "tcp:127.0.0.1:705,tcp6:[::1]:1705,udp:127.0.0.1:2
 //=> NetSnmp
 struct Managed<'l> {
     place: &'l Place,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     agent: Option<Child>,
     traps: Option<Child>,
 }
@@ -33,7 +33,7 @@ impl<'l> Managed<'l> {
     fn new(place: &'l Place) -> Self {
         Self {
             place,
-            folder: tempfile::TempDir::with_prefix("vrrpd-lab-").unwrap(),
+            directory: tempfile::TempDir::with_prefix("vrrpd-lab-").unwrap(),
             agent: None,
             traps: None,
         }
@@ -51,7 +51,7 @@ impl<'l> Managed<'l> {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn socket(&self) -> String {
@@ -109,8 +109,8 @@ impl<'l> Managed<'l> {
 
     /// Walks the subtree `below`. Returns the values by OID, without that prefix.
     fn walk(&self, below: &str) -> BTreeMap<String, String> {
-        let said = self.ask("snmpbulkwalk", below);
-        let pairs = said.lines().filter_map(|line| line.strip_prefix(below)?.split_once(" = "));
+        let output = self.ask("snmpbulkwalk", below);
+        let pairs = output.lines().filter_map(|line| line.strip_prefix(below)?.split_once(" = "));
         pairs.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect()
     }
 }
@@ -160,7 +160,7 @@ fn a_manager_finds_the_state_however_late_or_often_the_agent_starts() {
 }
 
 #[test]
-fn managers_are_told_of_each_change_in_the_words_of_keepalived() {
+fn state_changes_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let managed = Managed::listening(&lab, &place);
@@ -178,8 +178,8 @@ fn managers_are_told_of_each_change_in_the_words_of_keepalived() {
         )
     };
     let is_told = |state| {
-        let told = managed.traps();
-        [instance(state), group(state)].iter().all(|trap| told.matches(trap.as_str()).count() == 1)
+        let reported = managed.traps();
+        [instance(state), group(state)].iter().all(|trap| reported.matches(trap.as_str()).count() == 1)
     };
     lab.wait(LIMIT, "BACKUP and MASTER are reported", || is_told(1) && is_told(2));
     place.unplug();
@@ -281,7 +281,7 @@ const TOLD: [&str; 10] = [
 ];
 
 #[test]
-fn managers_hear_of_wrong_packets_as_from_keepalived() {
+fn invalid_packets_send_the_traps_of_keepalived() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let managed = Managed::listening(&lab, &place);
@@ -305,17 +305,17 @@ fn managers_hear_of_wrong_packets_as_from_keepalived() {
     mistaken().iter().for_each(|packet| wire.send(&packet.frame()));
     let link = place.ask("-o link show eth0");
     let link = link.split(':').next().unwrap();
-    let told = || -> Vec<String> {
+    let reported = || -> Vec<String> {
         let is_told = |word: &&str| {
             let objects = [".1.3.6.1.2.1.68.1.5.", ".1.3.6.1.2.1.68.1.6.", ".1.3.6.1.2.1.207.1.2.5.1.6."];
             objects.iter().any(|object| word.starts_with(object))
         };
         let traps = managed.traps();
-        let words = traps.split('\t').filter(is_told);
-        words.map(|word| word.lines().next().unwrap_or_default().trim().to_owned()).collect()
+        let text = traps.split('\t').filter(is_told);
+        text.map(|word| word.lines().next().unwrap_or_default().trim().to_owned()).collect()
     };
-    lab.wait(LIMIT, "all traps arrive", || told().len() >= TOLD.len());
-    assert_eq!(told(), TOLD.map(|line| line.replace(".N.", &format!(".{link}."))));
+    lab.wait(LIMIT, "all traps arrive", || reported().len() >= TOLD.len());
+    assert_eq!(reported(), TOLD.map(|line| line.replace(".N.", &format!(".{link}."))));
 }
 
 #[test]

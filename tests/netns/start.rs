@@ -8,7 +8,7 @@ use crate::node::Program::Subject;
 use crate::protocol::{HIGH, Protocol};
 
 #[test]
-fn an_interface_that_is_missing_at_the_start_ends_it_with_2() {
+fn a_missing_interface_exits_with_status_2() {
     let lab = Lab::new(1);
     let configuration = Protocol::V2.configuration(1, HIGH, &[]).replace("eth0", "eth7");
     let (status, log) = lab.place(1).run(Subject, &configuration, &[]);
@@ -17,14 +17,14 @@ fn an_interface_that_is_missing_at_the_start_ends_it_with_2() {
 }
 
 #[test]
-fn a_file_that_is_missing_at_the_start_ends_it_with_6() {
+fn a_missing_configuration_exits_with_status_6() {
     let lab = Lab::new(1);
     let (status, log) = lab.place(1).run(Subject, "", &["-f", "/nonexistent/daemon.conf"]);
     assert_eq!(status, Some(6), "{log}");
 }
 
 #[test]
-fn an_unknown_option_ends_it_with_1() {
+fn an_unknown_option_exits_with_status_1() {
     let lab = Lab::new(1);
     let (status, log) = lab.place(1).run(Subject, "", &["--no-such-option"]);
     assert_eq!(status, Some(1), "{log}");
@@ -85,8 +85,8 @@ fn a_daemon_without_hooks_stops_within_half_a_second() {
         let lab = Lab::new(1);
         let node = lab.place(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
         lab.wait(Duration::from_secs(5), "the process runs", || node.said("Entering BACKUP STATE") == 1);
-        let told = Instant::now();
+        let reported = Instant::now();
         node.stop(Duration::from_secs(8));
-        assert!(told.elapsed() < Duration::from_millis(500), "{:?}", told.elapsed());
+        assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
     });
 }

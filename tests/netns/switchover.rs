@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::pair::{Pair, SubjectIs};
@@ -26,12 +26,12 @@ fn unanswered(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     let ping = lab.bridge.inside(move || ping.spawn()).expect("ping of iputils is needed");
     work();
     kill(Pid::from_raw(ping.id().cast_signed()), Signal::SIGINT).unwrap();
-    let said = String::from_utf8(ping.wait_with_output().unwrap().stdout).unwrap();
+    let output = String::from_utf8(ping.wait_with_output().unwrap().stdout).unwrap();
     // `4711 packets transmitted, 4700 received, ...`
-    let line = said.lines().find(|line| line.contains("transmitted")).expect("ping prints its statistics");
+    let line = output.lines().find(|line| line.contains("transmitted")).expect("ping prints its statistics");
     let mut counts = line.split_whitespace().filter_map(|word| word.parse::<u32>().ok());
     let (sent, received) = (counts.next().unwrap(), counts.next().unwrap());
-    assert!(received > 0, "{said}");
+    assert!(received > 0, "{output}");
     sent - received
 }
 
@@ -43,18 +43,18 @@ fn pair(protocol: Protocol, lines: &[&str]) -> Pair {
 fn there_and_back(protocol: Protocol) {
     let (pair, vip) = (pair(protocol, &[]), protocol.vip());
     let lost = unanswered(&pair.lab, protocol, || {
-        let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
-        assert_eq!(status, Some(0), "{said}");
-        assert!(said.contains("the address was served throughout"), "{said}");
+        let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+        assert_eq!(status, Some(0), "{output}");
+        assert!(output.contains("the address was served throughout"), "{output}");
         pair.lab.wait(LIMIT, "node 2 holds the VIP alone", || pair.backup.has(vip) && !pair.master.has(vip));
-        let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
-        assert_eq!(status, Some(1), "{said}");
-        assert!(said.contains("run this there"), "{said}");
+        let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+        assert_eq!(status, Some(1), "{output}");
+        assert!(output.contains("run this there"), "{output}");
         let stays = || pair.backup.has(vip) && !pair.master.has(vip);
         pair.lab.holds(protocol.master_down(HIGH) * 2, "the VIP stays on the peer", stays);
         assert!(ask(&pair.master, &["status"]).1.contains("held after a switchover"));
-        let (status, said) = ask(&pair.master, &["switchover", "--back", "VI_1"]);
-        assert_eq!((status, said.as_str()), (Some(0), "this node serves VI_1\n"));
+        let (status, output) = ask(&pair.master, &["switchover", "--back", "VI_1"]);
+        assert_eq!((status, output.as_str()), (Some(0), "this node serves VI_1\n"));
         pair.lab.wait(LIMIT, "node 1 holds the VIP alone", || pair.master.has(vip) && !pair.backup.has(vip));
     });
     // Only the few pings are lost that were sent before the client learnt the new MAC address.
@@ -84,17 +84,17 @@ fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
         let protocol = Protocol::V2;
         let (pair, vip) = (pair(protocol, &["state BACKUP", "nopreempt"]), protocol.vip());
         let lost = unanswered(&pair.lab, protocol, || {
-            let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
-            assert_eq!(status, Some(0), "{said}");
-            assert!(said.contains("nobody did for 0."), "{said}");
+            let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+            assert_eq!(status, Some(0), "{output}");
+            assert!(output.contains("nobody did for 0."), "{output}");
             pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.backup.has(vip) && !pair.master.has(vip));
         });
         assert!(lost < 1000, "{lost} questions without an answer");
         pair.backup.kill();
         pair.lab.wait(LIMIT, "node 1 holds the VIP again", || pair.master.has(vip));
-        let (status, said) = ask(&pair.master, &["switchover", "VI_1"]);
-        assert_eq!(status, Some(1), "{said}");
-        assert!(said.contains("nobody took over"), "{said}");
+        let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
+        assert_eq!(status, Some(1), "{output}");
+        assert!(output.contains("nobody took over"), "{output}");
         pair.lab.wait(LIMIT, "without a peer, node 1 keeps the VIP", || pair.master.has(vip));
     });
 }

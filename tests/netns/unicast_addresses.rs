@@ -51,8 +51,8 @@ fn ipv6_peers_that_are_named_by_their_global_addresses_have_one_master() {
 }
 
 #[test]
-fn a_router_that_must_not_be_heard_at_another_address_is_named_with_the_remedy() {
-    differs("a_router_that_must_not_be_heard_at_another_address_is_named_with_the_remedy", || {
+fn adverts_to_another_local_address_are_logged_with_the_remedy() {
+    differs("adverts_to_another_local_address_are_logged_with_the_remedy", || {
         let lab = Lab::new(2);
         (1..=2).for_each(|node| lab.place(node).ip(&format!("address add 10.0.0.1{node}/24 dev eth0")));
         let [_first, second] = pair(&lab, ["10.0.0.11", "10.0.0.12"], "10.0.0.100/24", "check_unicast_src");

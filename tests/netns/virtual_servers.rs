@@ -19,7 +19,7 @@ fn instance(name: &str, vrid: u8, address: &str) -> String {
 }
 
 #[test]
-fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
+fn without_ipvs_only_the_balanced_instance_is_in_fault() {
     let lab = Lab::new(1);
     let text = instance("BALANCES", 51, "10.0.0.100/24") + &instance("OTHER", 52, "10.0.0.101/24") + BALANCED;
     let node = lab.place(1).start(Program::Subject, &text);
@@ -42,7 +42,7 @@ fn who_cannot_balance_draws_no_traffic_and_the_others_serve_on() {
 }
 
 #[test]
-fn who_waits_for_a_table_that_nobody_fills_says_so_and_does_not_serve() {
+fn an_instance_waits_for_its_ipvs_table_and_logs_why() {
     let lab = Lab::new(1);
     let node = lab.place(1).start(Program::Subject, &(instance("OTHER", 52, "10.0.0.101/24") + BALANCED));
     lab.wait(LIMIT, "the process runs", || node.said("Startup complete") == 1 && node.checker().is_some());

@@ -80,8 +80,8 @@ fn a_stop_removes_the_vmac_and_puts_every_setting_back() {
 }
 
 #[test]
-fn settings_that_a_vmac_needs_are_put_back_when_others_change_them_and_that_is_said_once() {
-    differs("settings_that_a_vmac_needs_are_put_back_when_others_change_them_and_that_is_said_once", || {
+fn changed_vmac_sysctls_are_restored_and_logged_once() {
+    differs("changed_vmac_sysctls_are_restored_and_logged_once", || {
         let lab = Lab::new(1);
         let place = lab.place(1);
         place.ip("link add eth7 type veth peer name eth8");
@@ -189,7 +189,7 @@ fn a_reload_brings_a_vmac_and_takes_it_away() {
 }
 
 #[test]
-fn a_vmac_follows_a_parent_that_is_deleted_and_made_anew() {
+fn a_vmac_follows_a_parent_that_is_recreated() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
@@ -202,7 +202,7 @@ fn a_vmac_follows_a_parent_that_is_deleted_and_made_anew() {
 }
 
 #[test]
-fn a_vmac_that_somebody_deletes_is_made_again() {
+fn a_deleted_vmac_is_recreated() {
     let lab = Lab::new(1);
     let place = lab.place(1);
     let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
@@ -214,8 +214,8 @@ fn a_vmac_that_somebody_deletes_is_made_again() {
 }
 
 #[test]
-fn a_renamed_vmac_gets_its_name_back_and_serves_again() {
-    differs("a_renamed_vmac_gets_its_name_back_and_serves_again", || {
+fn a_renamed_vmac_gets_its_name_and_its_vip_back() {
+    differs("a_renamed_vmac_gets_its_name_and_its_vip_back", || {
         let lab = Lab::new(1);
         let place = lab.place(1);
         let node = place.start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &["use_vmac"]));
@@ -286,10 +286,10 @@ fn assert_told(frames: &Frames, protocol: Protocol) {
     let announced: Vec<_> = frames.announcements.iter().filter(|sent| sent.address == vip).collect();
     assert!(!announced.is_empty(), "{frames:#?}");
     assert!(announced.iter().all(|sent| sent.mac == mac), "{announced:#?}");
-    let told: Vec<_> = frames.answers.iter().filter(|(_, address)| address == vip).collect();
+    let reported: Vec<_> = frames.answers.iter().filter(|(_, address)| address == vip).collect();
     // Over IPv6 a reply is also a neighbour advertisement, so it was checked above.
-    assert!(protocol == Protocol::V3Ipv6 || !told.is_empty(), "{frames:#?}");
-    assert!(told.iter().all(|(hardware, _)| hardware == mac), "{told:#?}");
+    assert!(protocol == Protocol::V3Ipv6 || !reported.is_empty(), "{frames:#?}");
+    assert!(reported.iter().all(|(hardware, _)| hardware == mac), "{reported:#?}");
 }
 
 /// Returns the bridge port on which `mac` was learnt.

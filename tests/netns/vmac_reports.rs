@@ -7,11 +7,11 @@ use nix::sys::signal::{Signal, kill};
 
 use crate::known_differences::differs;
 use crate::lab::Lab;
-use crate::lacking::{NO_NFTABLES, lacking};
 use crate::namespace::write_sysctl;
 use crate::node::Program;
 use crate::pair::wait_until_serving;
 use crate::protocol::{HIGH, Protocol};
+use crate::seccomp::{NO_NFTABLES, lacking};
 use crate::tap::Tap;
 
 const LIMIT: Duration = Duration::from_secs(5);
@@ -75,8 +75,8 @@ fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
 /// Such a solicitation would associate the parent's address with the virtual MAC address, which moves in a
 /// failover.
 #[test]
-fn a_vmac_asks_no_neighbour_from_the_address_of_its_parent() {
-    differs("a_vmac_asks_no_neighbour_from_the_address_of_its_parent", || {
+fn a_vmac_sends_no_solicitation_from_the_address_of_its_parent() {
+    differs("a_vmac_sends_no_solicitation_from_the_address_of_its_parent", || {
         let lab = Lab::new(1);
         let tap = Tap::new(&lab);
         let place = lab.place(1);
@@ -117,13 +117,13 @@ fn reports_leave_by_the_parent(protocol: Protocol, report: &str) {
 }
 
 #[test]
-fn a_kernel_without_nftables_is_told_once_and_the_vmac_serves() {
+fn missing_nftables_is_logged_once_and_the_vmac_works() {
     let lab = Lab::new(1);
     let text = Protocol::V2.configuration(1, 255, &["use_vmac"]);
     let node = lab.place(1).start_by(&lacking(NO_NFTABLES), Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || node.has("10.0.0.100/24"));
     assert!(node.stop(LIMIT).success());
-    let told =
+    let reported =
         node.log().lines().filter(|line| line.contains("nftables") || line.contains("firewall")).count();
-    assert_eq!(told, 1);
+    assert_eq!(reported, 1);
 }

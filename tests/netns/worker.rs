@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use crate::checks::executable;
 use crate::known_differences::differs;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, Protocol};
+use crate::script::executable;
 
 #[test]
 fn a_killed_worker_is_replaced_before_the_peer_misses_it() {
@@ -35,7 +35,7 @@ fn a_killed_worker_is_replaced_before_the_peer_misses_it() {
 }
 
 #[test]
-fn the_successor_of_a_worker_that_was_told_to_stop_begins_anew() {
+fn the_successor_of_a_terminated_worker_starts_as_backup() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");
     kill(worker, Signal::SIGTERM).unwrap();
@@ -50,8 +50,8 @@ fn the_successor_of_a_worker_that_was_told_to_stop_begins_anew() {
 fn signals_that_ask_for_nothing_end_nothing() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");
-    let strangers = [Signal::SIGALRM, Signal::SIGQUIT, Signal::SIGXCPU, Signal::SIGTSTP, Signal::SIGIO];
-    for signal in strangers {
+    let ignored = [Signal::SIGALRM, Signal::SIGQUIT, Signal::SIGXCPU, Signal::SIGTSTP, Signal::SIGIO];
+    for signal in ignored {
         pair.master.signal(signal);
         kill(worker, signal).unwrap();
     }
@@ -61,8 +61,8 @@ fn signals_that_ask_for_nothing_end_nothing() {
 }
 
 #[test]
-fn a_hook_that_waited_when_the_worker_died_runs_once() {
-    differs("a_hook_that_waited_when_the_worker_died_runs_once", || {
+fn a_notify_script_that_was_queued_when_the_worker_died_runs_once() {
+    differs("a_notify_script_that_was_queued_when_the_worker_died_runs_once", || {
         let directory = TempDir::new().unwrap();
         let log = directory.path().join("log");
         let body = format!("echo $1 >> {}; [ $1 = master ] || sleep 30", log.display());
@@ -70,23 +70,25 @@ fn a_hook_that_waited_when_the_worker_died_runs_once() {
         let lines =
             ["backup", "master"].map(|state| format!("notify_{state} \"{} {state}\"", hook.display()));
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        let said = || fs::read_to_string(&log).unwrap_or_default();
+        let output = || fs::read_to_string(&log).unwrap_or_default();
 
         let lab = Lab::new(1);
         let node = lab.place(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &lines));
         lab.wait(Duration::from_secs(5), "the node holds the VIP", || {
             node.said("Entering MASTER STATE") == 1
         });
-        assert_eq!(said(), "backup\n", "the notify script of MASTER waits for that of BACKUP");
+        assert_eq!(output(), "backup\n", "the notify script of MASTER waits for that of BACKUP");
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
-        lab.wait(Duration::from_secs(5), "the notify script of MASTER ran", || said() == "backup\nmaster\n");
+        lab.wait(Duration::from_secs(5), "the notify script of MASTER ran", || {
+            output() == "backup\nmaster\n"
+        });
 
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
         let replaced = || node.worker().is_some_and(|now| now != worker);
         lab.wait(Duration::from_secs(2), "another worker runs", replaced);
-        let quiet = || said() == "backup\nmaster\n";
+        let quiet = || output() == "backup\nmaster\n";
         lab.holds(Duration::from_secs(1), "no notify script runs again", quiet);
     });
 }

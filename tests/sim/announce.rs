@@ -6,8 +6,8 @@ use std::time::Duration;
 use vrrpd::config::model::AnnounceSchedule;
 use vrrpd::units::Instant;
 
-use crate::conf::{Conf, ms, prio, secs};
-use crate::watched::Lan;
+use crate::harness::conf::{Conf, ms, prio, secs};
+use crate::harness::lan::Lan;
 
 const GAP: Duration = ms(200);
 

@@ -1,45 +1,16 @@
 //! The simulator's API with configurations parsed from text: wiring, faults and the history.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd::config::model::Model;
-use vrrpd::config::{Level, Request, read};
 use vrrpd::units::IfName;
 use vrrpd_proto::vrrp::{NoticeKind, State};
 use vrrpd_simulate::lan::{Error, Happening, History, Holder, Lan, Life, What, wire};
 
-use crate::conf::{ms, secs};
+use crate::harness::conf::{ms, secs};
+use crate::harness::models::{address, instance, model};
 
 const HOUR: Duration = secs(3_600);
-
-pub(crate) fn model(text: &str) -> Model {
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("keepalived.conf");
-    std::fs::write(&file, text).unwrap();
-    let reading = read(&Request {
-        file: &file,
-        config_id: "",
-        strict_includes: false,
-        level: Level::Offline,
-        vrrp_only: true,
-        namespace: None,
-    });
-    let problems: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
-    reading.for_start().map_err(|_| problems).unwrap()
-}
-
-/// Returns a `vrrp_instance` block with one VIP and the extra lines `more`.
-pub(crate) fn instance(name: &str, vrid: u8, interface: &str, priority: u8, more: &str) -> String {
-    format!(
-        "vrrp_instance {name} {{\n interface {interface}\n virtual_router_id {vrid}\n priority {priority}\n \
-         advert_int 1\n virtual_ipaddress {{\n 192.0.2.{vrid}/24\n }}\n{more}\n}}\n"
-    )
-}
-
-pub(crate) fn address(vrid: u8) -> IpAddr {
-    IpAddr::from([192, 0, 2, vrid])
-}
 
 /// Starts one host per configuration, and runs until nothing changes any more.
 fn settled(texts: &[String]) -> Lan {

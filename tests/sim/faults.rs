@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use vrrpd_proto::vrrp::State;
 
-use crate::conf::{Conf, ms, prio, secs, us};
-use crate::watched::{Claim, Lan};
+use crate::harness::conf::{Conf, ms, prio, secs, us};
+use crate::harness::lan::{Claim, Lan};
 
 //=> TRANSIT
 const WAY: Duration = us(100);

@@ -4,20 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd::config::model::{FenceAction, FenceNode, Fences, Model, StoreLoss, VrrpTakeover};
+use vrrpd::config::model::{Model, StoreLoss, VrrpTakeover};
 use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
 use vrrpd_proto::takeover::fence::Confirmed;
 use vrrpd_proto::takeover::services as takeover;
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
 
-use crate::conf::{ms, secs};
-use crate::configurations::{address, instance, model};
-use crate::leases::{leased, mend, strike};
-use crate::preemption::preempting;
-use crate::services::SERVICES;
-
-const NODES: [&str; 3] = ["node0", "node1", "node2"];
+use crate::harness::conf::{ms, secs};
+use crate::harness::faults::{mend, strike};
+use crate::harness::models::{address, fenced, instance, model, preempting};
+use crate::harness::seeds::seeds;
 
 /// Checks after every event that no service runs on two nodes, including suspended nodes.
 #[derive(Default)]
@@ -47,27 +44,6 @@ impl Witness for Referee {
             }
         }
     }
-}
-
-/// Returns the model of node `own` with services, a lease, and a fence device for every node.
-pub(crate) fn fenced(own: usize, priority: u8) -> Model {
-    let mut fenced = leased(priority, "");
-    let services = model(&(instance("VI", 51, "eth0", priority, "") + SERVICES)).takeovers.remove(0);
-    let node = |name: &str| {
-        Arc::new(FenceNode {
-            name: name.to_owned(),
-            agent: "/agent".to_owned(),
-            action: if name == "node1" { FenceAction::Off } else { FenceAction::Reboot },
-            params: Vec::new(),
-            timeout: secs(10),
-        })
-    };
-    let fences = Fences { own: NODES[own].to_owned(), nodes: NODES.map(node).into() };
-    let takeover = &mut fenced.takeovers[0];
-    takeover.above = services.above;
-    takeover.below = services.below;
-    takeover.fence = Some(Arc::new(fences));
-    fenced
 }
 
 fn nodes(seed: u64) -> Lan<Referee> {
@@ -529,9 +505,8 @@ fn a_reload_that_takes_the_fence_away_answers_who_waits_for_it() {
 #[test]
 //=> under_random_faults_no_service_runs_twice_and_one_node_recovers
 fn whatever_fails_no_service_runs_twice_and_in_the_end_one_node_serves() {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let mut shots = 0;
-    for seed in number("SEED").map_or(0..number("SEEDS").unwrap_or(200), |seed| seed..seed + 1) {
+    for seed in seeds(200) {
         let preempts = |own, priority| preempting(fenced(own, priority));
         let model: &dyn Fn(usize, u8) -> Model = if seed % 2 == 0 { &fenced } else { &preempts };
         let (mut lan, mut random) = (nodes_of(seed, model), Random::new(seed));

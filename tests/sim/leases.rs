@@ -4,16 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd::config::model::{LeaseStore, Model, StoreAccess, StoreLoss, VrrpTakeover};
+use vrrpd::config::model::{Model, StoreLoss, VrrpTakeover};
 use vrrpd::units::{IfName, Instant};
 use vrrpd_proto::engine::{Remark, Steer, Task};
 use vrrpd_simulate::lan::{Cause, Lan, Life, Random, Step, Witness, wire};
 
-use crate::conf::{ms, secs};
-use crate::configurations::{address, instance, model};
-use crate::services::SERVICES;
+use crate::harness::conf::{ms, secs};
+use crate::harness::faults::{mend, strike};
+use crate::harness::models::{SERVICES, address, grouped, instance, leased, leased_with, model};
+use crate::harness::seeds::seeds;
 
-const TTL: Duration = secs(6);
 /// Time limit from the last fault until a node holds the VIP. It covers a dead node's lease, a delayed etcd
 /// request, a master down interval and a few round trips.
 //=> RECOVERY_LIMIT
@@ -82,28 +82,6 @@ impl Witness for Referee {
             );
         }
     }
-}
-
-pub(crate) fn leased(priority: u8, lines: &str) -> Model {
-    leased_with(StoreLoss::Release, priority, lines)
-}
-
-pub(crate) fn leased_with(on_loss: StoreLoss, priority: u8, lines: &str) -> Model {
-    let lines = format!(" state BACKUP\n nopreempt\n{lines}");
-    let mut model = model(&instance("VI", 51, "eth0", priority, &lines));
-    let servers = vec!["192.0.2.1:2379".parse().unwrap()];
-    let store = LeaseStore { servers, hosts: Vec::new(), ttl: TTL, on_loss, access: StoreAccess::default() };
-    model.takeovers.push(VrrpTakeover {
-        name: "VI".to_owned(),
-        members: vec!["VI".to_owned()],
-        above: Vec::new(),
-        below: Vec::new(),
-        fail_limit: 3,
-        fail_time: secs(600),
-        lease: Some(Arc::new(store)),
-        fence: None,
-    });
-    model
 }
 
 fn nodes(seed: u64) -> Lan<Referee> {
@@ -263,7 +241,7 @@ fn with_services() -> Lan<Referee> {
     let with = |priority| {
         let mut model = leased(priority, "");
         let text = instance("VI", 51, "eth0", priority, "") + SERVICES;
-        let takeover = crate::configurations::model(&text).takeovers.remove(0);
+        let takeover = crate::harness::models::model(&text).takeovers.remove(0);
         model.takeovers[0].above = takeover.above;
         model.takeovers[0].below = takeover.below;
         model
@@ -299,17 +277,6 @@ fn a_node_keeps_its_lease_until_its_services_have_stopped() {
         lan.run_for(secs(10));
         assert!(lan.hosts()[0].services().next().is_none() && lan.hosts()[1].services().eq(["app", "fs"]));
     }
-}
-
-/// Returns a model with two instances in a sync group that has the lease.
-pub(crate) fn grouped(priority: u8) -> Model {
-    let lines = " state BACKUP\n nopreempt\n";
-    let both = instance("VI", 51, "eth0", priority, lines) + &instance("VJ", 52, "eth0", priority, lines);
-    let mut model = model(&(both + "vrrp_sync_group G {\n group {\n VI\n VJ\n }\n}\n"));
-    let alone = leased(priority, "").takeovers.remove(0);
-    let members = vec!["VI".to_owned(), "VJ".to_owned()];
-    model.takeovers.push(VrrpTakeover { name: "G".to_owned(), members, ..alone });
-    model
 }
 
 #[test]
@@ -458,72 +425,11 @@ fn a_better_master_that_asks_no_store_has_the_address_to_itself_in_the_end() {
     assert_eq!(serves(&lan), [1]);
 }
 
-/// Injects one random fault, repair or command. `model` builds the configuration of a node with a given
-/// priority, for reloads.
-//=> inject_fault
-pub(crate) fn strike<W: Witness>(lan: &mut Lan<W>, random: &mut Random, model: &dyn Fn(usize, u8) -> Model) {
-    let host = random.below(3);
-    let other = (host + 1 + random.below(2)) % 3;
-    let life = lan.hosts()[host].life();
-    let runs = life == Life::Running;
-    let eth0 = IfName::new("eth0").unwrap();
-    match random.below(21) {
-        0 => lan.network.cut(0, host, other),
-        1 => {
-            lan.network.cut(0, host, other);
-            lan.network.cut(0, other, host);
-        }
-        2 => lan.network.partition(0, &[&[host], &[other]]),
-        3 => lan.network.heal(),
-        4 => lan.store.cut.push(host),
-        5 => lan.store.cut.clear(),
-        6 => lan.store.is_away = !lan.store.is_away,
-        7 => lan.elect_leader(ms([300, 1_700, 5_000][random.below(3)])),
-        8 => lan.store.trouble = [0, 100, 500][random.below(3)],
-        9 if runs => lan.kill_worker(host).unwrap(),
-        10 if life == Life::WorkerDead => lan.respawn_worker(host).unwrap(),
-        11 if matches!(life, Life::WorkerDead | Life::Off | Life::Stopped) => lan.start(host).unwrap(),
-        12 if runs => lan.pause(host).unwrap(),
-        13 if matches!(life, Life::Paused | Life::Suspended) => lan.wake(host).unwrap(),
-        14 if runs => lan.crash(host).unwrap(),
-        15 if runs => lan.stop(host).unwrap(),
-        16 if runs => {
-            let task = Task::SwitchOver { release: random.below(2) == 0 };
-            lan.steer(host, Steer { number: 1, names: Vec::new(), task, remark: Arc::<Remark>::default() })
-                .unwrap();
-        }
-        17 if runs => lan.reload(host, model(host, [200, 150, 100][random.below(3)])).unwrap(),
-        18 if runs => lan.suspend(host).unwrap(),
-        19 => lan.set_link(host, &eth0, random.below(2) == 0).unwrap(),
-        20 => lan.take_address(host, address(51)).unwrap(),
-        _ => {}
-    }
-}
-
-/// Repairs all faults of the network, etcd and the hosts.
-//=> repair_all
-pub(crate) fn mend<W: Witness>(lan: &mut Lan<W>) {
-    lan.network.heal();
-    lan.store.cut.clear();
-    lan.store.is_away = false;
-    lan.store.trouble = 0;
-    for host in 0..3 {
-        lan.set_link(host, &IfName::new("eth0").unwrap(), true).unwrap();
-        match lan.hosts()[host].life() {
-            Life::Paused | Life::Suspended => lan.wake(host).unwrap(),
-            Life::WorkerDead => lan.respawn_worker(host).unwrap(),
-            Life::Off | Life::Stopped => lan.start(host).unwrap(),
-            Life::Running => {}
-        }
-    }
-}
-
 #[test]
 //=> under_random_faults_there_is_no_split_brain_and_one_node_recovers
 fn whatever_fails_two_never_have_the_address_and_in_the_end_one_has() {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let mut longest = Duration::ZERO;
-    for seed in number("SEED").map_or(0..number("SEEDS").unwrap_or(400), |seed| seed..seed + 1) {
+    for seed in seeds(400) {
         let (mut lan, mut random) = (nodes(seed), Random::new(seed));
         lan.lateness = ms(1);
         lan.network.jitter = ms(1);

@@ -1,34 +1,27 @@
-//! Everything that can happen to the hosts of a simulated LAN ([`vrrpd_simulate::lan`]), and a referee who looks on.
+//! Faults and commands on a simulated LAN ([`vrrpd_simulate::lan`]) that runs the real engine on every host.
 //!
-//! After every single event each node is held to what it may do: who claims, when, and how often, not only who is
-//! master in the end. Whatever happens is a function of the seed, which stands in every failure together with the last
-//! steps. What takes long is in `tests/long`.
+//! A referee checks every event, so the tests cover when and how often a node becomes MASTER, and not only the final state.
+//! A seed determines each run, and a failure prints the seed and the last steps. In the randomized tests, `SEED=N` repeats
+//! one run and `SEEDS=N` sets their number. The slow simulations are in `tests/long`.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "all of this is test code: a failure ends the test")]
 
+mod harness;
+
 mod agent_faults;
+mod alerts;
 mod announce;
-mod conf;
+mod commands;
 mod configurations;
 mod faults;
 mod fences;
 mod groups;
 mod leases;
 mod preemption;
-mod referee;
 mod rejected;
 mod service_commands;
 mod services;
 mod stalled;
-mod steering;
+mod store_loss;
 mod timing;
-mod trace;
-mod troubles;
-mod turn;
-#[allow(dead_code, reason = "the long simulations use the rest of it")]
-mod watched;
-mod without_store;
 mod worker;
-
-/// LANs of sync groups that live and die here.
-const GROUP_SEEDS: u64 = 50;

@@ -9,19 +9,15 @@ use vrrpd::units::{IfName, Priority};
 use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
 use vrrpd_simulate::lan::{Lan, Random, wire};
 
-use crate::conf::{ms, secs};
-use crate::configurations::{address, instance, model};
-use crate::leases::{LONGEST, Referee, grouped, leased, leased_with, mend, serves, serves_next, strike};
+use crate::harness::conf::{ms, secs};
+use crate::harness::faults::{mend, strike};
+use crate::harness::models::{address, grouped, instance, leased, leased_with, model, preempting};
+use crate::harness::seeds::{seeds, single_seed};
+use crate::leases::{LONGEST, Referee, serves, serves_next};
 
 /// Maximum outage in a handover: the new master's skew time and two etcd round trips.
 //=> MAX_HANDOVER_GAP
 const SHORT: Duration = ms(450);
-
-/// Returns `model` without `nopreempt`.
-pub(crate) fn preempting(mut model: Model) -> Model {
-    model.instances.iter_mut().for_each(|one| Arc::make_mut(one).preemption = Preemption::Immediate);
-    model
-}
 
 fn nodes_of(models: Vec<Model>, seed: u64) -> Lan<Referee> {
     Lan::new(wire(models).unwrap(), seed, Referee::new(seed)).unwrap()
@@ -345,9 +341,8 @@ fn is_settled(lan: &Lan<Referee>) -> bool {
 #[test]
 //=> under_random_faults_there_is_no_split_brain_and_the_highest_priority_wins
 fn whatever_fails_two_never_have_the_address_and_in_the_end_the_best_one_has() {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let mut passed = 0;
-    for seed in number("SEED").map_or(0..number("SEEDS").unwrap_or(100), |seed| seed..seed + 1) {
+    for seed in seeds(100) {
         let model = |_: usize, priority| preempting(leased(priority, ""));
         let mut lan = nodes_of([200, 150, 100].map(|priority| model(0, priority)).into(), seed);
         let mut random = Random::new(seed);
@@ -374,5 +369,5 @@ fn whatever_fails_two_never_have_the_address_and_in_the_end_the_best_one_has() {
         passed += moves;
         assert_eq!(watch(&mut lan, secs(90)), (Duration::ZERO, 0), "seed {seed}");
     }
-    assert!(passed > 0 || number("SEED").is_some(), "no node was ever preempted");
+    assert!(passed > 0 || single_seed().is_some(), "no node was ever preempted");
 }

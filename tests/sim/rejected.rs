@@ -9,8 +9,8 @@ use vrrpd::units::{AdvertInterval, Centiseconds, Instant, Seconds, Vrid, WirePri
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::Packet;
 
-use crate::conf::{Conf, HMAC_SECRET, ms, own_address, prio, secs};
-use crate::watched::Lan;
+use crate::harness::conf::{Conf, HMAC_SECRET, ms, own_address, prio, secs};
+use crate::harness::lan::Lan;
 
 /// Returns the simulated wall-clock time, which equals the monotonic time.
 fn unix(lan: &Lan) -> Duration {

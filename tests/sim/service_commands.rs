@@ -12,9 +12,8 @@ use vrrpd_proto::engine::{
 use vrrpd_proto::takeover::services::{self as takeover, ServiceState, ServiceStatus};
 use vrrpd_simulate::lan::{Habit, History, Lan, wire};
 
-use crate::conf::{ms, secs};
-use crate::configurations::{address, instance, model};
-use crate::services::SERVICES;
+use crate::harness::conf::{ms, secs};
+use crate::harness::models::{SERVICES, address, instance, model};
 
 /// Longer than a monitor interval and the recovery that follows it.
 const MONITOR_ROUND: Duration = secs(12);

@@ -9,33 +9,10 @@ use vrrpd_proto::engine::{Remark, Steer, Task};
 use vrrpd_proto::takeover::services as takeover;
 use vrrpd_simulate::lan::{Cause, Habit, Lan, Life, Random, Step, Witness, wire};
 
-use crate::conf::{ms, secs};
-use crate::configurations::{address, instance, model};
+use crate::harness::conf::{ms, secs};
+use crate::harness::models::{SERVICES, address, instance, model};
 
 const HOUR: Duration = secs(3_600);
-
-/// Two services: `fs` starts before the VIP is added, and `app` after it.
-pub(crate) const SERVICES: &str = "
-vrrp_service fs {
- agent /agent
- start_timeout 3
- stop_timeout 3
- interval 5
-}
-vrrp_service app {
- agent /agent
- start_timeout 3
- stop_timeout 3
- interval 5
-}
-vrrp_takeover VI {
- services {
-  fs
-  address
-  app
- }
-}
-";
 
 /// Checks after every event that no service runs on two nodes, and that no node holds the VIP without `fs`.
 #[derive(Default)]

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use vrrpd_proto::vrrp::State;
 
-use crate::conf::{Conf, ms, prio, secs};
-use crate::watched::{Claim, Lan};
+use crate::harness::conf::{Conf, ms, prio, secs};
+use crate::harness::lan::{Claim, Lan};
 
 fn settled(confs: impl IntoIterator<Item = Conf>) -> Lan {
     let mut lan = Lan::new(3, confs);

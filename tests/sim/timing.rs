@@ -9,8 +9,8 @@ use vrrpd::units::Instant;
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::Packet;
 
-use crate::conf::{Conf, ms, prio, secs, us};
-use crate::watched::{Claim, Lan};
+use crate::harness::conf::{Conf, ms, prio, secs, us};
+use crate::harness::lan::{Claim, Lan};
 
 /// Transit time of a packet.
 //=> TRANSIT
@@ -34,7 +34,7 @@ fn packet_from(lan: &Lan, node: usize, priority: u8, to: usize) -> Packet {
     use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
     use vrrpd::units::{Vrid, WirePriority};
     let conf = &lan.nodes[to].conf;
-    let source = crate::conf::own_address(conf.family, node);
+    let source = crate::harness::conf::own_address(conf.family, node);
     let destination = std::net::IpAddr::from([224, 0, 0, 18]);
     let advert = Advert {
         vrid: Vrid::new(51).unwrap(),

@@ -4,8 +4,8 @@
 use vrrpd::config::model::HmacMode;
 use vrrpd_proto::vrrp::State;
 
-use crate::conf::{Conf, ms, prio, secs};
-use crate::watched::Lan;
+use crate::harness::conf::{Conf, ms, prio, secs};
+use crate::harness::lan::Lan;
 
 fn settled(confs: impl IntoIterator<Item = Conf>) -> Lan {
     let mut lan = Lan::new(4, confs);

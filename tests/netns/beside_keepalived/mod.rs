@@ -3,7 +3,7 @@
 //! Intended differences are listed in [`KNOWN`].
 
 mod cases;
-mod spoken;
+mod traffic;
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -49,9 +49,9 @@ fn configurations_do_what_they_do_in_keepalived() {
     let again: Vec<Case> =
         cases.iter().filter(|case| again.iter().any(|(of, _)| of == *case)).cloned().collect();
     let wrong = differing(&again, 2);
-    let told: Vec<String> =
+    let reported: Vec<String> =
         wrong.iter().map(|(case, lines)| format!("{case}:\n{}", lines.join("\n"))).collect();
-    assert!(wrong.is_empty(), "{} of {} differ\n{}", wrong.len(), cases.len(), told.join("\n"));
+    assert!(wrong.is_empty(), "{} of {} differ\n{}", wrong.len(), cases.len(), reported.join("\n"));
 }
 
 /// Returns the cases that differ, each with the lines that only one of the two programs produced.
@@ -93,7 +93,7 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     place.ip("link set eth0 group 5");
     let tap = Tap::new(&lab);
     let node = place.start(program, &case.configuration);
-    let _silent = lab.bell.wait(LIMIT, || spoken::adverts(&tap) >= 2);
+    let _silent = lab.bell.wait(LIMIT, || traffic::adverts(&tap) >= 2);
     match case.then {
         Then::Nothing => {}
         Then::Hear(priority) => {
@@ -106,7 +106,7 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
             node.signal(Signal::SIGHUP);
         }
     }
-    let _silent = lab.bell.wait(WATCHED, || spoken::span(&tap) > WATCHED);
+    let _silent = lab.bell.wait(WATCHED, || traffic::span(&tap) > WATCHED);
     let mut seen = BTreeSet::new();
     seen.extend(state(&place).into_iter().map(|line| format!("now: {line}")));
     for instance in dumped(&node) {
@@ -116,7 +116,7 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     }
     node.stop(LIMIT);
     seen.extend(state(&place).into_iter().map(|line| format!("left: {line}")));
-    seen.extend(spoken::lines(&tap));
+    seen.extend(traffic::lines(&tap));
     seen
 }
 
@@ -142,12 +142,12 @@ fn state(place: &Place) -> BTreeSet<String> {
 }
 
 fn plain(line: &str) -> String {
-    let mut words: Vec<&str> = line.split_whitespace().collect();
+    let mut text: Vec<&str> = line.split_whitespace().collect();
     // The name of the bridge's namespace is unique to each lab.
-    if let Some(place) = words.iter().position(|word| *word == "link-netns") {
-        words.truncate(place);
+    if let Some(place) = text.iter().position(|word| *word == "link-netns") {
+        text.truncate(place);
     }
     // An interface index depends on the order of creation.
-    words.retain(|word| word.strip_suffix(':').is_none_or(|number| number.parse::<u32>().is_err()));
-    words.join(" ")
+    text.retain(|word| word.strip_suffix(':').is_none_or(|number| number.parse::<u32>().is_err()));
+    text.join(" ")
 }

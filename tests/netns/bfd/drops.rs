@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use super::{MEET, frame, is_up, meet};
-use crate::asked::ask;
+use crate::cli::ask;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::wire::Wire;
@@ -64,8 +64,8 @@ fn a_padded_packet_with_an_unassigned_diagnostic_brings_a_session_up() {
         discriminator.is_some()
     });
     // Version 1, diagnostic 9, state Init, Detect Mult 30, Length 24, and intervals of one second.
-    let words = [0x2980_1e18, 9, discriminator.unwrap(), 1_000_000, 1_000_000];
-    let mut packet = words.map(u32::to_be_bytes).concat();
+    let text = [0x2980_1e18, 9, discriminator.unwrap(), 1_000_000, 1_000_000];
+    let mut packet = text.map(u32::to_be_bytes).concat();
     packet.resize(1400, 0);
     Wire::new(&lab.bridge, "br0").send(&frame(2, 255, &packet));
     lab.wait(MEET, "the session comes up", || is_up(&ours, "uplink"));

@@ -87,7 +87,7 @@ const KEEPALIVED_MISSES: &[Miss] = &[
         number: "4.7",
         protocols: &[Protocol::V3, Protocol::V3Ipv6],
         fails_with: "too early",
-        why: "interval 0 is believed, and nobody is waited for then",
+        why: "it accepts an interval of 0, which makes its master down interval 0",
     },
 ];
 

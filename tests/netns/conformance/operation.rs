@@ -38,10 +38,10 @@ pub(super) fn two_routers(protocol: Protocol) {
     let bench = Bench::new(protocol);
     let subject = bench.start(LOW, SLOWLY);
     settle(&bench, &subject, &[]);
-    let better = bench.start_at(1, Program::Peer, HIGH, SLOWLY);
-    settle(&bench, &better, &[&subject]);
-    better.kill();
-    better.place().unplug();
+    let high = bench.start_at(1, Program::Peer, HIGH, SLOWLY);
+    settle(&bench, &high, &[&subject]);
+    high.kill();
+    high.place().unplug();
     settle(&bench, &subject, &[]);
 }
 
@@ -101,11 +101,11 @@ fn forwarded(bench: &Bench, behind: &Tap) -> usize {
 pub(super) fn packets_in_backup(protocol: Protocol) {
     let (bench, behind) = between_two_links(protocol);
     // The long interval keeps the router in BACKUP while address resolution times out.
-    let better = bench.advert(BETTER).every(10);
-    let _node = bench.start_backup_of(&better, LOW, &["advert_int 10"]);
+    let high = bench.advert(BETTER).every(10);
+    let _node = bench.start_backup_of(&high, LOW, &["advert_int 10"]);
     assert_eq!(bench.lab.whose_is(protocol.bare_vip()), None, "a backup answers for the virtual address");
     bench.send_through();
-    bench.lead(&better, 2);
+    bench.lead(&high, 2);
     assert_eq!(forwarded(&bench, &behind), 0, "{FORWARDS}");
 }
 
@@ -113,8 +113,8 @@ pub(super) fn packets_in_master(protocol: Protocol) {
     let (bench, behind) = between_two_links(protocol);
     let _node = bench.start_master(LOW, &[]);
     assert!(bench.lab.whose_is(protocol.bare_vip()).is_some(), "a master does not answer");
-    let told = || bench.told_after(Duration::ZERO) == BTreeSet::from([bench.virtual_mac()]);
-    bench.lab.holds(SLACK, TELLS, told);
+    let reported = || bench.told_after(Duration::ZERO) == BTreeSet::from([bench.virtual_mac()]);
+    bench.lab.holds(SLACK, TELLS, reported);
     let through = || {
         bench.send_through();
         forwarded(&bench, &behind) > 0
@@ -182,10 +182,10 @@ pub(super) fn adverts_in_master(protocol: Protocol) {
         assert!(node.has(vip), "{what} ended a master");
     }
     let higher_address = advert(LOW);
-    for (what, better) in
+    for (what, high) in
         [("the same priority and a higher address", higher_address), ("a higher priority", advert(BETTER))]
     {
-        bench.send(&better);
+        bench.send(&high);
         bench.lab.wait(START, &format!("{what} ends a master"), || !node.has(vip));
         bench.send(&advert(0));
         bench.lab.wait(START, "the node holds the VIP again", || node.has(vip));

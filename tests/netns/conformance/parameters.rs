@@ -48,19 +48,19 @@ pub(super) fn master_down_interval(protocol: Protocol) {
 }
 
 pub(super) fn preempt_mode(protocol: Protocol) {
-    let worse = LOW - 1;
+    let low = LOW - 1;
     let bench = Bench::new(protocol);
     let node = bench.start(LOW, &["nopreempt"]);
     bench.lab.wait(START, "the node is BACKUP", || node.said("Entering BACKUP STATE") > 0);
     let enough = 6;
-    bench.lead(&bench.advert(worse), enough);
+    bench.lead(&bench.advert(low), enough);
     node.kill();
 
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);
     let last_respected = bench.last_sent();
     for _ in 0..enough {
-        bench.send(&bench.advert(worse));
+        bench.send(&bench.advert(low));
         bench.lab.bell.wait(protocol.interval(), || !bench.adverts().is_empty());
     }
     bench.assert_claims(last_respected, protocol.master_down(LOW), "the first advert beside a worse router");

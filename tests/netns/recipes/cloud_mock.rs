@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::{io, thread};
 
-use crate::checks::executable;
 use crate::lab::Lab;
+use crate::script::executable;
 
 /// The only floating IP.
 const FLOATING_IP: &str = "10.0.0.100";

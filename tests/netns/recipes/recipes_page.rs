@@ -11,11 +11,11 @@ use tempfile::TempDir;
 
 use super::Beside;
 use super::cloud_mock::CloudMock;
-use crate::checks::executable;
 use crate::lab::Lab;
 use crate::namespace::{Namespace, write_sysctl};
 use crate::node::{Node, Program};
 use crate::real_agents::start_isolated;
+use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 /// An election, a BGP hold time or a few retries, on a busy machine.

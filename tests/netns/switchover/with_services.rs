@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::asked::ask;
-use crate::checks::executable;
+use crate::cli::ask;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
+use crate::script::executable;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const IPV4_VIP: &str = "10.0.0.100/24";
@@ -68,9 +68,9 @@ impl Pair {
 
     /// Runs a command on `node`, checks its exit status and output, and waits for the VIP on `active`.
     #[track_caller]
-    fn expect(&self, node: usize, command: &[&str], status: i32, words: &str, active: usize) {
+    fn expect(&self, node: usize, command: &[&str], status: i32, text: &str, active: usize) {
         let (actual, output) = ask(&self.nodes[node], command);
-        assert!(actual == Some(status) && output.contains(words), "{command:?}: {actual:?}: {output}");
+        assert!(actual == Some(status) && output.contains(text), "{command:?}: {actual:?}: {output}");
         assert!(self.file(active, "running").exists(), "{command:?} returned too early: {output}");
         self.lab.wait(TIMEOUT, "the VIP has moved", || self.is_active(active) && !self.is_active(1 - active));
     }

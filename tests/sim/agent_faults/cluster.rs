@@ -13,9 +13,8 @@ use vrrpd_simulate::lan::{Habit, Lan, Life, Random, wire};
 
 use super::events::{Change, Event, Target};
 use super::referee::{Referee, Rule};
-use crate::conf::{ms, pick, secs};
-use crate::configurations::{address, instance, model};
-use crate::fences::fenced;
+use crate::harness::conf::{ms, pick, secs};
+use crate::harness::models::{address, fenced, instance, model};
 
 pub(super) const TASKS: [Task; 4] = [Task::Probe, Task::Start, Task::Stop, Task::Monitor];
 /// Timeout of every agent action. Longer than the master down interval and the lease TTL.

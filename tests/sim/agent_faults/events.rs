@@ -8,7 +8,7 @@ use vrrpd_simulate::lan::{Habit, Random};
 
 use super::Schedule;
 use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};
-use crate::conf::{ms, pick, secs};
+use crate::harness::conf::{ms, pick, secs};
 
 const EVENTS_PER_RUN: usize = 30;
 /// The number of arms in [`Change::random`].

@@ -20,7 +20,8 @@ use vrrpd_simulate::lan::Random;
 use self::cluster::{Cluster, Layout};
 use self::events::Event;
 use self::referee::{Rule, Violation};
-use crate::conf::secs;
+use crate::harness::conf::secs;
+use crate::harness::seeds::seeds;
 
 const DEFAULT_SEEDS: u64 = 300;
 /// From the end of the faults until one node runs everything: the longest backoff (60 s), plus the time to stop and start
@@ -79,8 +80,7 @@ fn explain(seed: u64, rule: Rule) -> String {
 
 #[test]
 fn a_service_never_runs_twice_commands_report_the_truth_and_one_node_recovers() {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let seeds = number("SEED").map_or(0..number("SEEDS").unwrap_or(DEFAULT_SEEDS), |seed| seed..seed + 1);
+    let seeds = seeds(DEFAULT_SEEDS);
     let mut failures: BTreeMap<Rule, Vec<u64>> = BTreeMap::new();
     for seed in seeds {
         let (layout, schedule) = scenario(seed);

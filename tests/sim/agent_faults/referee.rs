@@ -14,7 +14,7 @@ use vrrpd_simulate::lan::{Cause, Habit, Host, Life, Step, Witness};
 use super::cluster::{AGENT_TIMEOUT, Layout};
 use super::events::Change;
 use super::log;
-use crate::conf::secs;
+use crate::harness::conf::secs;
 
 /// A failed stop raises an alert after 3 s.
 const ALERT_LIMIT: Duration = secs(5);

@@ -1,0 +1,243 @@
+//! Measures the guarantees in docs/takeover.md: for each failure, how long a leased VIP is on both nodes and
+//! on neither. A third host probes by ARP every 5 ms.
+//!
+//! `cargo test --test netns guarantees` prints the table. `FAULT=power` runs only the rows whose names
+//! contain that word.
+
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Mutex;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+
+use crate::cli::ask;
+use crate::cluster::{BUSY, Cluster, Times, configuration};
+use crate::conformance::words;
+use crate::frozen_vm::a_frozen_machine;
+
+/// The name of a row in docs/takeover.md, and the function that injects the failure and measures its effect.
+type Fault = (&'static str, fn() -> Times);
+
+const FAULTS: &[Fault] = &[
+    ("The master loses its power", power),
+    ("The master is cut off from its peer and from the store", cut_off),
+    ("The same, for who reaches the other node alone", cut_off_from_clients),
+    ("All processes of the master are killed", || everything(|cluster| cluster.nodes[0].kill())),
+    ("All processes of the master hang", || everything(|cluster| cluster.signal_all(Signal::SIGSTOP))),
+    ("The worker is killed", worker),
+    ("The nodes do not hear each other and reach the store", || deaf(&[0, 1])),
+    ("The backup does not hear the master", || deaf(&[1])),
+    ("The etcd loses its leader", || member(true)),
+    ("The etcd loses another member", || member(false)),
+    ("The etcd loses its leader, and the master its power with it", power_and_leader),
+    ("The store comes back after 10 s", store_comes_back),
+    ("The store is away for 10 s, with `keep`", || store_is_away("keep")),
+    ("The store is away for 10 s, with `vrrp`", || store_is_away("vrrp")),
+    ("The master stops", || by_choice(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
+    ("`vrrpd switchover`", || by_choice(|cluster| order(cluster, &["switchover", "web"]))),
+    ("`vrrpd maintenance`", || by_choice(|cluster| order(cluster, &["maintenance", "on", "web"]))),
+    ("A better node comes back, without `nopreempt`", comes_back),
+    ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
+];
+
+/// Number of rows that run concurrently. They mostly wait.
+const AT_A_TIME: usize = 4;
+const LIMIT: Duration = Duration::from_secs(30);
+
+#[test]
+fn no_failure_costs_more_than_the_documented_guarantee() {
+    let promises = promises();
+    let all: Vec<&str> = FAULTS.iter().map(|(name, _)| *name).collect();
+    assert_eq!(promises.iter().map(|(name, _)| *name).collect::<Vec<_>>(), all, "the rows of the page");
+    let only = std::env::var("FAULT").unwrap_or_default();
+    let rows = FAULTS.iter().zip(&promises).filter(|((name, _), _)| name.contains(&only));
+    let (waiting, done) = (Mutex::new(rows.enumerate()), Mutex::new(Vec::new()));
+    thread::scope(|scope| {
+        for _ in 0..AT_A_TIME {
+            scope.spawn(|| {
+                loop {
+                    let next = waiting.lock().unwrap().next();
+                    let Some((nth, ((name, fault), (_, promised)))) = next else { break };
+                    let came = catch_unwind(AssertUnwindSafe(fault)).map_err(words);
+                    done.lock().unwrap().push((nth, *name, *promised, came));
+                }
+            });
+        }
+    });
+    let mut done = done.into_inner().unwrap();
+    assert!(!done.is_empty(), "no row has this in its name");
+    done.sort_by_key(|(nth, ..)| *nth);
+    let (mut table, mut broken) = (format!("\n{:<62}{:>18}{:>18}\n", "s; promised", "on two", "on none"), 0);
+    for (_, name, promised, came) in done {
+        // A guarantee of no split brain gets no allowance for a busy machine.
+        let two = promised.two + if promised.two.is_zero() { Duration::ZERO } else { BUSY };
+        let is_kept = came.as_ref().is_ok_and(|came| came.two <= two && came.none <= promised.none + BUSY);
+        broken += usize::from(!is_kept);
+        let output = match came {
+            Ok(came) => [(came.two, promised.two), (came.none, promised.none)]
+                .map(|(came, most)| format!("{:>10.2}; {:>6}", came.as_secs_f64(), most.as_secs_f64()))
+                .concat(),
+            Err(words) => format!("  {words}"),
+        };
+        let _infallible = writeln!(table, "{name:<62}{output}{}", if is_kept { "" } else { "  BROKEN" });
+    }
+    // Bypass libtest's output capture, so that the table is also printed on success.
+    std::io::stdout().write_all(table.as_bytes()).unwrap();
+    assert_eq!(broken, 0, "promises are broken:\n{table}");
+}
+
+/// Parses the table in docs/takeover.md: each failure with its maximum split brain and outage times.
+fn promises() -> Vec<(&'static str, Times)> {
+    let page = include_str!("../../docs/takeover.md");
+    let (_, table) =
+        page.split_once("| What happens | On two nodes | On none |").expect("the page has the table");
+    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
+    let time =
+        |cell: &str| Duration::from_secs_f64(cell.trim().trim_end_matches(" s").parse().expect("seconds"));
+    let row = |line: &'static str| {
+        let mut cells = line.split('|').skip(1);
+        let mut next = || cells.next().expect("a cell").trim();
+        (next(), Times { two: time(next()), none: time(next()) })
+    };
+    rows.map(row).collect()
+}
+
+fn power() -> Times {
+    let cluster = Cluster::new();
+    let began = Instant::now();
+    cut_the_power(&cluster);
+    cluster.until(1, began)
+}
+
+/// Imitates a power failure on node 1: no processes and no addresses.
+fn cut_the_power(cluster: &Cluster) {
+    cluster.nodes[0].kill();
+    cluster.nodes[0].place().ip("address flush dev eth0");
+}
+
+fn cut_off() -> Times {
+    let (cluster, began) = without_cable();
+    cluster.asker.since(began)
+}
+
+fn cut_off_from_clients() -> Times {
+    let (cluster, began) = without_cable();
+    cluster.asker.seen_by(began, |node| node == 1)
+}
+
+fn without_cable() -> (Cluster, Instant) {
+    let cluster = Cluster::new();
+    let began = Instant::now();
+    cluster.lab.bridge.ip("link set port1 nomaster");
+    cluster.until(1, began);
+    cluster.lab.bridge.ip("link set port1 master br0");
+    cluster.stays(Duration::from_secs(5), 1);
+    (cluster, began)
+}
+
+/// Kills or stops all processes of the master. The kernel removes the VIP when its lifetime expires.
+fn everything(ends: fn(&Cluster)) -> Times {
+    let cluster = Cluster::new();
+    let began = Instant::now();
+    ends(&cluster);
+    cluster.until(1, began);
+    cluster.signal_all(Signal::SIGCONT);
+    cluster.stays(Duration::from_secs(3), 1);
+    cluster.asker.since(began)
+}
+
+fn worker() -> Times {
+    let cluster = Cluster::new();
+    let (began, worker) = (Instant::now(), cluster.nodes[0].worker().unwrap());
+    kill(worker, Signal::SIGKILL).unwrap();
+    let another = || cluster.nodes[0].worker().is_some_and(|now| now != worker);
+    cluster.lab.wait(LIMIT, "another worker runs", another);
+    cluster.stays(Duration::from_secs(8), 0);
+    cluster.asker.since(began)
+}
+
+//=> drop_adverts
+fn deaf(nodes: &[usize]) -> Times {
+    let cluster = Cluster::new();
+    let began = Instant::now();
+    for node in nodes {
+        let place = cluster.nodes[*node].place();
+        place.output("nft add table ip deaf");
+        place.output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
+        place.output("nft add rule ip deaf input ip protocol 112 drop");
+    }
+    let reported = || cluster.nodes[1].said("10.0.0.1 has the lease, and its adverts are not heard here") > 0;
+    cluster.lab.wait(LIMIT, "node 2 logs why it does not take over", reported);
+    let output = ask(&cluster.nodes[1], &["why", "web"]).1;
+    assert!(output.contains("waits for its lease") && output.contains("10.0.0.1 has it"), "{output}");
+    cluster.stays(Duration::from_secs(8), 0);
+    cluster.asker.since(began)
+}
+
+fn member(leads: bool) -> Times {
+    let cluster = Cluster::new();
+    let leader = cluster.store.leader(&cluster.lab);
+    let began = Instant::now();
+    cluster.store.signal([if leads { leader } else { (leader + 1) % 3 }], Signal::SIGKILL);
+    cluster.stays(Duration::from_secs(10), 0);
+    cluster.asker.since(began)
+}
+
+/// A new etcd leader resets every lease to its full TTL.
+fn power_and_leader() -> Times {
+    let cluster = Cluster::new();
+    let leader = cluster.store.leader(&cluster.lab);
+    let began = Instant::now();
+    cluster.store.signal([leader], Signal::SIGKILL);
+    cut_the_power(&cluster);
+    cluster.until(1, began)
+}
+
+fn store_comes_back() -> Times {
+    let cluster = Cluster::new();
+    let began = Instant::now();
+    cluster.store.signal(0..3, Signal::SIGSTOP);
+    let gone = cluster.lab.wait(LIMIT, "no node is active", || cluster.serves() == [false; 2]);
+    assert!(gone < Duration::from_millis(4_500), "{gone:?}");
+    cluster.lab.holds(Duration::from_secs(10) - gone, "no node is active", || cluster.serves() == [false; 2]);
+    let back = Instant::now();
+    cluster.store.signal(0..3, Signal::SIGCONT);
+    cluster.lab.wait(LIMIT, "one node is active", || cluster.serves() != [false; 2]);
+    cluster.lab.holds(Duration::from_secs(3), "one node is active", || cluster.serves() != [false; 2]);
+    Times { two: cluster.asker.since(began).two, ..cluster.asker.since(back) }
+}
+
+fn store_is_away(on_loss: &str) -> Times {
+    let cluster = Cluster::with(on_loss);
+    let began = Instant::now();
+    cluster.store.signal(0..3, Signal::SIGSTOP);
+    cluster.stays(Duration::from_secs(10), 0);
+    cluster.store.signal(0..3, Signal::SIGCONT);
+    cluster.stays(Duration::from_secs(8), 0);
+    cluster.asker.since(began)
+}
+
+fn by_choice(leaves: fn(&Cluster)) -> Times {
+    let cluster = Cluster::new();
+    let began = Instant::now();
+    leaves(&cluster);
+    cluster.until(1, began)
+}
+
+fn comes_back() -> Times {
+    let cluster = Cluster::of(|_, priority| configuration(priority, "release").replace(" nopreempt\n", ""));
+    cluster.nodes[0].signal(Signal::SIGTERM);
+    cluster.until(1, Instant::now());
+    let began = Instant::now();
+    cluster.nodes[0].start_again();
+    cluster.until(0, began)
+}
+
+//=> command
+fn order(cluster: &Cluster, words: &[&str]) {
+    let (status, output) = ask(&cluster.nodes[0], words);
+    assert_eq!(status, Some(0), "{output}");
+}

@@ -1,0 +1,147 @@
+//! Addresses, routes and rules that several instances or static blocks share. They stay until their last user
+//! releases them.
+
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+
+use crate::known_differences::differs;
+use crate::lab::Lab;
+use crate::node::{Node, Place, Program};
+
+const LIMIT: Duration = Duration::from_secs(5);
+
+const ROUTE: &str = "default via 10.1.0.9";
+const RULE: &str = "from 10.9.0.0/16 lookup 77";
+const ADDRESS: &str = "10.1.0.50/24";
+
+/// The shared route, rule and address. [`SAME_IN_OTHER_WORDS`] is an equivalent spelling.
+const SHARED: [&str; 3] = [
+    "virtual_routes {\n default via 10.1.0.9 dev eth1\n }",
+    "virtual_rules {\n from 10.9.0.0/16 table 77 priority 1000\n }",
+    "virtual_ipaddress_excluded {\n 10.1.0.50/24 dev eth1\n }",
+];
+//=> SHARED_EQUIVALENT
+const SAME_IN_OTHER_WORDS: [&str; 3] = [
+    "virtual_routes {\n 0.0.0.0/0 via 10.1.0.9 no_track\n }",
+    "virtual_rules {\n from 10.9.0.0/16 lookup 77 preference 1000 no_track\n }",
+    "virtual_ipaddress_excluded {\n 10.1.0.50/24 dev eth1 no_track\n }",
+];
+
+fn instance(number: u8, lines: &[&str]) -> String {
+    format!(
+        "vrrp_instance VI_{number} {{\n interface eth0\n virtual_router_id {number}\n version 3\n advert_int 0.1\n \
+         priority 200\n virtual_ipaddress {{\n 10.0.0.{number}/24\n }}\n {}\n}}\n",
+        lines.join("\n ")
+    )
+}
+
+/// Returns two instances that share the entries. The second tracks `eth2`.
+fn pair(text: [&str; 3]) -> String {
+    let second = [text.as_slice(), &["track_interface {\n eth2\n }"]].concat();
+    instance(101, &SHARED) + &instance(102, &second)
+}
+
+fn lab() -> (Lab, Place) {
+    let lab = Lab::new(1).with_second_link();
+    let place = lab.place(1);
+    place.ip("link add eth2 type veth peer name far2");
+    place.ip("link set far2 up");
+    place.ip("link set eth2 up");
+    (lab, place)
+}
+
+//=> has_vip
+fn serves(node: &Node, number: u8) -> bool {
+    node.has(&format!("10.0.0.{number}/24"))
+}
+
+//=> all_exist
+fn all_stand(place: &Place) -> bool {
+    place.ask("route").contains(ROUTE) && place.ask("rule").contains(RULE) && place.has(ADDRESS)
+}
+
+fn started(lab: &Lab, place: &Place, configuration: &str, numbers: &[u8]) -> Node {
+    let node = place.start(Program::Subject, configuration);
+    lab.wait(LIMIT, "all instances are MASTER", || {
+        numbers.iter().all(|number| serves(&node, *number)) && all_stand(place)
+    });
+    node
+}
+
+fn reload(lab: &Lab, node: &Node, configuration: &str) {
+    let before = node.said("Reload complete");
+    node.rewrite(configuration);
+    node.signal(Signal::SIGHUP);
+    lab.wait(LIMIT, "the daemon reloads", || node.said("Reload complete") > before);
+}
+
+/// Asserts that the shared entries exist and were never removed.
+//=> assert_never_removed
+fn was_never_away(place: &Place) {
+    assert!(all_stand(place), "{}{}", place.ask("route"), place.ask("rule"));
+    for gone in ["Deleted default", "Deleted 1000:"] {
+        assert_eq!(place.times_told(gone), 0, "{gone}");
+    }
+    assert_eq!(place.times_removed(ADDRESS), 0, "{ADDRESS} was away");
+}
+
+#[test]
+fn what_two_instances_bring_goes_with_the_last_of_them() {
+    differs("what_two_instances_bring_goes_with_the_last_of_them", || {
+        for text in [SHARED, SAME_IN_OTHER_WORDS] {
+            let (lab, place) = lab();
+            let node = started(&lab, &place, &pair(text), &[101, 102]);
+            place.ip("link set eth2 down");
+            lab.wait(LIMIT, "the second is in FAULT", || !serves(&node, 102));
+            // The VIP is removed last, so the instance has released everything else by now.
+            was_never_away(&place);
+            place.ip("link set eth2 up");
+            lab.wait(LIMIT, "the node holds the VIP again", || serves(&node, 102));
+            // Now a reload removes the first instance.
+            reload(
+                &lab,
+                &node,
+                &pair(text)
+                    .split_once("vrrp_instance VI_102")
+                    .map(|(_, second)| format!("vrrp_instance VI_102{second}"))
+                    .unwrap(),
+            );
+            lab.wait(LIMIT, "the first is gone", || !serves(&node, 101));
+            was_never_away(&place);
+            node.stop(LIMIT);
+            assert!(!place.ask("route").contains(ROUTE) && !place.ask("rule").contains(RULE));
+            assert!(!place.has(ADDRESS));
+        }
+    });
+}
+
+#[test]
+fn an_instance_added_by_a_reload_removes_nothing_from_a_master() {
+    differs("an_instance_added_by_a_reload_removes_nothing_from_a_master", || {
+        let (lab, place) = lab();
+        let node = started(&lab, &place, &instance(101, &SHARED), &[101]);
+        reload(&lab, &node, &pair(SHARED));
+        lab.wait(LIMIT, "both instances are MASTER", || serves(&node, 102));
+        was_never_away(&place);
+    });
+}
+
+#[test]
+fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
+    differs("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", || {
+        let (lab, place) = lab();
+        let statics = "static_ipaddress {\n 10.1.0.50/24 dev eth1\n}\nstatic_routes {\n default via 10.1.0.9\n}\n\
+                       static_rules {\n from 10.9.0.0/16 table 77 priority 1000\n}\n";
+        let second = instance(102, &[SHARED.as_slice(), &["track_interface {\n eth2\n }"]].concat());
+        let node = started(&lab, &place, &format!("{statics}{second}"), &[102]);
+        place.ip("link set eth2 down");
+        lab.wait(LIMIT, "the node is in FAULT", || !serves(&node, 102));
+        was_never_away(&place);
+        place.ip("link set eth2 up");
+        lab.wait(LIMIT, "the node holds the VIP again", || serves(&node, 102));
+        // The reload removes the static blocks, but the instance still uses the entries.
+        reload(&lab, &node, &second);
+        was_never_away(&place);
+    });
+}

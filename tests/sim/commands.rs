@@ -1,0 +1,368 @@
+//! `switchover` and `maintenance` commands for instances without services, also under random faults.
+
+mod with_services;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd::units::{IfName, Instant};
+use vrrpd_proto::engine::{Ending, Remark, Steer, Steered, Task};
+use vrrpd_proto::vrrp::{Duty, State};
+use vrrpd_simulate::lan::{self, Host, Life, Random, Step, Witness, wire};
+
+use crate::harness::conf::{ms, secs};
+use crate::harness::models::{address, instance, model};
+
+/// Measures the total outage and split brain time of the VIP, and checks that no instance in maintenance is
+/// MASTER.
+#[derive(Default)]
+struct Referee {
+    last: Option<(Instant, usize)>,
+    //=> outage
+    none: Duration,
+    //=> split_brain
+    two: Duration,
+}
+
+impl Witness for Referee {
+    fn saw(&mut self, step: &Step<'_>) {
+        if matches!(step.cause, lan::Cause::Gathering) {
+            return;
+        }
+        let owners = step.hosts.iter().filter(|host| host.holds_since(address(51)).is_some()).count();
+        if let Some((since, before)) = self.last.replace((step.at, owners)) {
+            let span = step.at.since(since);
+            match before {
+                0 => self.none += span,
+                1 => {}
+                _ => self.two += span,
+            }
+        }
+        let host = &step.hosts[step.host];
+        let Some(engine) = host.engine().filter(|_| host.life() == Life::Running) else { return };
+        for instance in engine.instances() {
+            let is_out = host
+                .duties()
+                .iter()
+                .any(|(key, ordered)| *key == instance.settings().key() && ordered.duty == Duty::Maintenance);
+            assert!(!(is_out && instance.state() == State::Master), "MASTER in maintenance at {}", step.at);
+        }
+    }
+}
+
+//=> command
+fn steer(number: u32, names: &[&str], task: Task) -> Steer {
+    let names = names.iter().map(|name| (*name).to_owned()).collect();
+    Steer { number, names, task, remark: Arc::default() }
+}
+
+struct Lan {
+    sim: lan::Lan<Referee>,
+    //=> commands
+    orders: u32,
+}
+
+impl Lan {
+    /// Starts all nodes and waits until node 0 is the stable master.
+    fn settled(seed: u64, texts: &[String]) -> Self {
+        let machines = wire(texts.iter().map(|text| model(text))).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
+        (0..texts.len()).for_each(|host| sim.start(host).unwrap());
+        sim.settle(secs(3_600)).unwrap();
+        let mut lan = Self { sim, orders: 0 };
+        assert_eq!(lan.owners(), [0], "{texts:?}");
+        lan.forget();
+        lan
+    }
+
+    //=> reset_times
+    fn forget(&mut self) {
+        let last = Some((self.sim.now(), self.owners().len()));
+        self.sim.witness = Referee { last, ..Referee::default() };
+    }
+
+    fn owners(&self) -> Vec<usize> {
+        self.sim.holders(address(51)).into_iter().map(|holder| holder.host).collect()
+    }
+
+    fn state(&self, host: usize) -> State {
+        self.host(host).engine().unwrap().instances().next().unwrap().state()
+    }
+
+    fn host(&self, host: usize) -> &Host {
+        &self.sim.hosts()[host]
+    }
+
+    fn run_for(&mut self, time: Duration) {
+        self.sim.run_for(time);
+    }
+
+    /// Sends a command. Returns its result and how long it took.
+    //=> command
+    fn order(&mut self, host: usize, task: Task) -> (Ending, Duration) {
+        let began = self.sim.now();
+        self.orders += 1;
+        let order = steer(self.orders, &["VI"], task);
+        self.sim.steer(host, order).unwrap();
+        for _ in 0..100_000 {
+            if let Some((number, steered)) = self.sim.answers(host).pop() {
+                assert_eq!(number, self.orders);
+                let Steered::Ended(mut endings) = steered else { panic!("{steered:?}") };
+                return (endings.pop().unwrap().1, self.sim.now().since(began));
+            }
+            self.run_for(ms(1));
+        }
+        panic!("no answer to {task:?}");
+    }
+}
+
+const SWITCH: Task = Task::SwitchOver { release: false };
+const LEAVE: Task = Task::EnterMaintenance { release: false, force: false };
+
+fn pair(more: &str) -> [String; 2] {
+    [200, 100].map(|priority| instance("VI", 51, "eth0", priority, more))
+}
+
+#[test]
+//=> a_switchover_and_its_return_cause_no_outage
+fn the_address_goes_to_the_other_node_and_stays_and_comes_back_and_is_always_served() {
+    let v3 = |text: [String; 2], interval: &str| {
+        text.map(|text| text.replace("advert_int 1", &format!("version 3\n advert_int {interval}")))
+    };
+    let three = |[first, second]: [String; 2]| {
+        vec![first, second.clone(), second.replace("priority 100", "priority 50")]
+    };
+    for texts in [
+        pair("").to_vec(),
+        pair(" preempt_delay 20").to_vec(),
+        pair(" down_timer_adverts 2").to_vec(),
+        v3(pair(""), "1").to_vec(),
+        v3(pair(""), "0.01").to_vec(),
+        v3(pair(""), "10").to_vec(),
+        three(pair("")),
+    ] {
+        let mut lan = Lan::settled(3, &texts);
+        let (ending, _) = lan.order(0, SWITCH);
+        assert!(matches!(ending, Ending::HandedOver(Some(_), Duration::ZERO, _)), "{ending:?} {texts:?}");
+        lan.run_for(secs(3_600));
+        assert_eq!((lan.owners(), lan.state(0)), (vec![1], State::Backup), "{texts:?}");
+        assert_eq!(lan.sim.witness.none, Duration::ZERO, "{texts:?}");
+        assert!(lan.sim.witness.two < ms(5), "{:?} {texts:?}", lan.sim.witness.two);
+        let (ending, _) = lan.order(0, Task::Return);
+        assert_eq!(ending, Ending::Serves, "{texts:?}");
+        lan.run_for(secs(60));
+        assert_eq!((lan.owners(), lan.sim.witness.none), (vec![0], Duration::ZERO), "{texts:?}");
+    }
+}
+
+#[test]
+//=> without_preemption_the_vip_is_released_and_taken_back_if_no_peer_takes_over
+fn where_priorities_do_not_decide_the_address_is_released_and_taken_back_if_nobody_comes() {
+    let owner = pair("").map(|text| text.replace("priority 200", "priority 255"));
+    for texts in [pair(" state BACKUP\n nopreempt"), owner] {
+        let mut lan = Lan::settled(5, &texts);
+        let (ending, took) = lan.order(0, SWITCH);
+        assert!(matches!(ending, Ending::HandedOver(Some(_), gap, _) if took - gap <= ms(1)), "{ending:?}");
+        assert!(
+            lan.sim.witness.none > ms(500) && lan.sim.witness.none < ms(700),
+            "{:?}",
+            lan.sim.witness.none
+        );
+        lan.run_for(secs(100));
+        assert_eq!(lan.owners(), [1]);
+        lan.sim.crash(1).unwrap();
+        lan.run_for(secs(10));
+        assert_eq!((lan.owners(), lan.host(0).duties()), (vec![0], &[][..]), "it is held no more");
+        lan.forget();
+        let (ending, _) = lan.order(0, SWITCH);
+        assert!(matches!(ending, Ending::NobodyCame(..)), "{ending:?}");
+        lan.run_for(secs(10));
+        assert_eq!(lan.owners(), [0]);
+        assert!(lan.sim.witness.none <= secs(1), "{:?}", lan.sim.witness.none);
+    }
+}
+
+#[test]
+//=> a_node_without_peers_keeps_the_vip
+fn who_is_alone_keeps_the_address_all_the_time() {
+    let mut lan = Lan::settled(5, &pair("")[..1]);
+    for task in [SWITCH, LEAVE] {
+        let (ending, took) = lan.order(0, task);
+        assert!(matches!(ending, Ending::NobodyCame(..)), "{ending:?}");
+        assert!(took <= secs(5) + ms(1), "{took:?}");
+    }
+    lan.run_for(secs(10));
+    assert_eq!(
+        (lan.owners(), lan.sim.witness.none, lan.host(0).duties()),
+        (vec![0], Duration::ZERO, &[][..])
+    );
+    let (ending, _) = lan.order(0, Task::EnterMaintenance { release: false, force: true });
+    assert_eq!(ending, Ending::InMaintenance(None));
+    assert_eq!(lan.owners(), [0; 0]);
+    assert_eq!(lan.order(0, SWITCH).0, Ending::NotMaster(State::Backup, None));
+    let (ending, _) = lan.order(0, Task::LeaveMaintenance);
+    assert!(matches!(ending, Ending::TakesPart(_, true, None)), "{ending:?}");
+    lan.run_for(secs(10));
+    assert_eq!(lan.owners(), [0]);
+}
+
+#[test]
+//=> a_node_in_maintenance_never_becomes_master
+fn a_node_in_maintenance_serves_nothing_whatever_happens() {
+    let texts = pair("");
+    let mut lan = Lan::settled(5, &texts);
+    assert!(matches!(lan.order(0, LEAVE).0, Ending::HandedOver(Some(_), Duration::ZERO, _)));
+    let eth0 = IfName::new("eth0").unwrap();
+    let quiet = |lan: &mut Lan, what: &str| {
+        lan.run_for(secs(30));
+        assert_eq!(lan.state(0), State::Backup, "{what}");
+        assert_eq!(lan.sim.holders(address(51)).iter().filter(|one| one.host == 0).count(), 0, "{what}");
+    };
+    quiet(&mut lan, "the peer is MASTER");
+    lan.sim.crash(1).unwrap();
+    quiet(&mut lan, "no node is MASTER");
+    assert!(
+        lan.host(0).engine().unwrap().instances().next().unwrap().master().is_none(),
+        "no master is reported"
+    );
+    lan.sim.kill_worker(0).unwrap();
+    lan.sim.respawn_worker(0).unwrap();
+    quiet(&mut lan, "another worker");
+    lan.sim.reload(0, model(&texts[0].replace("priority 200", "priority 255").replace("VI", "WEB"))).unwrap();
+    quiet(&mut lan, "another name and priority");
+    lan.sim.reload(0, model(&texts[0])).unwrap();
+    lan.sim.set_link(0, &eth0, false).unwrap();
+    lan.run_for(secs(1));
+    assert_eq!(lan.state(0), State::Fault);
+    lan.sim.set_link(0, &eth0, true).unwrap();
+    quiet(&mut lan, "the link is back");
+    lan.sim.crash(0).unwrap();
+    lan.sim.start(0).unwrap();
+    quiet(&mut lan, "another boot");
+    lan.sim.start(1).unwrap();
+    lan.run_for(secs(10));
+    assert!(matches!(lan.order(0, Task::LeaveMaintenance).0, Ending::TakesPart(_, true, Some(_))));
+    lan.run_for(secs(10));
+    assert_eq!(lan.owners(), [0]);
+}
+
+#[test]
+fn a_sync_group_goes_as_a_whole() {
+    let group = "vrrp_sync_group G {\n group {\n VI\n B\n }\n}\n";
+    let text = |priority, more| {
+        instance("VI", 51, "eth0", priority, more) + &instance("B", 52, "eth1", priority, more) + group
+    };
+    for more in ["", " state BACKUP\n nopreempt"] {
+        let mut lan = Lan::settled(9, &[text(200, more), text(100, more)]);
+        let both = |lan: &Lan| {
+            [51, 52].map(|vrid| {
+                lan.sim.holders(address(vrid)).into_iter().map(|holder| holder.host).collect::<Vec<_>>()
+            })
+        };
+        let (ending, _) = lan.order(0, SWITCH);
+        assert!(matches!(ending, Ending::HandedOver(Some(_), ..)), "{ending:?}");
+        lan.run_for(secs(100));
+        assert_eq!(both(&lan), [[1], [1]], "{more}");
+        assert!(matches!(lan.order(1, LEAVE).0, Ending::HandedOver(Some(_), ..)), "{more}");
+        lan.run_for(secs(100));
+        assert_eq!(both(&lan), [[0], [0]], "{more}");
+        lan.sim.crash(1).unwrap();
+        let (ending, _) = lan.order(0, SWITCH);
+        assert!(matches!(ending, Ending::NobodyCame(..)), "{ending:?}");
+        lan.run_for(secs(10));
+        assert_eq!(both(&lan), [[0], [0]], "{more}");
+    }
+}
+
+#[test]
+//=> a_command_with_a_duration_expires
+fn what_was_ordered_for_a_time_ends_with_it() {
+    for task in [SWITCH, LEAVE] {
+        let mut lan = Lan::settled(5, &pair(""));
+        let ends = lan.sim.now().as_nanos() / 1_000_000_000 + 100;
+        let remark = Arc::new(Remark { until: Some(ends), ..Remark::default() });
+        lan.sim.steer(0, Steer { remark, ..steer(1, &["VI"], task) }).unwrap();
+        lan.run_for(secs(95));
+        assert_eq!(lan.owners(), [1]);
+        // A worker that starts in the meantime inherits the expiry time.
+        lan.sim.kill_worker(0).unwrap();
+        lan.sim.respawn_worker(0).unwrap();
+        lan.run_for(secs(3));
+        assert_eq!(lan.owners(), [1]);
+        lan.run_for(secs(10));
+        assert_eq!((lan.owners(), lan.host(0).duties()), (vec![0], &[][..]));
+        assert_eq!(lan.sim.witness.none, Duration::ZERO);
+    }
+}
+
+#[test]
+//=> a_command_is_rejected_while_another_is_in_progress
+fn no_order_is_begun_before_the_last_one_has_ended() {
+    let mut lan = Lan::settled(5, &pair(""));
+    let order = |number, task| steer(number, &["VI"], task);
+    lan.sim.steer(0, order(1, SWITCH)).unwrap();
+    lan.run_for(secs(1));
+    for task in [SWITCH, LEAVE, Task::Return, Task::LeaveMaintenance] {
+        lan.sim.steer(0, order(2, task)).unwrap();
+        assert_eq!(lan.sim.answers(0), [(2, Steered::Busy("VI".into()))]);
+    }
+    lan.run_for(secs(10));
+    assert!(matches!(&lan.sim.answers(0)[..], [(1, Steered::Ended(_))]));
+}
+
+#[test]
+//=> under_random_faults_every_command_ends_and_one_node_recovers
+fn whatever_fails_meanwhile_every_order_ends_and_somebody_serves_in_the_end() {
+    let eth0 = IfName::new("eth0").unwrap();
+    for seed in 0..200 {
+        let mut chance = Random::new(seed);
+        let more = ["", " state BACKUP\n nopreempt", " preempt_delay 5"][chance.below(3)];
+        let mut texts = pair(more).to_vec();
+        texts.push(instance("VI", 51, "eth0", 150, more));
+        let machines = wire(texts.iter().map(|text| model(text))).unwrap();
+        let mut sim = lan::Lan::new(machines, seed, Referee::default()).unwrap();
+        sim.lateness = ms(3);
+        (0..3).for_each(|host| sim.start(host).unwrap());
+        let (mut given, mut answered, mut lost) = (0, 0, 0);
+        for _ in 0..60 {
+            let host = chance.below(3);
+            match chance.below(10) {
+                0 => drop(sim.set_link(host, &eth0, false)),
+                1..=2 => drop(sim.set_link(host, &eth0, true)),
+                3 => {
+                    if sim.kill_worker(host).is_ok() {
+                        // A command in progress gets no answer.
+                        lost += 1;
+                        sim.respawn_worker(host).unwrap();
+                    }
+                }
+                4 => drop(sim.reload(host, model(&texts[host]))),
+                _ => {
+                    let tasks = [
+                        SWITCH,
+                        Task::SwitchOver { release: true },
+                        LEAVE,
+                        Task::EnterMaintenance { release: false, force: true },
+                        Task::LeaveMaintenance,
+                        Task::Return,
+                    ];
+                    given += 1;
+                    let task = tasks[chance.below(tasks.len())];
+                    sim.steer(host, steer(given, &[], task)).unwrap();
+                }
+            }
+            let pause = chance.up_to(secs(8));
+            sim.run_for(pause);
+            answered += (0..3).map(|host| sim.answers(host).len()).sum::<usize>();
+        }
+        (0..3).for_each(|host| sim.set_link(host, &eth0, true).unwrap());
+        sim.run_for(secs(20));
+        answered += (0..3).map(|host| sim.answers(host).len()).sum::<usize>();
+        assert!(answered + lost >= given as usize && answered <= given as usize, "seed {seed}");
+        for host in 0..3 {
+            sim.steer(host, steer(0, &[], Task::LeaveMaintenance)).unwrap();
+        }
+        sim.run_for(secs(60));
+        assert_eq!(sim.holders(address(51)).len(), 1, "seed {seed}");
+    }
+}

@@ -1,0 +1,112 @@
+//! The referee's own master down timer, computed from the adverts that a backup received.
+//!
+//! It implements RFC 9568 §6.4.2, `nopreempt`, `preempt_delay` and `vrrp_startup_delay` independently of the
+//! engine.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd::config::model::Preemption;
+use vrrpd::units::{AdvertInterval, Instant, Version};
+
+use crate::harness::conf::Conf;
+
+/// The fields of a received advert that the referee needs.
+#[derive(Clone, Copy, Debug)]
+//=> ReceivedAdvert
+pub(crate) struct Said {
+    pub(crate) source: IpAddr,
+    /// Priority on the wire.
+    pub(crate) priority: u8,
+    pub(crate) interval: AdvertInterval,
+    /// The packet is invalid and must have no effect.
+    //=> is_invalid
+    pub(crate) wrong: bool,
+    /// How long the packet was queued while the daemon was paused.
+    pub(crate) waited: Duration,
+}
+
+#[derive(Clone, Copy, Debug)]
+//=> DownTimer
+pub(crate) struct Turn {
+    since: Instant,
+    wait: Wait,
+    interval: AdvertInterval,
+    //=> preempt_delay_ends
+    patience_ends: Option<Instant>,
+    //=> has_received
+    heard: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Wait {
+    Down,
+    Skew,
+    /// One advert interval, for an address owner after `vrrp_startup_delay`.
+    OwnInterval,
+}
+
+impl Turn {
+    /// Starts the timer on entering BACKUP. `interval` is the new master's advert interval, or else the
+    /// node's own.
+    pub(crate) fn from(since: Instant, wait: Wait, interval: AdvertInterval) -> Self {
+        Self { since, wait, interval, patience_ends: None, heard: false }
+    }
+
+    /// Starts the timer after a preemption, with the new master's interval.
+    //=> after_preemption
+    pub(crate) fn behind(now: Instant, advert: Said) -> Self {
+        Self { heard: true, ..Self::from(now, Wait::Down, advert.interval) }
+    }
+
+    /// Updates the timer for a valid advert.
+    //=> receive
+    pub(crate) fn hear(&mut self, now: Instant, advert: Said, conf: &Conf, own: u8) {
+        // An old queued advert counts from now, because later ones may have been dropped from the full
+        // socket.
+        let came = if advert.waited < advert.interval.duration() { now - advert.waited } else { now };
+        if advert.priority == 0 {
+            (self.since, self.wait) = (came, Wait::Skew);
+            return;
+        }
+        let is_accepted = advert.priority >= own || conf.preemption == Preemption::Never;
+        if is_accepted {
+            self.patience_ends = None;
+        } else {
+            let Preemption::Delayed(delay) = conf.preemption else { return };
+            let ends = *self.patience_ends.get_or_insert(now + delay);
+            if now >= ends {
+                return;
+            }
+        }
+        (self.since, self.wait, self.interval) = (came, Wait::Down, advert.interval);
+        self.heard = true;
+    }
+
+    /// Shifts the timer by the time for which the machine and its clock were suspended.
+    //=> postpone
+    pub(crate) fn put_off(&mut self, time: Duration) {
+        self.since = self.since + time;
+        self.patience_ends = self.patience_ends.map(|ends| ends + time);
+    }
+
+    /// Applies a reload. The configured interval takes effect unless one was learnt from a VRRPv3 master.
+    pub(crate) fn reload(&mut self, conf: &Conf) {
+        if !self.heard || conf.interval.version() == Version::V2 {
+            self.interval = conf.interval;
+        }
+    }
+
+    /// Returns when a node with the effective priority `own` must become MASTER.
+    pub(crate) fn at(&self, conf: &Conf, own: u8) -> Instant {
+        let interval = self.interval.duration();
+        let whole = if self.interval.version() == Version::V2 { Duration::from_secs(1) } else { interval };
+        let skew = whole * (256 - u32::from(own)) / 256;
+        self.since
+            + match self.wait {
+                Wait::Down => interval * u32::from(conf.down_timer_adverts) + skew,
+                Wait::Skew => skew,
+                Wait::OwnInterval => conf.interval.duration(),
+            }
+    }
+}

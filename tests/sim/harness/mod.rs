@@ -1,0 +1,14 @@
+//! The simulation harness that `tests/sim` and `tests/long` share: node configurations, fault injection, and LANs in which a
+//! referee checks every event.
+
+#![allow(dead_code, reason = "each of the two test targets uses only a part of the harness")]
+
+pub(crate) mod conf;
+mod down_timer;
+pub(crate) mod faults;
+pub(crate) mod groups;
+pub(crate) mod lan;
+pub(crate) mod models;
+mod referee;
+pub(crate) mod seeds;
+mod trace;

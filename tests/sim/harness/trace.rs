@@ -1,0 +1,145 @@
+//! A ring buffer of the last steps of a run, printed after a failure.
+
+use std::collections::VecDeque;
+use std::fmt;
+
+use vrrpd::units::Instant;
+use vrrpd_proto::engine::Action;
+use vrrpd_proto::track::ScriptAction;
+use vrrpd_proto::vrrp::{self, NoticeKind, State};
+
+use crate::harness::referee::Cause;
+
+/// Number of steps that the trace keeps.
+//=> MAX_STEPS
+const KEPT: usize = 60;
+
+#[derive(Default)]
+pub(crate) struct Trace {
+    steps: VecDeque<Step>,
+}
+
+struct Step {
+    at: Instant,
+    node: usize,
+    what: What,
+}
+
+//=> Entry
+enum What {
+    //=> Note
+    Said(&'static str),
+    //=> Event
+    Told { cause: Cause, state: Option<State>, did: Vec<Did>, deadline: Option<Instant> },
+}
+
+/// A compact summary of one engine action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> ActionKind
+pub(crate) enum Did {
+    Listen,
+    Unlisten,
+    Send(u8),
+    Block(usize),
+    Unblock(usize),
+    Add(usize),
+    Remove(usize),
+    AddRouting(usize),
+    RemoveRouting(usize),
+    Announce(u32),
+    Notify(NoticeKind),
+    Remember,
+    Reject,
+    SizeBuffer(u32),
+    NameRemover,
+    Run,
+    Kill,
+    Service,
+}
+
+impl Did {
+    //=> from_action
+    pub(crate) fn of(action: &Action) -> Self {
+        match action {
+            Action::Listen(_) | Action::MakeInterface(_) => Self::Listen,
+            Action::Unlisten(_) | Action::RemoveInterface(_) => Self::Unlisten,
+            Action::ReceiveBuffer(_, bytes) => Self::SizeBuffer(*bytes),
+            Action::NameRemover(_) => Self::NameRemover,
+            Action::KeepStatics(places) => Self::AddRouting(places.routing.len()),
+            Action::DropStatics(places) => Self::RemoveRouting(places.routing.len()),
+            Action::Script(_, _, ScriptAction::Run { .. }) => Self::Run,
+            Action::Script(_, _, ScriptAction::Kill(_)) => Self::Kill,
+            Action::AnnounceReady(_) | Action::RefreshClaimFilter => Self::Service,
+            Action::Service(_) | Action::Fence(_) | Action::AskStore(_) | Action::Expire(..) => Self::Service,
+            Action::Vrrp(_, order) => match order {
+                vrrp::Action::Send(sent) => Self::Send(sent.advert.priority.byte()),
+                vrrp::Action::BlockPackets(list) => Self::Block(list.len()),
+                vrrp::Action::UnblockPackets(list) => Self::Unblock(list.len()),
+                vrrp::Action::AddAddresses(list) => Self::Add(list.len()),
+                vrrp::Action::RemoveAddresses(list) => Self::Remove(list.len()),
+                vrrp::Action::AddRouting(list) => Self::AddRouting(list.len()),
+                vrrp::Action::RemoveRouting(list) => Self::RemoveRouting(list.len()),
+                vrrp::Action::Announce { repeat, .. } => Self::Announce(*repeat),
+                vrrp::Action::Notify(notice) => Self::Notify(notice.kind),
+                vrrp::Action::Remember(..) => Self::Remember,
+                vrrp::Action::Reject(_) => Self::Reject,
+            },
+        }
+    }
+}
+
+impl Trace {
+    //=> note
+    pub(crate) fn say(&mut self, at: Instant, node: usize, said: &'static str) {
+        self.push(Step { at, node, what: What::Said(said) });
+    }
+
+    //=> record_event
+    pub(crate) fn told(
+        &mut self,
+        at: Instant,
+        node: usize,
+        cause: Cause,
+        state: Option<State>,
+        actions: &[Did],
+        deadline: Option<Instant>,
+    ) {
+        // Reuse the vector of the dropped step, so that a long run does not allocate here.
+        let mut did = match (self.steps.len() >= KEPT).then(|| self.steps.pop_front()).flatten() {
+            Some(Step { what: What::Told { mut did, .. }, .. }) => {
+                did.clear();
+                did
+            }
+            _ => Vec::new(),
+        };
+        did.extend(actions);
+        self.push(Step { at, node, what: What::Told { cause, state, did, deadline } });
+    }
+
+    fn push(&mut self, step: Step) {
+        if self.steps.len() >= KEPT {
+            self.steps.pop_front();
+        }
+        self.steps.push_back(step);
+    }
+}
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for Step { at, node, what } in &self.steps {
+            write!(f, "{at}  node {node}  ")?;
+            match what {
+                What::Said(said) => writeln!(f, "--- {said}")?,
+                What::Told { cause, state, did, deadline } => {
+                    let state = state.map_or("none".to_owned(), |state| state.to_string());
+                    write!(f, "{state:6} after {cause:?}: {did:?}")?;
+                    match deadline {
+                        Some(deadline) => writeln!(f, ", next at {deadline}")?,
+                        None => writeln!(f, ", nothing next")?,
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
