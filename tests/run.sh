@@ -1,27 +1,26 @@
 #!/bin/bash
 # Runs every test of vrrpd on this machine. On Debian and its derivatives it first installs the missing packages; it
 # never starts, stops or restarts a service of the host.
-# Needs root: the tests make network namespaces, move addresses and start daemons in them.
+# Needs root: the tests create network namespaces, move addresses and start daemons in them.
 # KEEPALIVED=PATH names the keepalived to test against (default: the one on PATH). A few tests need keepalived 2.4; with
 # an older one, the last line says how many were left out.
-# SUBJECT=keepalived judges keepalived itself, which proves that the tests are right.
+# SUBJECT=keepalived runs the tests against keepalived itself, as a control.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-say() { printf '== %s\n' "$*"; }
+heading() { printf '== %s\n' "$*"; }
 fail() { printf 'tests/run.sh: %s\n' "$*" >&2; exit 1; }
 
-[ "$(id -u)" -eq 0 ] || fail "not root: the tests make network namespaces; run it as root (or with sudo)"
+[ "$(id -u)" -eq 0 ] || fail "not root: the tests create network namespaces; run it as root (or with sudo)"
 command -v cargo >/dev/null || fail "cargo is missing: see https://rustup.rs"
 
-# Network tests that failed among others and passed alone. The machine may have been too busy for their timing;
-# it may be a race too, so the last lines name them, however the run ends.
+# Network tests that failed in parallel and passed alone. The cause may be a race, so they are listed at exit.
 passed_alone=()
-tell_passed_alone() {
-    [ ${#passed_alone[@]} -eq 0 ] || say "failed at first, passed when run again alone; look for a race:"
+report_retries() {
+    [ ${#passed_alone[@]} -eq 0 ] || heading "failed at first, passed when run again alone; look for a race:"
     [ ${#passed_alone[@]} -eq 0 ] || printf '     %s\n' "${passed_alone[@]}"
 }
-trap tell_passed_alone EXIT
+trap report_retries EXIT
 
 # Runs the network tests that match the filters. Most of them wait, so more of them run at a time than there are CPUs.
 # Those in a module named `exclusive` overload the machine or need an idle one, and run one at a time afterwards.
@@ -45,9 +44,9 @@ run_or_retry() {
     [ ${#failed[@]} -gt 0 ] || fail "the network tests did not finish"
     [ ${#failed[@]} -le 8 ] || fail "${#failed[@]} network tests failed"
     for name in "${failed[@]}"; do
-        say "again, alone: $name"
+        heading "retrying alone: $name"
         cargo test --release --test netns -- --exact "$name" || fail "$name"
-        passed_alone+=("$name (judged: ${SUBJECT:-vrrpd}, other node: ${PEER:-keepalived})")
+        passed_alone+=("$name (subject: ${SUBJECT:-vrrpd}, peer: ${PEER:-keepalived})")
     done
 }
 
@@ -70,15 +69,15 @@ tests/guest/qemu.sh > /dev/null || fail "cannot download QEMU"
 # The download runs while the tests are built.
 tests/newest-etcd.sh > /dev/null 2>&1 &
 
-[ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing, the other node"
-say "the other node is ${KEEPALIVED:-$(command -v keepalived)}, judged is ${SUBJECT:-vrrpd}"
-say "everything but the network tests"
+[ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing; the tests use it as the peer"
+heading "peer: ${KEEPALIVED:-$(command -v keepalived)}, subject: ${SUBJECT:-vrrpd}"
+heading "all tests except the network tests"
 cargo test --release --workspace --lib --bins --examples
 for test in tests/*.rs tests/*/main.rs; do
     name=${test#tests/} name=${name%/main.rs} name=${name%.rs}
     [ "$name" = netns ] || cargo test --release --test "$name"
 done
-say "the network tests: real daemons in namespaces"
+heading "the network tests: real daemons in namespaces"
 # keepalived before 2.4 has neither auth_hmac nor v3_checksum_as_v2, and takes over when a reload changes the advertised
 # addresses. A second vrrpd can be the peer in those tests.
 needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_together
@@ -90,34 +89,34 @@ tests/newest-etcd.sh > /dev/null || fail "cannot download the etcd of Debian uns
 if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -E '^Keepalived v(1|2\.[0-3])\.' > /dev/null; then
     skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}")
     network_tests --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
-    say "features that this keepalived lacks, with vrrpd as the peer"
+    heading "features that this keepalived lacks, with vrrpd as the peer"
     SUBJECT=vrrpd PEER=vrrpd network_tests "${needs_current_peer[@]}" "${skip_2_4[@]}"
     left_out+="; $(count_tests "${needs_keepalived_2_4[@]}") left out because KEEPALIVED does not name keepalived 2.4"
 else
     network_tests --skip conformance:: --skip released::
 fi
-say "an upgrade from the released version, and a rollback"
+heading "an upgrade from the released version, and a rollback"
 if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
     SUBJECT=vrrpd cargo test --release --test netns released::
 else
     left_out+="; $(count_tests released::) left out because this clone lacks the released commit"
 fi
-say "the published list of 22 tests: vrrpd, and keepalived as a control"
+heading "the published list of 22 tests: vrrpd, and keepalived as a control"
 for subject in vrrpd keepalived; do
     SUBJECT=$subject network_tests conformance::
 done
-say "the same failovers between two vrrpd"
+heading "the same failovers between two vrrpd"
 PEER=vrrpd network_tests failover:: preemption::
-say "a node that everything happens to; ten minutes of it: cargo bench --bench chaos"
+heading "random faults for 100 s; for the full ten minutes: cargo bench --bench chaos"
 cargo bench --bench chaos -- 100
-say "what the kernel of this machine may lack, in a guest"
+heading "features that the host kernel may lack, in a guest"
 tests/guest/run.sh "${CARGO_TARGET_DIR:-target}/release/vrrpd"
-# By themselves: the others measure times, which more of them at once would spoil.
+# These run separately because the extra guests would disturb the timing of those above.
 pcre=$(ldconfig -p | awk '$1 == "libpcre2-8.so.0" { print $NF; exit }')
 tests/guest/run.sh --with "libpcre2-8.so.0=$pcre" "${CARGO_TARGET_DIR:-target}/release/vrrpd" \
     table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh reconcile.sh unproven.sh
 tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh
-tell_passed_alone
+report_retries
 trap - EXIT
-say "all tests passed$left_out"
+heading "all tests passed$left_out"

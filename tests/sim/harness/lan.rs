@@ -208,7 +208,9 @@ impl Lan {
     pub(crate) fn resume(&mut self, node: usize, time: Duration) {
         self.say(node, "wakes up");
         let record = &mut self.nodes[node].record;
-        record.turn.iter_mut().for_each(|turn| turn.put_off(time));
+        if let Some(turn) = &mut record.turn {
+            turn.put_off(time);
+        }
         record.woke = true;
         self.sim.wake(node).unwrap();
         self.connectivity_changed();
