@@ -1,4 +1,4 @@
-//! Options that are answered on the spot: `-v`, `-h`, `--signum`, `--list-keywords`.
+//! Options that print information and exit: `-v`, `-h`, `--signum`, `--explain` and `--list-keywords`.
 
 use std::ffi::OsStr;
 use std::fmt::Write;
@@ -14,15 +14,17 @@ use super::getopt::Item;
 use super::{Outcome, ProgramName, exit};
 use crate::dump::Dump;
 
-/// The answer to the first such option, with the faults found before it; later words are not read, as in keepalived.
+/// Returns the output of the first informational option, preceded by the errors found before it. Later
+/// arguments are ignored, as in keepalived.
+//=> first_output
 pub(super) fn at_once(name: ProgramName, items: &[Item]) -> Option<Outcome> {
-    let mut faults = String::new();
+    let mut errors = String::new();
     for item in items {
         match item {
-            Item::Fault(fault) => faults.extend([fault.to_string().as_str(), "\n"]),
+            Item::Fault(error) => errors.extend([error.to_string().as_str(), "\n"]),
             Item::Option(option, value) => {
                 if let Some(answer) = answer(name, option, value.as_deref()) {
-                    return Some(Outcome { err: faults + &answer.err, ..answer });
+                    return Some(Outcome { err: errors + &answer.err, ..answer });
                 }
             }
             Item::Operand(_) => {}
@@ -31,6 +33,7 @@ pub(super) fn at_once(name: ProgramName, items: &[Item]) -> Option<Outcome> {
     None
 }
 
+//=> output_for
 fn answer(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<Outcome> {
     match option {
         "version" => Some(complaint(version(name), exit::OK)),
@@ -42,11 +45,13 @@ fn answer(name: ProgramName, option: &str, value: Option<&OsStr>) -> Option<Outc
     }
 }
 
+//=> on_stderr
 fn complaint(err: String, status: u8) -> Outcome {
     Outcome { out: String::new(), err, status }
 }
 
-/// In keepalived's form, since exporters look here for what they may ask for: `--enable-json`.
+/// Returns the version text in keepalived's format, because exporters search it for features such as
+/// `--enable-json`.
 fn version(name: ProgramName) -> String {
     let mut text = format!("{}\n\n", name.with_version());
     if let Ok(host) = uname() {
@@ -66,13 +71,13 @@ fn version(name: ProgramName) -> String {
     text
 }
 
-/// What a code means.
+/// Prints the explanation of a lint or diagnostic code.
 fn explain(code: &OsStr) -> Outcome {
-    let word = code.to_string_lossy();
-    let Some(lint) = lint::find(&word) else {
+    let text = code.to_string_lossy();
+    let Some(lint) = lint::find(&text) else {
         let codes: Vec<&str> = lint::ALL.iter().chain(lint::READING).map(|lint| lint.code).collect();
         return complaint(
-            format!("--explain: no code `{word}`; there are {}\n", codes.join(", ")),
+            format!("--explain: no code `{text}`; there are {}\n", codes.join(", ")),
             exit::FATAL,
         );
     };
@@ -80,7 +85,7 @@ fn explain(code: &OsStr) -> Outcome {
     Outcome { out: format!("{code}: {title}\n\n{why}\n\n{example}\n\n{remedy}\n"), ..Outcome::default() }
 }
 
-/// One line per keyword in one array, so that both `jq` and `grep` have it easy.
+/// Prints a JSON array with one keyword on each line, which suits both `jq` and `grep`.
 fn list_keywords(format: &OsStr) -> Outcome {
     if format != "json" {
         return complaint(

@@ -1,4 +1,4 @@
-//! Files that are right by themselves, and cost a site its address: what people are told about them.
+//! Snapshots of the lint output for configurations that are valid but would not fail over.
 
 use std::ffi::OsString;
 use std::fs;
@@ -11,11 +11,12 @@ fn options() -> Options {
     parse(ProgramName::of(None), ["--check-config".into()] as [OsString; 1]).unwrap().options
 }
 
-/// What is said of these files, of several as of one cluster.
+/// Returns the output of `--check-config` for one file, or with `--cluster` for several.
+//=> output
 fn said(files: &[(&str, &str)]) -> String {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let nodes = files.iter().map(|(name, text)| {
-        let file = folder.path().join(format!("{name}.conf"));
+        let file = directory.path().join(format!("{name}.conf"));
         fs::write(&file, text).unwrap();
         ((*name).to_owned(), file)
     });
@@ -27,9 +28,9 @@ fn said(files: &[(&str, &str)]) -> String {
         }
         _ => judged_together(&options(), &nodes),
     };
-    assert_eq!(status, 0, "a daemon runs with them");
+    assert_eq!(status, 0, "lints do not change the exit status");
     let text = told(&problems, MessageFormat::Human, false) + &roles;
-    text.replace(&format!("{}/", folder.path().display()), "")
+    text.replace(&format!("{}/", directory.path().display()), "")
 }
 
 fn instance(name: &str, priority: u8, lines: &str, address: &str) -> String {

@@ -1,4 +1,5 @@
-//! `-t` and `--check-config`: read, print every problem, answer with keepalived's exit status.
+//! `-t` and `--check-config`: read the configuration, print every problem, and return keepalived's exit
+//! status.
 
 use std::collections::HashSet;
 use std::fs::OpenOptions;
@@ -15,10 +16,11 @@ use super::message::{self, MessageFormat};
 use super::outcome::print;
 use super::{Options, exit, patterns};
 
-/// Checks the configuration of a daemon on this host; `options_status` is what the options alone come to.
+/// Runs `-t`, which checks the configuration against this host. `options_status` is the exit status caused by
+/// invalid options alone.
 ///
-/// Reports go to stderr, or are appended to `log`, which is made with mode 0600 and never reached through a link. They
-/// have keepalived's form, which tools read, unless another one is asked for.
+/// Problems go to stderr or are appended to `log`, which is created with mode 0600 and must not be a symlink.
+/// The default format is keepalived's, because tools parse it.
 pub fn config_test(options: &Options, options_status: u8, log: Option<&Path>) -> u8 {
     let mut to: Box<dyn Write> = match log.map(open_log).transpose() {
         Ok(Some(file)) => Box::new(file),
@@ -42,14 +44,16 @@ pub fn config_test(options: &Options, options_status: u8, log: Option<&Path>) ->
     }
 }
 
-/// Checks each file by itself, offline; the highest exit status wins.
+/// Runs `--check-config`, which checks each file separately without inspecting this host. Returns the highest
+/// exit status.
 pub fn check_config(options: &Options, files: &[PathBuf]) -> u8 {
     let (status, found) = judged(options, files);
     report(options, &found);
     status
 }
 
-/// What is found in each file by itself.
+/// Returns the exit status and the problems of the files, checked separately.
+//=> check_files
 pub(super) fn judged(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>) {
     let (mut status, mut found) = (exit::OK, Vec::new());
     for file in files {
@@ -63,7 +67,8 @@ pub(super) fn judged(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>)
     (status, found)
 }
 
-/// Checks the files of some nodes, each by itself and all together. Who would serve goes to stdout where no document does.
+/// Runs `--check-config --cluster`, which checks the nodes' files separately and against each other. Also
+/// prints the expected master of each instance, unless the output format is machine-readable.
 pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
     let (status, problems, roles) = judged_together(options, nodes);
     report(options, &problems);
@@ -73,7 +78,9 @@ pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
     status
 }
 
-/// What is found in the files of some nodes, and who would serve.
+/// Returns the exit status and the problems of a cluster's files, and a description of each instance's
+/// expected master.
+//=> check_nodes
 pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) -> (u8, Vec<Problem>, String) {
     let (mut status, mut problems, mut models) = (exit::OK, Vec::new(), Vec::new());
     let options_of = |name: &str| Options { config_id: name.to_owned(), ..options.clone() };
@@ -83,7 +90,7 @@ pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) ->
         let reading = read(&request);
         let mut found = reading.problems.clone();
         options.judging.judge(&request, reading.model.as_ref(), &mut found);
-        // The others say whether it is.
+        // This lint guesses the peers' priorities. The cluster check knows them and repeats the test.
         found.retain(|problem| problem.code != "weight-too-small");
         status = status.max(reading.exit_status());
         problems.push(found);
@@ -109,17 +116,19 @@ pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) ->
 
 fn report(options: &Options, found: &[Problem]) {
     let terminal = io::stderr().is_terminal();
-    let usual = if terminal { MessageFormat::Human } else { MessageFormat::Short };
-    // Pipelines keep a document, people and editors read what goes by.
+    let default_format = if terminal { MessageFormat::Human } else { MessageFormat::Short };
+    // CI formats go to stdout, so that they can be redirected to a file. Diagnostics for people and editors
+    // go to stderr.
     let is_document = options.message_format.is_some_and(MessageFormat::is_document);
     let mut to: Box<dyn Write> = if is_document { Box::new(io::stdout()) } else { Box::new(io::stderr()) };
-    tell(&mut to, terminal, usual, options, found);
-    if [MessageFormat::Human, MessageFormat::Short].contains(&options.message_format.unwrap_or(usual)) {
+    tell(&mut to, terminal, default_format, options, found);
+    if [MessageFormat::Human, MessageFormat::Short].contains(&options.message_format.unwrap_or(default_format)) {
         print(&mut to, &count(found));
     }
 }
 
-/// What a reader needs to know of more problems than he can count; empty for fewer.
+/// Returns a line with the number of errors and warnings, or nothing if there are only a few.
+//=> summary
 fn count(found: &[Problem]) -> String {
     const MANY: usize = 20;
     if found.len() <= MANY {
@@ -127,9 +136,9 @@ fn count(found: &[Problem]) -> String {
     }
     let errors = found.iter().filter(|problem| problem.severity == Severity::Error).count();
     let files: HashSet<&Path> = found.iter().map(|problem| &*problem.file).collect();
-    let several = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
-    let (errors, warnings) = (several(errors, "error"), several(found.len() - errors, "warning"));
-    format!("{errors} and {warnings} in {}\n", several(files.len(), "file"))
+    let plural = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
+    let (errors, warnings) = (plural(errors, "error"), plural(found.len() - errors, "warning"));
+    format!("{errors} and {warnings} in {}\n", plural(files.len(), "file"))
 }
 
 fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a> {
@@ -143,8 +152,9 @@ fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a
     }
 }
 
-fn tell(to: &mut dyn Write, terminal: bool, usual: MessageFormat, options: &Options, problems: &[Problem]) {
-    let format = options.message_format.unwrap_or(usual);
+//=> print_problems
+fn tell(to: &mut dyn Write, terminal: bool, default_format: MessageFormat, options: &Options, problems: &[Problem]) {
+    let format = options.message_format.unwrap_or(default_format);
     // An empty NO_COLOR counts as unset, see no-color.org.
     let colours = terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     print(to, &message::told(problems, format, colours));
@@ -154,7 +164,7 @@ fn open_log(path: &Path) -> io::Result<std::fs::File> {
     OpenOptions::new().append(true).create(true).mode(0o600).custom_flags(libc::O_NOFOLLOW).open(path)
 }
 
-/// Tells what is to be known of the options.
+/// Prints warnings about the command line to stderr.
 pub fn warn(warnings: &[String]) {
     warnings.iter().for_each(|line| print(&mut io::stderr(), &format!("{line}\n")));
 }
@@ -165,8 +175,8 @@ mod tests {
 
     #[test]
     fn many_problems_are_counted_at_the_end() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("keepalived.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("keepalived.conf");
         let counted = |lines: usize| {
             std::fs::write(&file, "wrong\n".repeat(lines)).unwrap();
             count(&read(&Request::offline(&file)).problems)

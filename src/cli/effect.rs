@@ -1,15 +1,15 @@
-//! What becomes of each option of keepalived here.
+//! Lists keepalived's options that vrrpd accepts without implementing them.
 
-/// How far an option is carried out.
+/// Whether a command line option is implemented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// As keepalived does, or there is nothing that it could concern.
+    /// The option works as in keepalived, or concerns something that vrrpd does not have.
     Full,
-    /// Understood; leaving it out changes no packet, no traffic and no role.
+    /// The option is accepted and ignored. That affects no packets, traffic or elections.
     None,
 }
 
-/// The effect of the option with this long name.
+/// Returns the effect of the option with this long name.
 pub(super) fn of(long: &str) -> Effect {
     match long {
         "address-monitoring" | "core-dump" | "core-dump-pattern" | "config-fd" | "ignore-sigint" => {
@@ -27,6 +27,7 @@ mod tests {
     use crate::cli::flags::Flags;
 
     #[test]
+    //=> the_help_marks_options_without_effect
     fn the_help_says_of_each_option_what_becomes_of_it() {
         for arg in Flags::command().get_arguments().filter(|arg| !arg.is_hide_set()) {
             let (long, help) = (arg.get_long().unwrap(), arg.get_help().unwrap().to_string());

@@ -1,4 +1,4 @@
-//! `--format-config`: files in the form in which everybody writes them, with options of its own behind it.
+//! `--format-config`, which normalizes the indentation of configuration files. It has its own options.
 
 use std::ffi::OsString;
 use std::fs::{self, OpenOptions, Permissions};
@@ -14,17 +14,21 @@ use vrrpd_model::units::any_bytes::text_of;
 use super::verb_options::{self, wrong};
 use super::{Options, Outcome, exit};
 
-/// Stands for standard input.
+/// The file name that means standard input.
+//=> STDIN
 const INPUT: &str = "-";
 
-/// Files that somebody wants formatted.
+/// The parsed arguments of `--format-config`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> FormatArgs
 pub struct Formatting {
     files: Vec<PathBuf>,
+    //=> mode
     how: How,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Mode
 enum How {
     Print,
     Write,
@@ -41,7 +45,7 @@ struct Flags {
     /// Write into the files instead of printing
     #[arg(long)]
     write: bool,
-    /// Change nothing, name the files that are not so yet, and end with 1 if there are any
+    /// Change nothing; list the files that need formatting, and exit with status 1 if there are any
     #[arg(long)]
     check: bool,
     /// Print this help
@@ -51,15 +55,16 @@ struct Flags {
     operands: Vec<OsString>,
 }
 
-/// Reads the words behind `--format-config`; `usual` is the file that is meant when they name none.
+/// Parses the arguments after `--format-config`. `default_file` is the value of an earlier `-f`, used if they
+/// name no file.
 ///
 /// # Errors
-/// What is wrong; or the help, which is no error.
+/// A usage error, or the help text with status 0.
 pub(super) fn parse(
-    words: impl IntoIterator<Item = OsString>,
-    usual: Option<OsString>,
+    args: impl IntoIterator<Item = OsString>,
+    default_file: Option<OsString>,
 ) -> Result<Formatting, Outcome> {
-    let flags: Flags = verb_options::read(words).map_err(|why| wrong(why.trim_end()))?;
+    let flags: Flags = verb_options::read(args).map_err(|reason| wrong(reason.trim_end()))?;
     if flags.help {
         return Err(verb_options::help::<Flags>());
     }
@@ -71,7 +76,7 @@ pub(super) fn parse(
     };
     let mut files: Vec<PathBuf> = flags.operands.into_iter().map(PathBuf::from).collect();
     if files.is_empty() {
-        files.push(usual.map_or_else(|| Options::FILE.into(), PathBuf::from));
+        files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
     }
     if how == How::Write && files.iter().any(|file| is_input(file)) {
         return Err(wrong("--write: standard input is no file"));
@@ -83,23 +88,25 @@ fn is_input(file: &Path) -> bool {
     file == Path::new(INPUT)
 }
 
-/// Formats the files: 0 when all is well, 1 when `--check` finds one that is not in form, 4 for a file that cannot be read or
-/// written, 5 for one whose braces do not fit together. Such a file stays as it is; the others are formatted.
-pub fn format_config(asked: &Formatting) -> Outcome {
+/// Formats the files. The exit status is 1 if `--check` finds an unformatted file, 4 if a file cannot be read
+/// or written, and 5 if its braces are unbalanced. Such a file is left unchanged, and the others are still
+/// processed.
+pub fn format_config(arguments: &Formatting) -> Outcome {
     let mut outcome = Outcome::default();
-    for file in &asked.files {
-        if let Err((status, why)) = one(file, asked.how, &mut outcome) {
+    for file in &arguments.files {
+        if let Err((status, reason)) = one(file, arguments.how, &mut outcome) {
             outcome.status = outcome.status.max(status);
-            outcome.err += &format!("{}: {}\n", visible_path(file), visible(&why));
+            outcome.err += &format!("{}: {}\n", visible_path(file), visible(&reason));
         }
     }
     outcome
 }
 
+//=> format_file
 fn one(file: &Path, how: How, outcome: &mut Outcome) -> Result<(), (u8, String)> {
     let before = if is_input(file) { input() } else { read_file(file).map_err(|error| error.to_string()) };
-    let before = before.map_err(|why| (exit::PERMISSION, why))?;
-    let after = format(before.clone()).map_err(|why| (exit::REPORTED, why.to_string()))?;
+    let before = before.map_err(|reason| (exit::PERMISSION, reason))?;
+    let after = format(before.clone()).map_err(|reason| (exit::REPORTED, reason.to_string()))?;
     match how {
         How::Print => outcome.out.push_str(&text_of(after)),
         How::Check if before != after => {
@@ -120,12 +127,12 @@ fn input() -> Result<Vec<u8>, String> {
     io::stdin().lock().read_to_end(&mut bytes).map(|_| bytes).map_err(|error| error.to_string())
 }
 
-/// Puts a file in the place of another one, whole or not at all, with the same owner and rights.
+/// Replaces a file atomically, keeping its owner and mode.
 fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    // A link goes on leading to it.
+    // Resolve symlinks, so that the target is replaced and the link stays.
     let file = fs::canonicalize(file)?;
     let before = fs::metadata(&file)?;
-    // Patterns of `include` pass over hidden files.
+    // The temporary file is hidden, so that `include` patterns do not match it.
     let mut name = OsString::from(".");
     name.push(file.file_name().unwrap_or_default());
     name.push(format!(".{}", std::process::id()));
@@ -156,13 +163,14 @@ mod tests {
 
     fn run(words: &[&str], file: &Path) -> Outcome {
         let words = words.iter().map(OsString::from).chain([file.into()]);
-        parse(words, None).map_or_else(|outcome| outcome, |asked| format_config(&asked))
+        parse(words, None).map_or_else(|outcome| outcome, |arguments| format_config(&arguments))
     }
 
     #[test]
+    //=> a_file_is_printed_checked_or_written
     fn a_file_is_printed_judged_or_written() {
-        let folder = tempfile::tempdir().unwrap();
-        let (file, link) = (folder.path().join("a.conf"), folder.path().join("link"));
+        let directory = tempfile::tempdir().unwrap();
+        let (file, link) = (directory.path().join("a.conf"), directory.path().join("link"));
         fs::write(&file, BAD).unwrap();
         fs::set_permissions(&file, Permissions::from_mode(0o640)).unwrap();
         std::os::unix::fs::symlink("a.conf", &link).unwrap();
@@ -175,19 +183,20 @@ mod tests {
         assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
         assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o640);
         assert_eq!(run(&["--check"], &file), Outcome::default());
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
     }
 
     #[test]
+    //=> a_file_that_cannot_be_formatted_is_reported_and_left_unchanged
     fn what_cannot_be_formatted_is_named_and_stays() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("a.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("a.conf");
         fs::write(&file, "a {\n  b {\n}\n").unwrap();
         let outcome = run(&["--write"], &file);
-        let why = format!("{}: a block that begins in line 1 is never closed\n", file.display());
-        assert_eq!((outcome.status, outcome.err), (5, why));
+        let reason = format!("{}: a block that begins in line 1 is never closed\n", file.display());
+        assert_eq!((outcome.status, outcome.err), (5, reason));
         assert_eq!(fs::read_to_string(&file).unwrap(), "a {\n  b {\n}\n");
-        assert_eq!(run(&[], &folder.path().join("none")).status, 4);
+        assert_eq!(run(&[], &directory.path().join("none")).status, 4);
         assert_eq!(run(&["--write", "--check"], &file).status, 2);
         assert_eq!(run(&["--write"], Path::new("-")).status, 2);
         assert!(run(&["--wrote"], &file).err.contains("did you mean --write?"));

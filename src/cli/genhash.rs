@@ -1,4 +1,4 @@
-//! `-T`, `--genhash`: options of its own behind it, as keepalived has them.
+//! Parses the options that follow `-T` or `--genhash`, which are those of keepalived's `genhash`.
 
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -12,18 +12,18 @@ use vrrpd_proto::balancer::{HttpProbe, Target};
 
 use super::{Outcome, refusal, verb_options};
 
-/// A page whose digest somebody wants to know.
+/// The parsed arguments of `--genhash`: the page whose digest is to be printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Genhash {
-    /// Where it is.
+    /// The server to connect to.
     pub target: Target,
-    /// How it is asked for.
+    /// The HTTP request to send.
     pub probe: HttpProbe,
-    /// Show what the server said, too.
+    /// Also print the server's response.
     pub verbose: bool,
 }
 
-// A doc comment here would be the first line of the help.
+// A doc comment here would become the first line of the help.
 #[derive(Debug, Parser)]
 #[command(about = "Print the MD5 of a page, as HTTP_GET compares it with `digest`")]
 #[command(name = "genhash", no_binary_name = true, args_override_self = true)]
@@ -67,22 +67,22 @@ struct Flags {
     operands: Vec<OsString>,
 }
 
-/// Reads the words behind `-T`.
+/// Parses the arguments after `-T`.
 ///
 /// # Errors
-/// What is wrong, and how it is used; keepalived ends with 1 after `-h` too.
-pub(super) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Genhash, Outcome> {
-    read(words).map_err(|complaint| {
+/// The error message followed by the help, with status 1. `-h` exits with status 1 too, as in keepalived.
+pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, Outcome> {
+    read(args).map_err(|message| {
         let usage = Flags::command().render_help();
-        refusal(if complaint.is_empty() { usage.to_string() } else { format!("{complaint}\n{usage}") })
+        refusal(if message.is_empty() { usage.to_string() } else { format!("{message}\n{usage}") })
     })
 }
 
-fn read(words: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
-    let flags: Flags = verb_options::read(words)?;
+fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
+    let flags: Flags = verb_options::read(args)?;
     if !flags.operands.is_empty() {
-        let words: Vec<String> = flags.operands.iter().map(|word| word.display().to_string()).collect();
-        return Err(format!("Unexpected argument(s): {}", words.join(" ")));
+        let args: Vec<String> = flags.operands.iter().map(|word| word.display().to_string()).collect();
+        return Err(format!("Unexpected argument(s): {}", args.join(" ")));
     }
     let (Some(server), Some(port), Some(url), false) = (flags.server, flags.port, flags.url, flags.help)
     else {
@@ -122,7 +122,7 @@ fn read(words: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
     Ok(Genhash { target, probe, verbose: flags.verbose })
 }
 
-fn value<T: FromStr>(word: &OsString, complaint: impl Fn(&dyn Display) -> String) -> Result<T, String> {
+fn value<T: FromStr>(word: &OsString, message: impl Fn(&dyn Display) -> String) -> Result<T, String> {
     let value = word.to_str().and_then(|word| word.parse().ok());
-    value.ok_or_else(|| complaint(&word.display()))
+    value.ok_or_else(|| message(&word.display()))
 }

@@ -1,6 +1,8 @@
-//! argv as `getopt_long` reads it: clusters, abbreviations, attached optional arguments, words anywhere.
+//! Splits a command line as `getopt_long` does: clustered short options, abbreviated long options, attached
+//! optional arguments, and operands anywhere.
 //!
-//! The result is one [`Item`] per option or word, with the option's full name, so that clap has nothing left to guess.
+//! The result has one [`Item`] for each option or operand, with full option names, so that clap's own rules
+//! never apply.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -8,49 +10,55 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use clap::{Arg, Command};
 use vrrpd_model::text::nearest;
 
-/// Options that end the list: what follows is read by other ones.
+/// Options that select another mode. All arguments after them are parsed with that mode's options.
 pub(super) const GENHASH: &str = "genhash";
 pub(super) const SIMULATE: &str = "simulate";
 pub(super) const FORMAT: &str = "format-config";
 
-/// Options that came later than those of keepalived, whose abbreviations go on meaning what they meant: these have none.
+/// vrrpd's own options that cannot be abbreviated, so that they do not make abbreviations of keepalived's
+/// options ambiguous.
+//=> UNABBREVIATED
 const WHOLE: [&str; 7] = ["allow", "cluster", "deny", "explain", "fenced", FORMAT, SIMULATE];
 
-/// One thing found on the command line.
+/// One element of a command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Item {
-    /// A known option by its long name, with its argument if it has one.
+    /// A known option: its long name, and its argument if it has one.
     Option(String, Option<OsString>),
-    /// A word that belongs to no option.
+    /// An argument that belongs to no option.
     Operand(OsString),
-    /// What stands here is wrong.
+    /// An invalid option.
+    //=> Error
     Fault(Fault),
 }
 
-/// Why an option cannot be taken, with its name as it was typed.
+/// An invalid option, with its name as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+//=> OptionError
 pub(super) enum Fault {
-    /// No such option, an abbreviation of several, or an argument to an option that takes none.
+    /// An unknown option, an ambiguous abbreviation, or an argument to an option that takes none.
     #[error("Unknown option {0}")]
     Unknown(String),
-    /// No such option, but one that may have been meant.
+    /// An unknown option, and a known one with a similar name.
     #[error("Unknown option {0}; did you mean --{1}?")]
     Mistyped(String, String),
-    /// The mandatory argument is missing or attached and empty.
+    /// The required argument is missing, or is empty for a long option.
     #[error("Missing parameter for option {0}")]
     Missing(String),
 }
 
-/// Reads `args` (without the program's name) by the options of `command`.
+/// Splits `args`, which exclude the program name, according to the options of `command`.
 pub(super) fn read(command: &mut Command, args: impl IntoIterator<Item = OsString>) -> Vec<Item> {
     read_to_verb(command, args, |_| false).0
 }
 
-/// The same, but when the first word that belongs to no option is a verb, everything after it is the verb's, as it stands.
+/// Like [`read`], but stops if the first operand is a subcommand. Also returns the subcommand and its
+/// unparsed arguments.
+//=> read_to_subcommand
 pub(super) fn read_to_verb(
     command: &mut Command,
     args: impl IntoIterator<Item = OsString>,
-    is_verb: impl Fn(&OsStr) -> bool,
+    is_subcommand: impl Fn(&OsStr) -> bool,
 ) -> (Vec<Item>, Option<(OsString, Vec<OsString>)>) {
     command.build();
     let table: Vec<Opt> = command.get_arguments().filter_map(Opt::of).collect();
@@ -63,12 +71,12 @@ pub(super) fn read_to_verb(
             [b'-', cluster @ ..] if !cluster.is_empty() => {
                 read_cluster(&table, cluster, &mut args, &mut items)
             }
-            _ if is_verb(&word) && !items.iter().any(|item| matches!(item, Item::Operand(_))) => {
+            _ if is_subcommand(&word) && !items.iter().any(|item| matches!(item, Item::Operand(_))) => {
                 return (items, Some((word, args.collect())));
             }
             _ => items.push(Item::Operand(word)),
         }
-        // It has options of its own.
+        // The remaining arguments belong to the selected mode.
         if matches!(items.last(), Some(Item::Option(name, _)) if [GENHASH, SIMULATE, FORMAT].contains(&name.as_str()))
         {
             items.extend(args.by_ref().map(Item::Operand));
@@ -77,7 +85,8 @@ pub(super) fn read_to_verb(
     (items, None)
 }
 
-/// The words that clap reads without any rule of its own.
+/// Converts items to an unambiguous command line for clap: `--name=value` options, then `--`, then the
+/// operands.
 pub(super) fn canonical(items: &[Item]) -> Vec<OsString> {
     let options = items.iter().filter_map(|item| match item {
         Item::Option(name, value) => Some(long_word(name, value.as_deref())),
@@ -90,6 +99,7 @@ pub(super) fn canonical(items: &[Item]) -> Vec<OsString> {
     options.chain([OsString::from("--")]).chain(operands).collect()
 }
 
+//=> long_option
 fn long_word(name: &str, value: Option<&OsStr>) -> OsString {
     let mut word = OsString::from(format!("--{name}"));
     if let Some(value) = value {
@@ -99,7 +109,7 @@ fn long_word(name: &str, value: Option<&OsStr>) -> OsString {
     word
 }
 
-/// Whether an option has an argument.
+/// Whether an option takes an argument. An optional argument must be attached to its option.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Takes {
     Nothing,
@@ -107,7 +117,7 @@ enum Takes {
     Always,
 }
 
-/// What getopt must know of an option.
+/// The syntax of one option.
 struct Opt {
     short: Option<char>,
     long: String,
@@ -136,7 +146,7 @@ fn read_long(table: &[Opt], typed: &[u8], rest: &mut impl Iterator<Item = OsStri
         let shown = format!("--{}", String::from_utf8_lossy(typed));
         let names = table.iter().map(|option| option.long.as_str());
         return Item::Fault(match nearest(&String::from_utf8_lossy(name), names) {
-            Some(meant) => Fault::Mistyped(shown, meant.to_owned()),
+            Some(suggestion) => Fault::Mistyped(shown, suggestion.to_owned()),
             None => Fault::Unknown(shown),
         });
     };
@@ -147,20 +157,21 @@ fn read_long(table: &[Opt], typed: &[u8], rest: &mut impl Iterator<Item = OsStri
         (Takes::Always, None) => rest.next(),
         (_, attached) => attached,
     };
-    // keepalived takes an empty argument of a short option, but not of a long one.
+    // keepalived accepts an empty argument for a short option, but not for a long one.
     if option.takes == Takes::Always && value.as_ref().is_none_or(|value| value.is_empty()) {
         return Item::Fault(Fault::Missing(shown()));
     }
     Item::Option(option.long.clone(), value)
 }
 
-/// The option of this name, or the only one that it abbreviates.
+/// Finds the option with this name, or the only option that it abbreviates.
+//=> find_long
 fn named<'a>(table: &'a [Opt], name: &[u8]) -> Option<&'a Opt> {
     if let Some(exact) = table.iter().find(|option| option.long.as_bytes() == name) {
         return Some(exact);
     }
-    let may_be = |option: &&Opt| option.long.as_bytes().starts_with(name) && !WHOLE.contains(&&*option.long);
-    let mut longer = table.iter().filter(may_be);
+    let is_candidate = |option: &&Opt| option.long.as_bytes().starts_with(name) && !WHOLE.contains(&&*option.long);
+    let mut longer = table.iter().filter(is_candidate);
     let found = longer.next()?;
     longer.next().is_none().then_some(found)
 }
@@ -202,7 +213,8 @@ mod tests {
     use super::*;
     use crate::cli::flags::Flags;
 
-    /// What `line`, split at spaces, comes to: `name`, `name=value`, `(operand)`, `!fault`.
+    /// Splits `line` at spaces and shows the items as `name`, `name=value`, `(operand)` or `!error!`.
+    //=> items_of
     fn said(line: &str) -> String {
         let items = read(&mut Flags::command(), line.split(' ').map(OsString::from));
         let words: Vec<String> = items.iter().map(show).collect();
@@ -220,7 +232,7 @@ mod tests {
 
     #[test]
     fn options_are_read_as_getopt_long_reads_them() {
-        // Each was given to keepalived 2.4.3, which took it so or answered with this fault.
+        // The expected results were recorded from keepalived 2.4.3.
         let cases = [
             ("-nlD", "dont-fork log-console log-detail"),
             ("-nf/a", "dont-fork use-file=/a"),
@@ -271,6 +283,7 @@ mod tests {
     }
 
     #[test]
+    //=> invalid_utf8_is_kept_in_values_and_reported_in_option_names
     fn bytes_that_are_no_text_pass_through_values_and_are_named_in_faults() {
         let word = |bytes: &[u8]| OsString::from_vec(bytes.to_vec());
         let items = read(&mut Flags::command(), [word(b"-f\xff"), word(b"-\xfe")]);

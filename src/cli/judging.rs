@@ -1,4 +1,5 @@
-//! What `--check-config` says beyond the faults of a file: lints, and which of all that counts for a pipeline.
+//! Adds lint warnings to the output of `--check-config`, and applies `--allow`, `--deny` and `# vrrpd: allow`
+//! comments.
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -14,25 +15,27 @@ use vrrpd_model::text::nearest;
 
 use super::{exit, patterns};
 
-/// Denies every warning.
+/// The argument of `--deny` that matches every warning.
 const WARNINGS: &str = "warnings";
-/// Where files have the rights that they have for a daemon.
+/// File permissions are only checked below this directory. Elsewhere they say nothing about the installed
+/// file.
+//=> SYSTEM_CONFIG_DIR
 const INSTALLED: &str = "/etc";
-/// Stands in a comment before codes that are allowed at this line or the one below it.
+/// Starts a comment that lists the codes allowed on its own line and the next one.
+//=> ALLOW_COMMENT
 const ALLOWED_HERE: &str = "vrrpd: allow ";
 
-/// `--allow` and `--deny`.
+/// The diagnostic codes given to `--allow` and `--deny`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+//=> LintPolicy
 pub struct Judging {
     allowed: Vec<String>,
     denied: Vec<String>,
 }
 
 impl Judging {
-    /// Understands the codes.
-    ///
-    /// # Errors
-    /// One that nothing has, with the one that was meant.
+    /// Parses the comma-separated codes given to `--allow` and `--deny`.
+    //=> new
     pub(super) fn of(allowed: &[OsString], denied: &[OsString]) -> Result<Self, String> {
         let known = || ProblemKind::CODES.iter().copied().chain(lint::ALL.iter().map(|lint| lint.code));
         let read = |option: &str, words: &[OsString], more: &[&'static str]| {
@@ -53,7 +56,8 @@ impl Judging {
         Ok(Self { allowed: read("--allow", allowed, &[])?, denied: read("--deny", denied, &[WARNINGS])? })
     }
 
-    /// Adds what lints find in the configuration of this request, and leaves out what is allowed.
+    /// Runs the lints on `model` and adds their findings to `problems`. Then removes the allowed warnings.
+    //=> run_lints
     pub(super) fn judge(&self, request: &Request<'_>, model: Option<&Model>, problems: &mut Vec<Problem>) {
         let mut findings = model.map(lint::lint).unwrap_or_default();
         findings.extend(model.into_iter().flat_map(patterns::findings));
@@ -68,7 +72,8 @@ impl Judging {
         self.place(request, findings.iter(), problems);
     }
 
-    /// Adds findings in the file of this request, and leaves out what is allowed.
+    /// Adds `findings` to `problems`, located in the request's files. Then removes the allowed warnings.
+    //=> add_findings
     pub(super) fn place<'f>(
         &self,
         request: &Request<'_>,
@@ -84,7 +89,8 @@ impl Judging {
         });
     }
 
-    /// The exit status of a file with these problems, which is `status` without any wish.
+    /// Returns the exit status after `--deny`: 5 if `status` is 0 and a denied problem is present, else
+    /// `status`.
     pub(super) fn status(&self, status: u8, problems: &[Problem]) -> u8 {
         let is_denied = |problem: &Problem| {
             let is_warning = problem.severity == Severity::Warning;
@@ -94,7 +100,8 @@ impl Judging {
     }
 }
 
-/// Findings as warnings at their lines.
+/// Converts lint findings to warnings with file and line.
+//=> locate
 pub(super) fn placed<'f>(request: &Request<'_>, findings: impl Iterator<Item = &'f Finding>) -> Vec<Problem> {
     let mut findings = findings.peekable();
     if findings.peek().is_none() {
@@ -109,7 +116,7 @@ fn has_password(model: &Model) -> bool {
     let is_secret = |instance: &Arc<vrrpd_model::config::VrrpInstance>| {
         matches!(instance.authentication, Authentication::Pass(_) | Authentication::Ah(_))
     };
-    // Agents of `fence` call it by several names. A script that says it is none.
+    // Fence agents use several names for the password parameter. `password_script` does not contain one.
     let is_password = |(name, _): &(String, String)| name.ends_with("password") || name.ends_with("passwd");
     let fences = model.takeovers.iter().filter_map(|one| one.fence.as_ref());
     model.instances.iter().any(is_secret)
@@ -120,10 +127,10 @@ fn is_readable(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|found| found.permissions().mode() & 0o004 != 0)
 }
 
-/// Whether a comment at the line, or at the one before it, allows the problem.
+/// Whether a comment on the problem's line, or on the line before, allows its code.
 fn is_allowed_at(problem: &Problem, files: &mut HashMap<Arc<Path>, Vec<String>>) -> bool {
     let lines = files.entry(problem.file.clone()).or_insert_with(|| {
-        // One that is no text has no comments that people wrote.
+        // A file that is not valid UTF-8 is treated as having no comments.
         fs::read_to_string(&problem.file).unwrap_or_default().lines().map(str::to_owned).collect()
     });
     let allows = |number: usize| {
@@ -144,9 +151,10 @@ mod tests {
     const FILE: &str = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 3\n advert_int 0.01\n \
                         virtual_ipaddress {\n 10.0.0.1/24\n }\n}\n";
 
+    //=> check
     fn judged(text: &str, allowed: &str, denied: &str) -> (Vec<String>, u8) {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("keepalived.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("keepalived.conf");
         fs::write(&file, text).unwrap();
         let words = |words: &str| {
             words.split(' ').filter(|word| !word.is_empty()).map(OsString::from).collect::<Vec<_>>()
@@ -162,6 +170,7 @@ mod tests {
     }
 
     #[test]
+    //=> lints_point_at_their_keyword_and_fail_the_check_when_denied
     fn lints_stand_at_their_keywords_and_count_when_they_are_denied() {
         let found = vec!["5:2:short-interval".to_owned()];
         assert_eq!(judged(FILE, "", ""), (found.clone(), 0));
@@ -172,6 +181,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_bmc_password_counts_as_a_password
     fn the_password_of_a_management_board_is_one() {
         for (param, is_secret) in [
             ("password secret", true),
@@ -199,6 +209,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_comment_allows_a_lint_on_its_line_and_the_next
     fn a_comment_allows_them_at_its_line_and_below() {
         for comment in [
             " advert_int 0.01 # vrrpd: allow short-interval",
@@ -213,6 +224,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_invalid_regex_is_reported_at_its_real_server
     fn a_regex_that_nothing_can_match_stands_at_its_real_server() {
         let file = |regex: &str| {
             let check = format!("HTTP_GET {{\n url {{\n path /\n regex {regex}\n }}\n }}");
@@ -225,6 +237,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_unknown_code_gets_a_suggestion
     fn a_code_that_nothing_has_is_named() {
         let wrong = Judging::of(&[], &["short-intervall".into()]).unwrap_err();
         assert_eq!(wrong, "--deny: no code `short-intervall`; did you mean short-interval?");

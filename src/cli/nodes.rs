@@ -1,29 +1,28 @@
-//! Files that stand for nodes: `NAME=FILE`, or a file with a name of its own.
+//! Names the nodes whose configuration files are given to `--cluster` or `--simulate`.
 
 use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-/// Each file with the name of its node: `NAME=FILE`, else that of the file, or of its folder where files have one name.
-///
-/// # Errors
-/// Two nodes have one name.
-pub(super) fn named(words: &[OsString]) -> Result<Vec<(String, PathBuf)>, String> {
-    let split = |word: &OsString| {
-        let parts = word.to_str().filter(|_| !Path::new(word).exists()).and_then(|word| word.split_once('='));
+/// Pairs each file with a node name. The name comes from `NAME=FILE`, else from the file's stem, or from its
+/// directory if several files have the same stem.
+//=> name_nodes
+pub(super) fn named(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, String> {
+    let split = |arg: &OsString| {
+        let parts = arg.to_str().filter(|_| !Path::new(arg).exists()).and_then(|arg| arg.split_once('='));
         match parts {
             Some((name, file)) if !name.is_empty() => (Some(name.to_owned()), PathBuf::from(file)),
-            _ => (None, PathBuf::from(word)),
+            _ => (None, PathBuf::from(arg)),
         }
     };
-    let files: Vec<(Option<String>, PathBuf)> = words.iter().map(split).collect();
+    let files: Vec<(Option<String>, PathBuf)> = args.iter().map(split).collect();
     let text =
         |name: Option<&OsStr>| name.map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     let stems: Vec<String> = files.iter().map(|(_, file)| text(file.file_stem())).collect();
     let nodes = files.into_iter().zip(&stems).map(|((name, file), stem)| {
         let is_shared = stems.iter().filter(|other| *other == stem).count() > 1;
-        let folder = text(file.parent().and_then(Path::file_name));
-        let own = if is_shared && !folder.is_empty() { folder } else { stem.clone() };
+        let directory = text(file.parent().and_then(Path::file_name));
+        let own = if is_shared && !directory.is_empty() { directory } else { stem.clone() };
         (name.unwrap_or(own), file)
     });
     let nodes: Vec<(String, PathBuf)> = nodes.collect();
@@ -41,9 +40,10 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> nodes_are_named_explicitly_or_after_their_file_or_directory
     fn nodes_are_called_by_their_names_files_or_folders() {
-        let names = |words: &[&str]| {
-            let nodes = named(&words.iter().map(OsString::from).collect::<Vec<_>>());
+        let names = |args: &[&str]| {
+            let nodes = named(&args.iter().map(OsString::from).collect::<Vec<_>>());
             nodes.map(|nodes| nodes.into_iter().map(|(name, _)| name).collect::<Vec<_>>().join(" "))
         };
         assert_eq!(names(&["a.conf", "x/b.conf"]).unwrap(), "a b");

@@ -1,4 +1,4 @@
-//! The options as checked values.
+//! The daemon's command line options, converted to typed values.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -12,64 +12,67 @@ use super::message::MessageFormat;
 use super::program_name::ProgramName;
 use super::verb_options;
 
-/// How the daemon is to run.
+/// The daemon's settings from the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// What the daemon calls itself.
+    /// The name under which the program was started.
     pub name: ProgramName,
     /// `-f`: configuration file or pattern.
     pub file: PathBuf,
-    /// `-P`: no virtual servers.
+    /// `-P`: run VRRP only, without virtual servers.
     pub vrrp_only: bool,
-    /// `-C`: no VRRP.
+    /// `-C`: do not run VRRP.
     pub without_vrrp: bool,
-    /// `-B`: no BFD.
+    /// `-B`: do not run BFD.
     pub without_bfd: bool,
     /// `--all`: the checker process runs even without virtual servers.
     pub all_processes: bool,
-    /// `-V`: what a master holds stays when the daemon stops.
+    /// `-V`: leave VIPs, routes and rules in place at shutdown.
     pub keep_at_stop: bool,
-    /// `-I`: at a stop the kernel goes on balancing.
+    /// `-I`: leave the IPVS table in place at shutdown.
     pub keep_ipvs: bool,
     /// `-l`: log to stderr too.
     pub log_console: bool,
     /// `-g`: log to this file too.
     pub log_file: Option<PathBuf>,
-    /// `-D`: 0 to 2, how often it was given.
+    /// `-D`: how often the option was given, at most 2.
     pub log_detail: u8,
-    /// `-S`.
+    /// `-S`: the syslog facility.
     pub facility: Facility,
-    /// `-G`, also implied by `-t`.
+    /// `-G`: do not log to syslog. Implied by `-t`.
     pub no_syslog: bool,
-    /// `-n`, also implied by `-t`.
+    /// `-n`: stay in the foreground. Implied by `-t`.
     pub dont_fork: bool,
-    /// `-d`: log what the configuration was understood to say.
+    /// `-d`: log the parsed configuration.
     pub dump_conf: bool,
-    /// `-R`, also implied by `-t`.
+    /// `-R`: exit instead of restarting a child process that died. Implied by `-t`.
     pub dont_respawn: bool,
-    /// `-p`; overrides what the configuration makes of [`Options::PID_FILE`].
+    /// `-p`: the supervisor's pid file. Overrides the path derived from [`Options::PID_FILE`] and the
+    /// configuration.
     pub pid_file: Option<PathBuf>,
-    /// `-r`; overrides what the configuration makes of [`Options::VRRP_PID_FILE`].
+    /// `-r`: the VRRP process's pid file. Overrides the path derived from [`Options::VRRP_PID_FILE`] and the
+    /// configuration.
     pub vrrp_pid_file: Option<PathBuf>,
-    /// `-c`, the same for the process that balances.
+    /// `-c`: the checker process's pid file.
     pub checkers_pid_file: Option<PathBuf>,
-    /// `-b`, the same for the process that speaks BFD.
+    /// `-b`: the BFD process's pid file.
     pub bfd_pid_file: Option<PathBuf>,
-    /// `-i`, or the node name up to its first dot.
+    /// `-i`: the name that `@ID` lines are matched against. Defaults to the host name up to its first dot.
     pub config_id: String,
-    /// `-e`: every include must find its file.
+    /// `-e`: a missing include file is an error.
     pub strict_includes: bool,
     /// `-s`: overrides `net_namespace`.
     pub namespace: Option<String>,
-    /// `-x`: everything is shown by SNMP.
+    /// `-x`: enable all SNMP MIBs.
     pub snmp: bool,
     /// `-A`: overrides `snmp_socket`.
     pub snmp_socket: Option<String>,
-    /// `-u`: overrides the keyword.
+    /// `-u`: overrides the `umask` keyword.
     pub umask: Option<u16>,
-    /// `--message-format`; none: as people see it at a terminal, else a line each.
+    /// `--message-format`. The default depends on the mode and on whether stderr is a terminal.
     pub message_format: Option<MessageFormat>,
-    /// `--allow` and `--deny`.
+    /// The codes given to `--allow` and `--deny`.
+    //=> lint_policy
     pub judging: Judging,
 }
 
@@ -84,7 +87,8 @@ impl Options {
     /// Default of `-g`.
     pub const LOG_FILE: &'static str = "/tmp/keepalived.log";
 
-    /// Makes values of what was given; what cannot be one is named in `warnings` and left at its default.
+    /// Converts the raw option values. An invalid value adds a line to `warnings` and is replaced by the
+    /// default.
     pub(super) fn new(name: ProgramName, flags: &Flags, warnings: &mut Vec<String>) -> Self {
         let testing = flags.config_test.is_some();
         Self {
@@ -99,7 +103,7 @@ impl Options {
             log_console: flags.log_console,
             log_file: flags.log_file.as_ref().map(|file| log_file(file.as_deref())),
             log_detail: flags.log_detail.min(2),
-            facility: flags.log_facility.as_deref().map_or(Facility::Daemon, |word| facility(word, warnings)),
+            facility: flags.log_facility.as_deref().map_or(Facility::Daemon, |arg| facility(arg, warnings)),
             no_syslog: flags.no_syslog || testing,
             dont_fork: flags.dont_fork || testing,
             dump_conf: flags.dump_conf,
@@ -116,19 +120,19 @@ impl Options {
             namespace: flags.namespace.as_ref().map(|name| name.to_string_lossy().into_owned()),
             snmp: flags.snmp,
             snmp_socket: flags.snmp_agent_socket.as_ref().map(|path| path.to_string_lossy().into_owned()),
-            umask: flags.umask.as_deref().and_then(|word| umask(word, warnings)),
+            umask: flags.umask.as_deref().and_then(|arg| umask(arg, warnings)),
             message_format: flags.message_format.as_deref().and_then(MessageFormat::named),
             judging: Judging::default(),
         }
     }
 
     /// Parses the arguments of another process. Paths stay as written, because its working directory is unknown.
-    pub(crate) fn of_other_process(words: impl IntoIterator<Item = OsString>) -> Option<Self> {
-        let flags = verb_options::read::<Flags>(words).ok()?;
+    pub(crate) fn of_other_process(args: impl IntoIterator<Item = OsString>) -> Option<Self> {
+        let flags = verb_options::read::<Flags>(args).ok()?;
         Some(Self::new(ProgramName::Keepalived, &flags, &mut Vec::new()))
     }
 
-    /// Makes every path absolute: a daemon changes its directory to `/`.
+    /// Makes every path absolute, because the daemon changes its working directory to `/`.
     pub(super) fn with_absolute_paths(mut self) -> Self {
         self.file = absolute(&self.file);
         let files = [
@@ -145,40 +149,40 @@ impl Options {
     }
 }
 
-/// An empty name is no name, as in keepalived.
-fn path(word: &OsStr) -> Option<PathBuf> {
-    (!word.is_empty()).then(|| word.into())
+/// Treats an empty path as not given, as keepalived does.
+fn path(arg: &OsStr) -> Option<PathBuf> {
+    (!arg.is_empty()).then(|| arg.into())
 }
 
-fn log_file(word: Option<&OsStr>) -> PathBuf {
-    word.and_then(path).unwrap_or_else(|| Options::LOG_FILE.into())
+fn log_file(arg: Option<&OsStr>) -> PathBuf {
+    arg.and_then(path).unwrap_or_else(|| Options::LOG_FILE.into())
 }
 
 fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
-fn facility(word: &OsStr, warnings: &mut Vec<String>) -> Facility {
-    word.to_str().and_then(Facility::named).unwrap_or_else(|| {
-        warnings.push(format!("Invalid log facility '{}'", word.display()));
+fn facility(arg: &OsStr, warnings: &mut Vec<String>) -> Facility {
+    arg.to_str().and_then(Facility::named).unwrap_or_else(|| {
+        warnings.push(format!("Invalid log facility '{}'", arg.display()));
         Facility::Daemon
     })
 }
 
-fn umask(word: &OsStr, warnings: &mut Vec<String>) -> Option<u16> {
-    let mask = word.to_str().and_then(number).filter(|mask| *mask <= 0o777);
+fn umask(arg: &OsStr, warnings: &mut Vec<String>) -> Option<u16> {
+    let mask = arg.to_str().and_then(number).filter(|mask| *mask <= 0o777);
     if mask.is_none() {
-        warnings.push(format!("Invalid --umask option {}", word.display()));
+        warnings.push(format!("Invalid --umask option {}", arg.display()));
     }
     mask
 }
 
-/// A number as C's base 0 reads it: `0x` is hexadecimal, a leading 0 octal.
-fn number(word: &str) -> Option<u16> {
-    let (digits, radix) = match word.as_bytes() {
-        [b'0', b'x' | b'X', ..] => (&word[2..], 16),
-        [b'0', _, ..] => (&word[1..], 8),
-        _ => (word, 10),
+/// Parses a number like C's `strtol` with base 0: `0x` means hexadecimal, and a leading 0 octal.
+fn number(arg: &str) -> Option<u16> {
+    let (digits, radix) = match arg.as_bytes() {
+        [b'0', b'x' | b'X', ..] => (&arg[2..], 16),
+        [b'0', _, ..] => (&arg[1..], 8),
+        _ => (arg, 10),
     };
     if digits.starts_with('+') { None } else { u16::from_str_radix(digits, radix).ok() }
 }
@@ -194,6 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> a_umask_may_be_decimal_octal_or_hexadecimal
     fn a_mask_is_a_number_of_any_base_c_knows() {
         let cases = [
             ("022", Some(0o22)),
@@ -209,10 +214,10 @@ mod tests {
             ("9999999", None),
             ("08", None),
         ];
-        for (word, want) in cases {
+        for (arg, want) in cases {
             let mut warnings = Vec::new();
-            assert_eq!(umask(OsStr::new(word), &mut warnings), want, "{word:?}");
-            assert_eq!(warnings.is_empty(), want.is_some(), "{word:?}: {warnings:?}");
+            assert_eq!(umask(OsStr::new(arg), &mut warnings), want, "{arg:?}");
+            assert_eq!(warnings.is_empty(), want.is_some(), "{arg:?}: {warnings:?}");
         }
     }
 }

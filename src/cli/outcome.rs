@@ -1,22 +1,22 @@
-//! What a command line leads to when nothing is to be run: texts and an exit status.
+//! The output and exit status of a command that does not start the daemon.
 
 use std::io::{self, Write};
 
 use vrrpd_model::units::any_bytes::bytes_of;
 
-/// Texts for the two streams and the status to exit with.
+/// Text for stdout and stderr, and the exit status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// For stdout.
+    /// Text for stdout.
     pub out: String,
-    /// For stderr.
+    /// Text for stderr.
     pub err: String,
-    /// Exit status.
     pub status: u8,
 }
 
 impl Outcome {
-    /// Writes both texts and returns the status.
+    /// Prints both texts and returns the exit status.
+    //=> print
     pub fn tell(&self) -> u8 {
         print(&mut io::stdout().lock(), &self.out);
         print(&mut io::stderr().lock(), &self.err);
@@ -24,7 +24,8 @@ impl Outcome {
     }
 }
 
-/// Writes `text`; a reader who left (`| head`) or a full disk is nobody's fault and stops the writing.
+/// Writes and flushes `text`. Errors are ignored, because a closed pipe (`| head`) or a full disk must not
+/// cause a panic.
 pub(super) fn print(to: &mut dyn Write, text: &str) {
     if to.write_all(&bytes_of(text)).is_ok() {
         drop(to.flush());
@@ -36,6 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> a_closed_pipe_does_not_cause_a_panic
     fn a_reader_who_left_ends_the_writing_without_a_panic() {
         let (reader, mut writer) = io::pipe().unwrap();
         drop(reader);

@@ -1,28 +1,30 @@
-//! The name that the program was called by: who asks for `keepalived` gets the words that belong to it.
+//! The name under which the program was started. As `keepalived`, it uses keepalived's process name, syslog
+//! tag and version line.
 
 use std::ffi::{CStr, OsStr};
 use std::path::Path;
 
-/// Whom the caller takes this program for.
+/// The name under which the program was started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ProgramName {
-    /// Itself.
+    /// `vrrpd`, or any name other than `keepalived`.
     #[default]
     Vrrpd,
-    /// `keepalived`, through a link of that name.
+    /// `keepalived`, usually through a symlink.
     Keepalived,
 }
 
 impl ProgramName {
-    /// The name in the first word of a command line, with or without a path.
-    pub fn of(first_word: Option<&OsStr>) -> Self {
-        match first_word.map(Path::new).and_then(Path::file_name) {
+    /// Determines the name from `argv[0]`, which may include a directory.
+    pub fn of(argv0: Option<&OsStr>) -> Self {
+        match argv0.map(Path::new).and_then(Path::file_name) {
             Some(name) if name == "keepalived" => Self::Keepalived,
             _ => Self::Vrrpd,
         }
     }
 
-    /// As `ps` and `pidof` show it.
+    /// Returns the process name that `ps` and `pidof` show.
+    //=> process_name
     pub const fn of_process(self) -> &'static CStr {
         match self {
             Self::Vrrpd => c"vrrpd",
@@ -30,7 +32,7 @@ impl ProgramName {
         }
     }
 
-    /// As syslog shows it; what a worker and a namespace add comes behind.
+    /// Returns the syslog tag, without the suffixes for child processes and network namespaces.
     pub const fn ident(self) -> &'static str {
         match self {
             Self::Vrrpd => "vrrpd",
@@ -38,8 +40,8 @@ impl ProgramName {
         }
     }
 
-    /// With the version. Tools read the first number behind a `v` and choose by it what they ask for, so under
-    /// keepalived's name it is that of the keepalived whose place we take.
+    /// Returns the name and version. Tools select features by the first number after a `v`, so under
+    /// keepalived's name that is the keepalived version with which vrrpd is compatible.
     pub const fn with_version(self) -> &'static str {
         match self {
             Self::Vrrpd => concat!("vrrpd v", env!("CARGO_PKG_VERSION")),
@@ -53,6 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> the_name_is_the_last_component_of_argv0
     fn the_last_part_of_the_first_word_is_the_name() {
         for (word, want) in [
             ("keepalived", ProgramName::Keepalived),

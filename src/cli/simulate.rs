@@ -1,4 +1,4 @@
-//! `--simulate`: options of its own behind it, which say what is to happen to the nodes whose files are named.
+//! `--simulate`, which runs a failure scenario on the given nodes' configurations. It has its own options.
 
 use std::ffi::OsString;
 use std::fs;
@@ -14,13 +14,13 @@ use super::nodes::named;
 use super::verb_options::{self, wrong};
 use super::{Outcome, exit};
 
-/// A trial that somebody wants to see.
+/// The parsed arguments of `--simulate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Simulation {
-    /// The nodes: names and files.
+    /// The name and configuration file of each node.
     nodes: Vec<(String, PathBuf)>,
     plan: Plan,
-    /// Where the picture or the JSON goes, by the end of its name.
+    /// The file for the report. Its extension selects SVG or JSON.
     output: Option<PathBuf>,
     json: bool,
 }
@@ -54,7 +54,7 @@ struct Flags {
     /// A bfd_instance has no path; without a word all have one, and packets of nodes that are here find it by the same network
     #[arg(long, value_name = "NAME=down|up@NODE@TIME[+TIME]")]
     bfd: Vec<OsString>,
-    /// A real server does not answer, or does again; without a node to nobody
+    /// A real server fails or recovers, as seen from NODE or by default from all nodes
     #[arg(long, value_name = "ADDRESS:PORT=fail|ok[@NODE]@TIME[+TIME]")]
     server: Vec<OsString>,
     /// one-owner, unserved<TIME or master=NODE@TIME, with INSTANCE. before it where it is about one; traffic=ADDRESS:PORT@TIME or
@@ -74,12 +74,12 @@ struct Flags {
     operands: Vec<OsString>,
 }
 
-/// Reads the words behind `--simulate`.
+/// Parses the arguments after `--simulate`.
 ///
 /// # Errors
-/// What is wrong; or the help, which is no error.
-pub(super) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Simulation, Outcome> {
-    let flags: Flags = verb_options::read(words).map_err(|why| wrong(why.trim_end()))?;
+/// A usage error, or the help text with status 0.
+pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulation, Outcome> {
+    let flags: Flags = verb_options::read(args).map_err(|reason| wrong(reason.trim_end()))?;
     if flags.help {
         return Err(verb_options::help::<Flags>());
     }
@@ -95,7 +95,7 @@ pub(super) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Simulat
         (Kind::Server, flags.server),
     ];
     let events =
-        lists.into_iter().flat_map(|(kind, words)| words.into_iter().map(move |word| (kind, text(word))));
+        lists.into_iter().flat_map(|(kind, args)| args.into_iter().map(move |word| (kind, text(word))));
     let plan = Plan {
         events: events.collect(),
         length: flags.length.map(text),
@@ -112,36 +112,37 @@ pub(super) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Simulat
         )));
     }
     Ok(Simulation {
-        nodes: named(&flags.operands).map_err(|why| wrong(&why))?,
+        nodes: named(&flags.operands).map_err(|reason| wrong(&reason))?,
         plan,
         output,
         json: flags.json,
     })
 }
 
-fn has_end(path: &Path, end: &str) -> bool {
-    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(end))
+//=> has_extension
+fn has_end(path: &Path, wanted: &str) -> bool {
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(wanted))
 }
 
 fn is_picture(path: &Path) -> bool {
     has_end(path, "svg")
 }
 
-/// Carries the trial out: 0 when everything was as expected, 1 when not, 2 for words that mean nothing, and what
-/// `--check-config` ends with when a file cannot be used.
-pub fn simulate(asked: &Simulation) -> Outcome {
-    let nodes = match asked.nodes.iter().map(node).collect() {
+/// Runs the simulation. The exit status is 0 if all expectations hold, 1 if not, 2 for a usage error, and
+/// that of `--check-config` for an unusable file.
+pub fn simulate(arguments: &Simulation) -> Outcome {
+    let nodes = match arguments.nodes.iter().map(node).collect() {
         Ok(nodes) => nodes,
         Err(outcome) => return outcome,
     };
-    let report = match try_out(nodes, &asked.plan) {
+    let report = match try_out(nodes, &arguments.plan) {
         Ok(report) => report,
-        Err(error) => return wrong(&error.to_string()),
+        Err(reason) => return wrong(&reason),
     };
     let status = if report.is_met() { exit::OK } else { exit::FATAL };
-    let out = if asked.json { report.json() } else { report.text() };
-    let written = asked.output.as_ref().map_or(Ok(()), |path| write(path, &report));
-    match (written, &asked.output) {
+    let out = if arguments.json { report.json() } else { report.text() };
+    let written = arguments.output.as_ref().map_or(Ok(()), |path| write(path, &report));
+    match (written, &arguments.output) {
         (Err(error), Some(path)) => {
             Outcome { out, err: format!("cannot write {}: {error}\n", path.display()), status: exit::FATAL }
         }

@@ -1,4 +1,4 @@
-//! The command line as an operator types it.
+//! Tests of command line parsing.
 
 use vrrpd_sys::log::Facility;
 

@@ -24,6 +24,7 @@ pub struct BfdProblem<Time = Instant> {
 }
 
 impl BfdProblem {
+    //=> with_timestamp
     pub(super) fn shown_at(&self, at: Timestamp) -> BfdProblem<Timestamp> {
         let Self { session, reason, detail, .. } = self.clone();
         BfdProblem { session, reason, detail, at }
@@ -36,7 +37,7 @@ pub(super) fn is_checked_by(server: &VirtualServer, session: &str) -> bool {
     checks.any(|check| check.check == "BFD_CHECK" && check.target == session)
 }
 
-/// One line for each problem.
+/// Formats one line for each BFD problem.
 pub(super) fn sentences(problems: &[BfdProblem<Timestamp>]) -> String {
     let mut text = String::new();
     for BfdProblem { session, detail, at, .. } in problems {

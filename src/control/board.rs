@@ -1,4 +1,5 @@
-//! Everything that is known of the node: what its configuration describes, how instances are, how they came to be so.
+//! The control process's cache of the node's state: its configuration, the status of each instance, and
+//! recent state changes.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -29,32 +30,34 @@ use super::view::{
     Service, Timestamp, Weight, Why,
 };
 
-/// Changes that are kept of each instance.
+/// Number of state changes kept for each instance.
+//=> MAX_CHANGES
 pub(super) const CHANGES: usize = 32;
 /// Limit on state changes that wait for a reload to complete: a few for each of thousands of new instances.
 const MAX_DEFERRED: usize = 16 * 1024;
 
-/// An instance by its name, as the worker tells of it.
+/// An instance's name, status and priority adjustments, as reported by the VRRP process.
 pub(super) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
 
-/// A change of state as the worker tells of it.
+/// A state change of one instance, as reported by the VRRP process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> InstanceTransition
 pub struct Changed {
-    /// Name of the instance.
     pub name: Arc<str>,
     /// `None` in the history inherited from a version without identities; the name identifies the instance then.
     #[serde(default)]
     pub identity: Option<Identity>,
-    /// When.
+    /// Time of the change.
     pub at: units::Instant,
-    /// Its state since.
+    /// The new VRRP state.
     pub state: State,
-    /// Why.
+    /// The cause of the change.
     pub reason: Reason,
 }
 
-/// What is known at the moment.
+/// The latest known state of the node. Status replies, metrics, SNMP and D-Bus are all served from it.
 #[derive(Debug, Default)]
+//=> StateCache
 pub struct Board {
     description: Description,
     /// Index into `description.instances`. The maps below are keyed by the names in `description`.
@@ -62,33 +65,36 @@ pub struct Board {
     /// State changes of instances that the worker already runs, but that `description` lacks until the reload completes.
     deferred: Vec<Changed>,
     daemon: Daemon,
+    //=> global
     overall: Overall,
     statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
-    /// The oldest first.
+    /// Recent state changes of each instance, oldest first.
     changes: HashMap<Arc<str>, VecDeque<Change>>,
-    /// Virtual servers.
+    /// Status of the virtual servers.
+    //=> virtual_servers
     pub pools: Pools,
     bfd_problems: Vec<BfdProblem>,
     /// Interfaces of this host, for SNMP.
     pub(super) links: Links,
-    /// How often each instance got into each state, and by which reason.
+    /// Number of state changes, keyed by instance name, new state and reason.
     transitions: BTreeMap<(Arc<str>, &'static str, &'static str), u64>,
-    /// Wall clock, since the Unix epoch, at the zero of the worker's clock.
+    /// Unix time at which the VRRP process's monotonic clock was zero.
     unix_at_zero: Duration,
 }
 
 impl Board {
     /// Switches to another configuration and returns the instances that it removes. An instance that stays keeps its status,
     /// history and counters under its new name.
+    //=> set_description
     pub(super) fn describe(&mut self, description: Description) -> Vec<DescribedInstance> {
         let previous = std::mem::replace(&mut self.description, description).instances;
         let instances = &self.description.instances;
-        self.by_identity = instances.iter().enumerate().map(|(place, one)| (one.identity, place)).collect();
+        self.by_identity = instances.iter().enumerate().map(|(index, one)| (one.identity, index)).collect();
         let mut new_names: HashMap<String, Arc<str>> = HashMap::new();
         let mut removed = Vec::new();
         for one in previous {
             match self.by_identity.get(&one.identity) {
-                Some(place) => drop(new_names.insert(one.name, instances[*place].name.as_str().into())),
+                Some(index) => drop(new_names.insert(one.name, instances[*index].name.as_str().into())),
                 None => removed.push(one),
             }
         }
@@ -106,7 +112,7 @@ impl Board {
             .into_iter()
             .filter_map(|((name, to, reason), count)| Some(((rename(&name)?, to, reason), count)))
             .collect();
-        // The new SNMP rows have no ifIndex yet. Emptying the cache makes `settle` assign them.
+        // The new SNMP rows have no ifIndex yet. Emptying the cache makes `update_if_indexes` assign them.
         self.links = Links::default();
         if !self.balances() {
             self.pools = Pools::default();
@@ -122,59 +128,67 @@ impl Board {
     }
 
     /// Returns the instance whose state changed, with its position in the configuration.
+    //=> instance_of
     pub(super) fn subject_of(&self, changed: &Changed) -> Option<(usize, &DescribedInstance)> {
         let instances = &self.description.instances;
-        let place = match changed.identity {
+        let index = match changed.identity {
             Some(identity) => *self.by_identity.get(&identity)?,
             None => instances.iter().position(|one| *one.name == *changed.name)?,
         };
-        Some((place, instances.get(place)?))
+        Some((index, instances.get(index)?))
     }
 
-    /// Gives the instances of `slice` the names that they have in the current description, and drops those that it lacks.
-    /// During a reload the worker is one configuration ahead.
+    /// Gives the instances of `slice` the names that they have in the current description, and drops those
+    /// that it lacks. During a reload the VRRP process is one configuration ahead.
     pub fn use_described_names(&self, slice: &mut Slice) {
         let mut identities = std::mem::take(&mut slice.identities).into_iter();
         slice.instances.retain_mut(|(name, ..)| {
-            let Some(place) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
+            let Some(index) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
                 return false;
             };
-            *name = self.description.instances[*place].name.as_str().into();
+            *name = self.description.instances[*index].name.as_str().into();
             true
         });
     }
 
-    /// There are virtual servers to be asked for.
+    /// Whether the configuration has virtual servers.
+    //=> has_virtual_servers
     pub fn balances(&self) -> bool {
         self.description.balances
     }
 
-    /// Somebody has to be here also while nobody asks.
+    /// Whether the control process must keep running while no client is connected, as it must for SNMP and
+    /// D-Bus.
+    //=> is_always_needed
     pub fn always_answers(&self) -> bool {
         self.description.always_answers
     }
 
-    /// How many instances the configuration has.
+    /// Number of instances in the configuration.
+    //=> instance_count
     pub fn instances_described(&self) -> usize {
         self.description.instances.len()
     }
 
-    /// The instances of this name or sync group with their places in the file; `None` when there is none, or so many that one
-    /// may as well ask for all.
+    /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns
+    /// `None` if there is no match, or so many that polling all instances is as cheap.
+    //=> find_instances
     pub(super) fn places(&self, name: &str) -> Option<Vec<(usize, String)>> {
-        const MOST: usize = 16;
+        const MAX_MATCHES: usize = 16;
         let all = self.description.instances.iter().enumerate();
-        let meant = all.filter(|(_, one)| one.name == name || one.group.as_deref() == Some(name));
-        let found: Vec<_> = meant.map(|(place, one)| (place, one.name.clone())).take(MOST + 1).collect();
-        (1..=MOST).contains(&found.len()).then_some(found)
+        let matching = all.filter(|(_, one)| one.name == name || one.group.as_deref() == Some(name));
+        let found: Vec<_> = matching.map(|(index, one)| (index, one.name.clone())).take(MAX_MATCHES + 1).collect();
+        (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
     }
 
-    /// How the daemon fares.
+    /// Stores the status reported by the supervisor.
+    //=> set_daemon_status
     pub fn note_daemon(&mut self, daemon: Daemon) {
         self.daemon = daemon;
     }
 
-    /// What the worker tells beside its instances.
+    /// Stores the part of the VRRP process's status that belongs to no instance.
+    //=> set_global_status
     pub fn note_overall(&mut self, overall: Overall) {
         self.overall = overall;
     }
@@ -184,12 +198,13 @@ impl Board {
         self.bfd_problems = problems;
     }
 
-    /// The wall clock of now, by which everything is told.
+    /// Sets the offset used to convert monotonic times to wall-clock times.
     pub fn set_clock(&mut self, unix_at_zero: Duration) {
         self.unix_at_zero = unix_at_zero;
     }
 
-    /// How instances are.
+    /// Stores the status of the given instances.
+    //=> set_statuses
     pub fn note(&mut self, statuses: Vec<Status>) {
         for (name, status, contributions) in statuses {
             self.statuses.insert(name, (status, contributions));
@@ -198,6 +213,7 @@ impl Board {
 
     /// Records a state change and returns it for display. Returns `None` if the state is the same as before, or if the change
     /// is deferred until a reload completes.
+    //=> record_change
     pub fn change(&mut self, changed: &Changed) -> Option<Change> {
         let Some((_, subject)) = self.subject_of(changed) else {
             if self.deferred.len() < MAX_DEFERRED {
@@ -211,7 +227,7 @@ impl Board {
         let before = self.changes.entry(name.clone()).or_default();
         let from = before.back().map(|last| last.to.clone());
         if from.as_ref() == Some(&to) {
-            // The successor of a worker says where it goes on.
+            // A restarted VRRP process reports the state in which it resumes.
             return None;
         }
         self.count(changed, 1);
@@ -232,22 +248,24 @@ impl Board {
         Some(change)
     }
 
-    /// The turn of a real server or quorum as it is shown.
+    /// Converts a state change of a real server or quorum to its API form.
+    //=> server_change
     pub fn turned(&self, turn: &Turn) -> Change {
         pools::change(turn, |at| self.time(at))
     }
 
-    /// So many changes of this kind have been, of which only their number is known.
+    /// Adds `times` to the counter for this instance, state and reason, without storing the change itself.
+    //=> count_changes
     pub fn count(&mut self, changed: &Changed, times: u64) {
         let Some((_, subject)) = self.subject_of(changed) else { return };
         let key = (subject.name.as_str().into(), word(changed.state), changed.reason.word());
         *self.transitions.entry(key).or_default() += times;
     }
 
-    /// The whole node, or of it one instance, the members of a sync group or a virtual server.
+    /// Returns the status of the whole node, or of the instance, sync group or virtual server `name`.
     ///
     /// # Errors
-    /// There is neither of this name.
+    /// Nothing is called `name`.
     pub fn node(&self, name: Option<&str>) -> Result<Node, Refusal> {
         let wanted = |one: &&DescribedInstance| {
             name.is_none_or(|name| one.name == name || one.group.as_deref() == Some(name))
@@ -272,10 +290,11 @@ impl Board {
         })
     }
 
-    /// One instance or virtual server with how it came to be so.
+    /// Returns the status and recent state changes of an instance or virtual server.
     ///
     /// # Errors
-    /// There is none of this name.
+    /// No instance or virtual server is called `name`.
+    //=> explain
     pub fn explained(&self, name: &str) -> Result<Explained, Refusal> {
         let server = || {
             let why = self.pools.why(name, |at| self.time(at))?;
@@ -287,10 +306,11 @@ impl Board {
             .or_else(|refusal| server().map(Explained::Server).ok_or(refusal))
     }
 
-    /// One instance with how it came to be so.
+    /// Returns the status and recent state changes of an instance.
     ///
     /// # Errors
-    /// There is none of this name.
+    /// No instance is called `name`.
+    //=> explain_instance
     pub fn why(&self, name: &str) -> Result<Why, Refusal> {
         let described = self.description.instances.iter().find(|one| one.name == name);
         let instance = described.and_then(|one| self.instance(one)).ok_or_else(|| {
@@ -318,16 +338,17 @@ impl Board {
         tracked.map(|problem| problem.shown_at(self.time(problem.at))).collect()
     }
 
+    //=> unknown_name
     fn unknown(&self, name: &str) -> Refusal {
         let instances = self.description.instances.iter();
         let names = instances.flat_map(|one| [Some(one.name.as_str()), one.group.as_deref()]).flatten();
         let names = names.chain(self.pools.names());
-        let meant = nearest(name, names).map(ToOwned::to_owned);
+        let suggestion = nearest(name, names).map(ToOwned::to_owned);
         let message = format!("no instance, sync group or virtual server \"{name}\"");
-        Refusal { error: Fault { code: "unknown_name".to_owned(), message, did_you_mean: meant } }
+        Refusal { error: Fault { code: "unknown_name".to_owned(), message, did_you_mean: suggestion } }
     }
 
-    /// `None` as long as the worker has not told of it.
+    /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
     fn instance(&self, described: &DescribedInstance) -> Option<Instance> {
         let (status, contributions) = self.statuses.get(described.name.as_str())?;
         let is_master = status.state == State::Master;
@@ -341,7 +362,7 @@ impl Board {
                 is_self: false,
             })
         };
-        let patience = master_down(status.priority, status.master_interval, described.down_timer_adverts);
+        let master_down_interval = master_down(status.priority, status.master_interval, described.down_timer_adverts);
         let maintenance = Standing::of(status, Duty::Maintenance);
         let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
         let may_take_over = status.state == State::Backup && maintenance.is_none() && !abstains;
@@ -369,7 +390,7 @@ impl Board {
             configured_priority: described.priority,
             preempt: described.preempt,
             master,
-            takes_over_after: (may_take_over && !status.needs_lease).then_some(patience.as_secs_f64()),
+            takes_over_after: (may_take_over && !status.needs_lease).then_some(master_down_interval.as_secs_f64()),
             addresses: described.addresses.iter().map(address).collect(),
             faults: status.faults.iter().map(ToString::to_string).collect(),
             weights: contributions.iter().map(weight).collect(),
@@ -400,7 +421,7 @@ impl Board {
         })
     }
 
-    /// A takeover with wall-clock times.
+    /// Converts a takeover's status to its API form, with wall-clock times.
     pub(super) fn takeover(&self, status: &TakeoverStatus) -> Takeover {
         Takeover::of(status, |at| self.time(at))
     }
@@ -410,6 +431,7 @@ impl Board {
         Box::new(NoLease { detail, since: self.time(since), no_master })
     }
 
+    //=> fence_problem
     fn of_fence(&self, Remark { since, node, detail }: &Remark) -> Box<FenceRemark> {
         let (node, detail) = (node.clone(), detail.clone());
         Box::new(FenceRemark { node, detail, since: self.time(*since) })
@@ -420,115 +442,125 @@ impl Board {
         Conflict { kind, with: what.with(), since: self.time(since), detail }
     }
 
-    /// When and why an instance entered its state. A worker that took over knows no more than when it began itself.
+    /// Returns when and why an instance entered its state. The history takes precedence, because a restarted
+    /// VRRP process only knows its own start time.
     pub(super) fn entered(&self, name: &str, status: &InstanceStatus) -> (Timestamp, &str) {
         let is_the_same = |last: &&Change| status.reason == Reason::Start && last.to == word(status.state);
         let before = self.last_change(name).filter(is_the_same);
         before.map_or((self.time(status.since), status.reason.word()), |last| (last.at, &last.reason))
     }
 
-    /// The instances in file order; those are missing of which the worker has not told yet.
+    /// Iterates over the instances in configuration order, skipping those whose status has not been reported
+    /// yet.
     pub(super) fn instances(&self) -> impl Iterator<Item = (&DescribedInstance, &InstanceStatus)> {
         let instances = self.description.instances.iter();
         instances.filter_map(|one| Some((one, &self.statuses.get(one.name.as_str())?.0)))
     }
 
-    /// The instance at this place in file order.
-    pub(super) fn status_at(&self, place: usize) -> Option<&InstanceStatus> {
-        let name = &self.description.instances.get(place)?.name;
+    /// Returns the status of the instance at this index in the configuration.
+    pub(super) fn status_at(&self, index: usize) -> Option<&InstanceStatus> {
+        let name = &self.description.instances.get(index)?.name;
         self.statuses.get(name.as_str()).map(|(status, _)| status)
     }
 
-    /// SNMP is on.
+    /// Whether SNMP is enabled.
+    //=> has_snmp
     pub fn has_objects(&self) -> bool {
         self.description.objects.is_some()
     }
 
-    /// What SNMP shows, if it is on.
+    /// Returns the SNMP tables, or `None` if SNMP is disabled.
+    //=> snmp_objects
     pub(super) fn objects(&self) -> Option<&Objects> {
         self.description.objects.as_ref()
     }
 
-    /// What SNMP shows, to be put in another order.
+    /// Takes the SNMP tables out of the cache, so that their rows can be sorted with data from the cache.
     pub(super) fn take_objects(&mut self) -> Option<Objects> {
         self.description.objects.take()
     }
 
-    /// In that order.
+    /// Puts the SNMP tables back after sorting.
     pub(super) fn put_objects(&mut self, objects: Option<Objects>) {
         self.description.objects = objects;
     }
 
-    /// The state of an instance, which is told at once when it changes.
-    pub(super) fn state_at(&self, place: usize) -> Option<State> {
-        self.told_state(&self.description.instances.get(place)?.name)
+    /// Returns the VRRP state of the instance at this index. Unlike the polled status, the state is always
+    /// current.
+    pub(super) fn state_at(&self, index: usize) -> Option<State> {
+        self.told_state(&self.description.instances.get(index)?.name)
     }
 
-    /// Since when an instance takes part in elections, if it does.
-    pub(super) fn takes_part_since(&self, place: usize) -> Option<Timestamp> {
+    /// Returns since when an instance has been BACKUP or MASTER without interruption, or `None` if it is
+    /// neither.
+    //=> participating_since
+    pub(super) fn takes_part_since(&self, index: usize) -> Option<Timestamp> {
         let takes_part = |state: &str| state == word(State::Backup) || state == word(State::Master);
-        let name = &self.description.instances.get(place)?.name;
+        let name = &self.description.instances.get(index)?.name;
         let changes = self.changes.get(name.as_str())?.iter().rev();
         changes.take_while(|change| takes_part(&change.to)).last().map(|change| change.at)
     }
 
-    /// When the daemon began to run this configuration.
+    /// Returns when the daemon loaded the current configuration.
+    //=> configured_at
     pub(super) fn began(&self) -> DateTime<chrono::Utc> {
         self.time(self.daemon.configured).0
     }
 
-    /// What SNMP registers.
+    /// Returns the OID subtrees to register with the SNMP master agent.
     pub(super) fn subtrees(&self) -> Vec<Oid> {
         self.objects().map(Objects::subtrees).unwrap_or_default()
     }
 
-    /// Managers are told of changes.
+    /// Whether SNMP traps are enabled.
+    //=> has_traps
     pub(super) fn notifies(&self) -> bool {
         self.description.notifies
     }
 
-    /// How long ago this was.
+    /// Returns the time that has passed since `at`.
     pub(super) fn age(&self, at: units::Instant) -> Duration {
         let unix = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
         unix.saturating_sub(self.unix(at))
     }
 
-    /// All of them, and why nobody knows how they are.
+    /// Returns the status of all virtual servers, and the error if that status is unavailable.
+    //=> virtual_server_statuses
     pub(super) fn virtual_servers(&self) -> (Vec<VirtualServer>, Option<String>) {
         (self.pools.shown(None, |at| self.time(at)), self.pools.fault())
     }
 
-    /// Name of the node.
+    /// Returns the name of the node.
     pub(super) fn name(&self) -> &str {
         &self.description.node
     }
 
-    /// How an instance got into its state, if that is known.
+    /// Returns the most recent state change of an instance.
     pub(super) fn last_change(&self, name: &str) -> Option<&Change> {
         self.changes.get(name)?.back()
     }
 
-    /// The state of an instance as far as it was told; INIT before that.
+    /// Returns the last reported state of an instance, or INIT if none has been reported.
     pub(super) fn state(&self, name: &str) -> State {
         self.told_state(name).unwrap_or(State::Init)
     }
 
-    /// The last change is told before the status that shows it.
+    /// Prefers the last state change, which arrives before the polled status that reflects it.
+    //=> reported_state
     fn told_state(&self, name: &str) -> Option<State> {
         let last = self.last_change(name).and_then(|last| state(&last.to));
         last.or_else(|| Some(self.statuses.get(name)?.0.state))
     }
 
-    /// What the configuration says.
     pub(super) fn description(&self) -> &Description {
         &self.description
     }
 
-    /// The changes of all instances, the newest first.
-    pub(super) fn last_changes(&self, most: usize) -> Vec<Change> {
+    /// Returns the latest state changes of all instances, newest first.
+    pub(super) fn last_changes(&self, limit: usize) -> Vec<Change> {
         let mut all: Vec<&Change> = self.changes.values().flatten().collect();
         all.sort_by_key(|change| std::cmp::Reverse(change.at));
-        all.into_iter().take(most).cloned().collect()
+        all.into_iter().take(limit).cloned().collect()
     }
 
     pub(super) fn metric_names(&self) -> &[MetricNames] {
@@ -539,20 +571,22 @@ impl Board {
         &self.daemon
     }
 
+    //=> global
     pub(super) fn overall(&self) -> &Overall {
         &self.overall
     }
 
-    /// Name, state and reason of changes, with their number.
+    /// Iterates over the state change counters as (instance name, new state, reason, count).
     pub(super) fn transitions(&self) -> impl Iterator<Item = (&str, &'static str, &'static str, u64)> {
         self.transitions.iter().map(|((name, to, reason), count)| (&**name, *to, *reason, *count))
     }
 
-    /// Since the Unix epoch.
+    /// Converts a monotonic time to the time since the Unix epoch.
     pub(super) fn unix(&self, at: units::Instant) -> Duration {
         self.unix_at_zero + at.since(units::Instant::ZERO)
     }
 
+    //=> timestamp
     fn time(&self, at: units::Instant) -> Timestamp {
         let unix = self.unix(at);
         let seconds = i64::try_from(unix.as_secs()).unwrap_or(i64::MAX);
@@ -560,7 +594,8 @@ impl Board {
     }
 }
 
-/// The word of the answers.
+/// Returns the name of a VRRP state in JSON and in metric labels.
+//=> state_name
 pub(super) fn word(state: State) -> &'static str {
     match state {
         State::Init => "init",
@@ -570,9 +605,9 @@ pub(super) fn word(state: State) -> &'static str {
     }
 }
 
-/// The state that this word is for.
-pub(super) fn state(told: &str) -> Option<State> {
-    [State::Init, State::Backup, State::Master, State::Fault].into_iter().find(|state| word(*state) == told)
+/// Parses the JSON name of a VRRP state.
+pub(super) fn state(text: &str) -> Option<State> {
+    [State::Init, State::Backup, State::Master, State::Fault].into_iter().find(|state| word(*state) == text)
 }
 
 #[cfg(test)]

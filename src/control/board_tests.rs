@@ -1,4 +1,4 @@
-//! What is known of a node, and who is told what of it.
+//! Tests of the state cache.
 
 use vrrpd_config::{Request, read};
 use vrrpd_model::units::Instant;
@@ -10,10 +10,11 @@ fn at(seconds: u64) -> Instant {
     Instant::ZERO + Duration::from_secs(seconds)
 }
 
-/// A board that knows this file; nothing has been heard of its instances.
+/// Returns a cache for this configuration, without any instance status.
+//=> cache
 fn board(text: &str) -> Board {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("k.conf");
     std::fs::write(&file, text).unwrap();
     let request = Request::offline(&file);
     let mut board = Board::default();
@@ -31,6 +32,7 @@ fn changed(name: &str, seconds: u64, state: State, reason: Reason) -> Changed {
 }
 
 #[test]
+//=> recent_changes_are_kept_and_a_repeated_state_is_ignored
 fn the_last_changes_are_kept_and_a_successor_repeats_none() {
     let mut board = board(TWO);
     assert!(board.change(&changed("web", 1, State::Backup, Reason::Start)).is_some());
@@ -42,7 +44,7 @@ fn the_last_changes_are_kept_and_a_successor_repeats_none() {
     }
     assert_eq!(board.changes["web"].len(), CHANGES);
     board.describe(Description::default());
-    assert!(board.changes.is_empty(), "nobody asks for an instance that is gone");
+    assert!(board.changes.is_empty(), "the changes of removed instances are dropped");
 }
 
 #[test]
@@ -71,22 +73,25 @@ fn changes_reported_during_a_reload_reach_the_right_instance() {
 }
 
 #[test]
+//=> an_unknown_name_gets_a_suggestion
 fn a_name_that_is_nobody_s_gets_the_one_that_may_be_meant() {
     let board = board(TWO);
-    for (name, meant) in [("wbe", Some("web")), ("boht", Some("both")), ("quite another", None)] {
+    for (name, suggestion) in [("wbe", Some("web")), ("boht", Some("both")), ("quite another", None)] {
         let refusal = board.node(Some(name)).unwrap_err();
-        assert_eq!(refusal.error.did_you_mean.as_deref(), meant, "{name}");
+        assert_eq!(refusal.error.did_you_mean.as_deref(), suggestion, "{name}");
         assert!(board.why(name).is_err());
     }
 }
 
 #[test]
+//=> the_cache_holds_no_password
 fn nothing_that_is_shown_is_secret() {
     let board = board(TWO);
     assert!(!format!("{board:?}").contains("secret"));
 }
 
 #[test]
+//=> a_worker_restart_keeps_the_time_and_reason_of_the_last_change
 fn the_successor_of_a_worker_does_not_hide_since_when_and_why() {
     let mut board = board(TWO);
     board.change(&changed("web", 5, State::Master, Reason::Group));

@@ -1,4 +1,4 @@
-//! What a configuration says of instances that anybody may know: no password, no script, no mail address.
+//! The part of the configuration that any local user may see. It has no passwords, scripts or mail addresses.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -13,43 +13,48 @@ use super::dbus;
 use super::identity::Identity;
 use super::snmp::{self, Objects};
 
-/// Everything that is shown of a configuration.
+/// The configuration as the unprivileged control process receives it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
-    /// `router_id`, else the host's name.
+    /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
-    /// Whose names series have unless somebody asks for others.
+    /// The metric naming schemes to export unless a request selects others.
     pub(super) metric_names: Vec<MetricNames>,
     pub(super) instances: Vec<DescribedInstance>,
-    /// There are virtual servers.
+    /// Whether the configuration has virtual servers.
+    //=> has_virtual_servers
     pub(super) balances: bool,
     /// Real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
     pub(super) removes_real_servers_at_stop: bool,
-    /// What SNMP shows, if it is on.
+    /// The SNMP tables, or `None` if SNMP is disabled.
     pub(super) objects: Option<Objects>,
-    /// Managers are told of changes too.
+    /// Whether SNMP traps are enabled.
+    //=> traps
     pub(super) notifies: bool,
     /// KEEPALIVED-MIB's traps for instances and sync groups are enabled.
     pub(super) instance_traps: bool,
-    /// Programs hear of this node without asking.
+    /// Whether the control process must keep running without clients, because it sends events on its own.
+    //=> is_always_needed
     pub(super) always_answers: bool,
-    /// Where it is on D-Bus.
+    /// The D-Bus settings, or `None` if D-Bus is disabled.
     pub(super) message_bus: Option<OnBus>,
 }
 
-/// A daemon on D-Bus.
+/// The name and object paths of the daemon on D-Bus.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> BusSettings
 pub(super) struct OnBus {
-    /// The name that it owns.
+    /// The well-known bus name to own.
     pub(super) name: String,
-    /// The path above all objects.
+    /// The common prefix of all object paths.
     pub(super) root: String,
-    /// Stands for the interface of an instance that has none.
+    /// The path element used for instances without an interface.
     pub(super) no_interface: String,
 }
 
-/// An instance as the file has it.
+/// The non-secret settings of one VRRP instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> InstanceDescription
 pub(super) struct DescribedInstance {
     pub(super) identity: Identity,
     pub(super) name: String,
@@ -63,15 +68,19 @@ pub(super) struct DescribedInstance {
     /// `notify_deleted`: removal by a reload is reported as DELETED instead of FAULT.
     pub(super) reports_deleted: bool,
     pub(super) down_timer_adverts: u8,
-    /// With prefix length, and where each belongs.
+    /// Each VIP with its prefix length, and its interface.
     pub(super) addresses: Vec<(String, Option<String>)>,
-    /// So many of them stand in `virtual_ipaddress`; the others come after them.
+    /// Number of leading `addresses` that come from `virtual_ipaddress`. The rest are from
+    /// `virtual_ipaddress_excluded`.
+    //=> advertised_addresses
     pub(super) plain_addresses: usize,
     pub(super) version: u8,
     /// `garp_master_delay`, in seconds.
     pub(super) garp_delay: u64,
-    /// Those that the daemon makes for it, each with the one below; the first is the one that it speaks on, if it has one.
+    /// Name and parent of each macvlan or ipvlan interface that the daemon creates for the instance. If
+    /// adverts use one, it is the first.
     pub(super) own_interfaces: Vec<(String, String)>,
+    //=> advertises_on_own_interface
     pub(super) speaks_on_own: bool,
     /// The BFD sessions that the instance or its sync group tracks.
     pub(super) bfd_sessions: Vec<String>,
@@ -84,7 +93,7 @@ impl Description {
         Self { balances, ..self }
     }
 
-    /// That of a node that runs `model`.
+    /// Extracts the description from `model`. `node` is the host name.
     pub fn of(model: &Model, node: &str) -> Self {
         let mut groups = HashMap::new();
         for group in &model.sync_groups {
@@ -148,13 +157,15 @@ impl DescribedInstance {
         }
     }
 
-    /// An interface as `keepalived.data` has it: one of ours with the one below.
+    /// Formats an interface name as in `keepalived.data`: `NAME@PARENT` for interfaces that the daemon
+    /// creates.
     pub(super) fn device<'n>(&self, name: &'n str) -> Cow<'n, str> {
         let own = self.own_interfaces.iter().find(|(own, _)| own == name);
-        own.map_or(name.into(), |(_, below)| format!("{name}@{below}").into())
+        own.map_or(name.into(), |(_, parent)| format!("{name}@{parent}").into())
     }
 
-    /// The interface that its packets use.
+    /// Returns the interface on which the instance sends adverts.
+    //=> advert_interface
     pub(super) fn speaks_on(&self) -> &str {
         let own = self.own_interfaces.first().filter(|_| self.speaks_on_own).map(|(name, _)| name);
         own.or(self.interface.as_ref()).map_or("", String::as_str)

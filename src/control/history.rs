@@ -1,4 +1,4 @@
-//! The last changes of each instance, in little room, for a process that begins to answer later.
+//! A compact record of recent state changes. The supervisor keeps it for a control process that starts later.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,19 +11,23 @@ use super::Changed;
 use super::board::CHANGES;
 use super::identity::Identity;
 
-/// Bytes of all changes together, some ten thousand; beyond that the oldest are forgotten.
+/// Size limit in bytes, enough for some ten thousand changes. The oldest changes are dropped beyond it.
+//=> MAX_BYTES
 const MOST: usize = 256 * 1024;
-/// So many are not worth a look at which of them are too many.
+/// Below this size in bytes, the history is not worth compacting.
+//=> MIN_COMPACT_BYTES
 const LEAST: usize = 64 * 1024;
 
-/// Changes as they travel between processes: a third of what they take in use.
+/// Recent state changes of all instances, encoded with postcard, which takes a third of their size in memory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct History {
-    /// One after the other, the oldest first.
+    /// The encoded changes, oldest first.
     packed: Vec<u8>,
-    /// How many of each kind are no longer there, with the last of them: what is counted never gets less.
+    /// For each instance, state and reason: one dropped change and the number of dropped changes. This keeps
+    /// the transition counters monotonic.
+    //=> dropped
     forgotten: Vec<u8>,
-    /// Length at which to look what can be forgotten.
+    /// Length of `packed` that triggers the next compaction.
     full: usize,
 }
 
@@ -34,7 +38,8 @@ impl Default for History {
 }
 
 impl History {
-    /// Takes changes down. Answers whether all were unpacked for that, which takes much memory for a moment.
+    /// Appends state changes. Returns whether that triggered a compaction, which briefly allocates a lot of
+    /// memory.
     pub fn add(&mut self, changes: &[Changed]) -> bool {
         changes.iter().for_each(|change| pack(change, &mut self.packed));
         let is_full = self.packed.len() > self.full;
@@ -45,17 +50,19 @@ impl History {
         is_full
     }
 
-    /// All that is kept, the oldest first.
+    /// Iterates over the stored changes, oldest first.
     pub fn changes(&self) -> impl Iterator<Item = Changed> {
         unpack(&self.packed).map(|(change, _)| change)
     }
 
-    /// Those that are not, one for each instance, state and reason, with their number.
+    /// Iterates over the dropped changes: one for each instance, state and reason, with their number.
+    //=> dropped
     pub fn forgotten(&self) -> impl Iterator<Item = (Changed, u64)> {
         unpack(&self.forgotten).map(|(counted, _)| counted)
     }
 
     /// Switches to another configuration: drops the changes of removed instances, and gives the others their new names.
+    //=> apply_reload
     pub fn follow(&mut self, instances: &[Arc<VrrpInstance>]) {
         let names = instances.iter().map(|instance| instance.name.as_str());
         let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
@@ -77,11 +84,12 @@ impl History {
         self.compact();
     }
 
-    /// Keeps the latest changes of each instance, up to half of [`MOST`] in total, and only counts the others.
+    /// Keeps the latest changes of each instance, up to half of the size limit in total, and only counts the
+    /// others.
     fn compact(&mut self) {
         let entries: Vec<(Changed, &[u8])> = unpack(&self.packed).collect();
         let mut states = HashMap::new();
-        // The successor of a worker says where it goes on.
+        // A restarted VRRP process reports the state in which it resumes, which is not a change.
         let is_new = |(change, _): &&(Changed, _)| {
             states.insert((change.identity, change.name.clone()), change.state) != Some(change.state)
         };
@@ -92,12 +100,12 @@ impl History {
             counts.entry(key).or_insert_with(|| (change.clone(), 0)).1 += more;
         };
         self.forgotten().for_each(|(change, more)| count(&change, more));
-        let (mut of_each, mut room, mut kept) = (HashMap::new(), MOST / 2, Vec::new());
+        let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MOST / 2, Vec::new());
         for (change, bytes) in changes.into_iter().rev() {
-            let seen = of_each.entry(&change.name).or_insert(0);
-            if *seen < CHANGES && bytes.len() <= room {
+            let seen = per_instance.entry(&change.name).or_insert(0);
+            if *seen < CHANGES && bytes.len() <= bytes_left {
                 *seen += 1;
-                room -= bytes.len();
+                bytes_left -= bytes.len();
                 kept.push(*bytes);
             } else {
                 count(change, 1);
@@ -107,18 +115,18 @@ impl History {
         let mut forgotten = Vec::new();
         counts.values().for_each(|counted| pack(counted, &mut forgotten));
         forgotten.shrink_to_fit();
-        (self.packed, self.forgotten) = (packed, forgotten);
+        self.packed = packed; self.forgotten = forgotten;
     }
 }
 
 fn pack(value: &impl Serialize, bytes: &mut Vec<u8>) {
-    // Each says how long it is, and memory takes whatever is written.
+    // postcard values are self-delimiting, and encoding to memory cannot fail.
     if let Ok(packed) = postcard::to_stdvec(value) {
         bytes.extend(packed);
     }
 }
 
-/// The values with the bytes that each takes.
+/// Decodes consecutive values, and returns each with its encoded bytes.
 fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = (T, &[u8])> {
     std::iter::from_fn(move || {
         let (value, after) = postcard::take_from_bytes(rest).ok()?;
@@ -157,6 +165,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_flapping_instance_does_not_evict_the_changes_of_others
     fn one_that_changes_all_the_time_takes_nothing_away_from_others() {
         let mut history = History::default();
         history.add(&[change("quiet", 1)]);
@@ -181,6 +190,7 @@ mod tests {
     }
 
     #[test]
+    //=> the_size_stays_bounded_with_many_instances
     fn however_many_there_are_they_have_their_room() {
         let mut history = History::default();
         for at in 0..50 {

@@ -1,4 +1,5 @@
-//! As much of HTTP/1.1 as `curl`, Prometheus and browsers need: one request a connection, which ends with its answer.
+//! The subset of HTTP/1.1 that `curl`, Prometheus and browsers need. Each connection carries one request and
+//! is closed after the response.
 
 use std::fmt::Write;
 use std::io;
@@ -7,36 +8,43 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-/// Longest head of a request.
+/// Size limit for the request line and headers, in bytes.
+//=> MAX_HEAD_LEN
 const HEAD: usize = 8192;
-/// Header lines of one.
+/// Limit on the number of request headers.
+//=> MAX_HEADERS
 const LINES: usize = 64;
-/// Time for a whole request.
+/// Timeout for receiving a complete request.
+//=> REQUEST_TIMEOUT
 pub(super) const REQUEST: Duration = Duration::from_secs(5);
-/// Time in which a reader must take something of an answer.
+/// A client that accepts no bytes of a response for this long is disconnected.
+//=> WRITE_TIMEOUT
 const PROGRESS: Duration = Duration::from_secs(10);
 
-/// What is asked for.
+/// A parsed HTTP request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Request {
     pub(super) method: String,
-    /// The parts between the slashes, decoded.
+    /// The percent-decoded path segments.
     pub(super) path: Vec<String>,
-    /// Names and values after the question mark, decoded.
+    /// The percent-decoded query parameters, as name and value.
     pub(super) query: Vec<(String, String)>,
 }
 
-/// What is answered.
+/// An HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Response
 pub(super) struct Answer {
     pub(super) status: u16,
+    //=> content_type
     pub(super) kind: &'static str,
-    /// Further lines of its head, each with its end.
+    /// Additional header lines, each terminated by CRLF.
+    //=> extra_headers
     pub(super) policy: &'static str,
     pub(super) body: String,
 }
 
-/// Reads one that is whole `within` this time; answers what to say to who speaks otherwise.
+/// Reads a request, which must arrive completely `within` the given time. The error is the response to send.
 pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), within: Duration) -> Result<Request, Answer> {
     let refused = |status, message: &str| super::pages::refusal(status, "bad_request", message);
     match timeout(within, head(stream)).await {
@@ -49,7 +57,8 @@ pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), within: Duration
     }
 }
 
-/// What was read until the end of the head, which may be more than that.
+/// Reads until the end of the request headers. The result may include the start of the body.
+//=> read_head
 pub(super) async fn head(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
     let mut head = Vec::with_capacity(512);
     while !head.windows(4).any(|end| end == b"\r\n\r\n") {
@@ -82,7 +91,8 @@ fn parse(head: &[u8]) -> Option<Request> {
     Some(Request { method: request.method?.to_owned(), path: parts, query })
 }
 
-/// Takes `%41` for `A`; `None` for what is no text.
+/// Percent-decodes a path segment or query part. Returns `None` for an invalid escape or invalid UTF-8.
+//=> percent_decode
 fn decoded(part: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(part.len());
     let mut rest = part.as_bytes();
@@ -99,7 +109,8 @@ fn decoded(part: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Takes `A b` for `A%20b`: a name as a part of a path.
+/// Percent-encodes a name for use as a path segment.
+//=> percent_encode
 pub(super) fn encoded(part: &str) -> String {
     part.bytes().fold(String::with_capacity(part.len()), |mut text, byte| {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
@@ -111,24 +122,25 @@ pub(super) fn encoded(part: &str) -> String {
     })
 }
 
-/// Writes an answer as fast as its reader takes it.
+/// Writes a complete response.
 pub(super) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
     write_head(stream, answer).await?;
     send(stream, answer.body.as_bytes()).await
 }
 
-/// Writes what stands before it: all that HEAD asks for.
+/// Writes only the status line and headers, as the response to HEAD.
 pub(super) async fn write_head(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
     let head = head_of(answer.status, answer.kind, answer.policy, Some(answer.body.len()));
     send(stream, head.as_bytes()).await
 }
 
-/// Begins an answer that ends with the connection.
+/// Writes the headers of a streamed response, whose body ends when the connection closes.
+//=> start_stream
 pub(super) async fn begin(stream: &mut (impl AsyncWrite + Unpin), kind: &str) -> io::Result<()> {
     send(stream, head_of(200, kind, "", None).as_bytes()).await
 }
 
-/// Writes bytes; a reader who takes none of them for too long is left.
+/// Writes all of `bytes`. Fails if the client stops reading for longer than the write timeout.
 pub(super) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
         match timeout(PROGRESS, stream.write(bytes)).await.map_err(|_| io::ErrorKind::TimedOut)?? {
@@ -139,8 +151,9 @@ pub(super) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8
     Ok(())
 }
 
+//=> format_head
 fn head_of(status: u16, kind: &str, policy: &str, length: Option<usize>) -> String {
-    let words = match status {
+    let phrase = match status {
         200 => "OK",
         400 => "Bad Request",
         404 => "Not Found",
@@ -153,7 +166,7 @@ fn head_of(status: u16, kind: &str, policy: &str, length: Option<usize>) -> Stri
     };
     let length = length.map_or(String::new(), |length| format!("Content-Length: {length}\r\n"));
     format!(
-        "HTTP/1.1 {status} {words}\r\nContent-Type: {kind}\r\n{length}{policy}Cache-Control: no-store\r\nConnection: close\r\n\r\n"
+        "HTTP/1.1 {status} {phrase}\r\nContent-Type: {kind}\r\n{length}{policy}Cache-Control: no-store\r\nConnection: close\r\n\r\n"
     )
 }
 
@@ -166,16 +179,18 @@ mod tests {
     }
 
     #[test]
+    //=> names_survive_percent_encoding
     fn names_of_any_letters_find_their_way() {
         for name in ["web", "a b", "ü/%?&=#", "100%"] {
-            let asked = request(&format!("GET /v1/status/{} HTTP/1.1\r\n\r\n", encoded(name))).unwrap();
-            assert_eq!(asked.path, ["v1", "status", name]);
+            let parsed = request(&format!("GET /v1/status/{} HTTP/1.1\r\n\r\n", encoded(name))).unwrap();
+            assert_eq!(parsed.path, ["v1", "status", name]);
         }
-        let asked = request("GET /v1/wait/web/master?timeout=3&x HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
-        assert_eq!(asked.query, [("timeout".to_owned(), "3".to_owned()), ("x".to_owned(), String::new())]);
+        let parsed = request("GET /v1/wait/web/master?timeout=3&x HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+        assert_eq!(parsed.query, [("timeout".to_owned(), "3".to_owned()), ("x".to_owned(), String::new())]);
     }
 
     #[test]
+    //=> malformed_requests_are_rejected
     fn what_is_no_request_is_none() {
         for text in
             ["", "GET", "GET / HTTP/9\r\n\r\n", "GET /%zz HTTP/1.1\r\n\r\n", "GET /%ff HTTP/1.1\r\n\r\n"]
@@ -185,6 +200,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "current_thread")]
+    //=> an_incomplete_request_gets_an_error_response
     async fn who_never_ends_a_request_gets_an_answer_all_the_same() {
         let status = async |sent: &[u8], ends: bool| {
             let (mut theirs, mut ours) = tokio::io::duplex(1 << 16);

@@ -1,4 +1,4 @@
-//! What may be ordered of a running daemon, by whoever may steer it, and the request that carries it.
+//! Operator commands, their validation, and their form as HTTP requests.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -7,99 +7,100 @@ use vrrpd_proto::engine::ServiceAction;
 use super::server_order::ServerWish;
 use super::span::LONGEST;
 
-/// An order. Its name in the request is `/v1/NAME`, its fields are the body.
+/// An operator command. It is sent as `POST /v1/NAME`, with its fields as the JSON body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
+//=> ControlCommand
 pub enum Order {
-    /// Read the configuration again; answered when it runs or was refused.
+    /// Reload the configuration. The reply is sent when it has been applied or rejected.
     Reload {},
-    /// Let the program that stands on the disk take over; answered when it serves or could not.
+    /// Switch to the installed binary. The reply is sent when the new binary is running or has failed.
     Upgrade {},
-    /// Announce virtual addresses again.
+    /// Send gratuitous ARP or neighbour advertisements for the VIPs again.
     Announce {
-        /// Instances or sync groups.
+        /// Names of instances or sync groups.
         #[serde(default)]
         names: Vec<String>,
-        /// All of them.
+        /// Apply to all instances.
         #[serde(default)]
         all: bool,
     },
-    /// Let a real server have no new connections, or another weight.
+    /// Drain a real server, override its weight, or remove the override.
     Server(ServerWish),
     /// Clean up, restart, unmanage or manage a service.
     Service {
         /// Name of the `vrrp_service` block.
         name: String,
-        /// What to do with it.
         action: ServiceAction,
         /// Seconds after which an unmanaged service is managed again.
         #[serde(default, rename = "for")]
         lasts: Option<u64>,
     },
-    /// Let another node serve, or serve again.
+    /// Move the VIPs to another node, or back to this one.
     Switchover {
-        /// Instances or sync groups.
+        /// Names of instances or sync groups.
         #[serde(default)]
         names: Vec<String>,
-        /// All of them.
+        /// Apply to all instances.
         #[serde(default)]
         all: bool,
-        /// Give the addresses up at once.
+        /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
         /// Move the VIP even if a service fails to stop. Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
-        /// Undo an earlier one.
+        /// Undo an earlier switchover.
         #[serde(default)]
         back: bool,
-        /// Seconds after which this node may take them back.
+        /// Seconds after which this node may take the VIPs back.
         #[serde(default, rename = "for")]
         lasts: Option<u64>,
     },
-    /// Take a node for switched off, so that nobody has to fence it.
+    /// Confirm manually that nodes are powered off, so that they need no fencing.
     Fenced {
-        /// Names of nodes, as `fence` has them.
+        /// Node names, as in the `fence` blocks.
         names: Vec<String>,
     },
-    /// Take part in nothing, or again.
+    /// Enter or leave maintenance, in which an instance takes no part in elections.
     Maintenance {
-        /// Whether to begin it.
+        /// True to enter maintenance, false to leave it.
         on: bool,
-        /// Instances or sync groups.
+        /// Names of instances or sync groups.
         #[serde(default)]
         names: Vec<String>,
-        /// All of them.
+        /// Apply to all instances.
         #[serde(default)]
         all: bool,
-        /// For people who see it.
+        /// Free text that `status` and `why` show.
         #[serde(default)]
         reason: String,
-        /// Seconds after which it is over.
+        /// Seconds after which the maintenance ends.
         #[serde(default, rename = "for")]
         lasts: Option<u64>,
-        /// It is over when the host starts again.
+        /// End the maintenance at the next reboot.
         #[serde(default)]
         until_boot: bool,
-        /// Give the addresses up at once.
+        /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Also when nobody else serves.
+        /// Enter maintenance even if no other node takes over.
         #[serde(default)]
         force: bool,
     },
 }
 
-/// Most names in an order: each is looked for among all that there are while adverts are due.
+/// Limit on the names in one command. The VRRP process searches all instances for each name, which must not
+/// delay adverts.
+//=> MAX_NAMES
 const NAMES: usize = 1000;
-/// Longest reason, in bytes.
+/// Limit on the length of a maintenance reason, in bytes.
+//=> MAX_REASON_LEN
 const REASON: usize = 1024;
 
 impl Order {
-    /// Whether its parts fit together.
-    ///
-    /// # Errors
-    /// What does not, in words.
+    /// Returns the command if its fields are within their limits and consistent with each other.
+    //=> validate
     pub(super) fn check(self) -> Result<Self, String> {
         let (names, all) = match &self {
             Self::Reload {} | Self::Upgrade {} => return Ok(self),
@@ -144,7 +145,8 @@ impl Order {
         }
     }
 
-    /// Whether another node may have to do something first.
+    /// Whether the command may have to wait for another node to take over.
+    //=> waits_for_peer
     pub(super) fn takes_its_time(&self) -> bool {
         matches!(
             self,
@@ -152,24 +154,23 @@ impl Order {
         )
     }
 
-    /// The path and the body of its request.
+    /// Returns the path and body of the HTTP request for this command.
+    //=> to_request
     pub(super) fn request(&self) -> (String, String) {
         let Ok(Value::Object(whole)) = serde_json::to_value(self) else { return Default::default() };
         let parts = whole.into_iter().next().unwrap_or_default();
         (format!("/v1/{}", parts.0), parts.1.to_string())
     }
 
-    /// The order that such a request means.
-    ///
-    /// # Errors
-    /// What is wrong with it, in words.
+    /// Parses and validates a request. `name` is the part of the path after `/v1/`.
+    //=> from_request
     pub(super) fn of_request(verb: &str, body: &[u8]) -> Result<Self, String> {
         let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
         let fields: Value = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         let whole = Map::from_iter([(verb.to_owned(), fields)]);
-        let in_words =
+        let malformed =
             |error: serde_json::Error| error.to_string().replace("unknown variant", "unknown order");
-        let order: Self = serde_json::from_value(Value::Object(whole)).map_err(in_words)?;
+        let order: Self = serde_json::from_value(Value::Object(whole)).map_err(malformed)?;
         order.check()
     }
 }

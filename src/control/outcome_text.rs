@@ -1,4 +1,4 @@
-//! What came of an order, in words.
+//! Turns the VRRP engine's result of an operator command into the message that the operator sees.
 
 use vrrpd_proto::engine::{Abort, Ending, FailedService, Heard, Steered, WayBack};
 use vrrpd_proto::takeover::fence::Confirmed;
@@ -7,13 +7,14 @@ use vrrpd_proto::vrrp::State;
 use super::service_outcome;
 use super::steer::{Outcome, Refused};
 
-/// Done is what was done for all that were meant.
+/// Converts the engine's result to an outcome. A command succeeds only if it succeeded for every instance
+/// that it named.
 pub fn outcome_of(steered: &Steered) -> Outcome {
     match steered {
-        Steered::Unknown(name, meant) => Outcome::Refused {
+        Steered::Unknown(name, suggestion) => Outcome::Refused {
             why: Refused::UnknownName,
             message: format!("no instance or sync group \"{name}\""),
-            did_you_mean: meant.clone(),
+            did_you_mean: suggestion.clone(),
         },
         Steered::Busy(name) => {
             Outcome::refused(Refused::Busy, format!("{name}: the order before this one has not ended"))
@@ -73,13 +74,13 @@ fn sentence(name: &str, ending: &Ending) -> String {
             format!("{name} is {state} here; {from} serves it, so run this there")
         }
         Ending::NotMaster(state, None) => format!("{name} is {state} here, and no other node is heard"),
-        Ending::HandedOver(heard, gap, way_back) => {
+        Ending::HandedOver(master, gap, way_back) => {
             let how = if gap.is_zero() {
                 "the address was served throughout".to_owned()
             } else {
                 format!("nobody did for {:.3} s", gap.as_secs_f64())
             };
-            let peer = node(*heard);
+            let peer = node(*master);
             format!("{peer} serves {name}; {how}. {}.", way_back_text(name, &peer, *way_back))
         }
         Ending::Unconfirmed { peer, is_conclusive, way_back } => {
@@ -174,9 +175,9 @@ fn sentence(name: &str, ending: &Ending) -> String {
                 format!("{name}: {node} counts as switched off; its services may start elsewhere")
             }
             Confirmed::Unmarked => format!("{name}: nobody waits for {node} to be off"),
-            Confirmed::Unknown(meant) => {
-                let meant = meant.as_ref().map(|meant| format!("; did you mean `{meant}`?"));
-                format!("{name}: there is no `fence {node}`{}", meant.unwrap_or_default())
+            Confirmed::Unknown(suggestion) => {
+                let suggestion = suggestion.as_ref().map(|suggestion| format!("; did you mean `{suggestion}`?"));
+                format!("{name}: there is no `fence {node}`{}", suggestion.unwrap_or_default())
             }
             Confirmed::Serves => format!(
                 "{name}: the lease of {node} has not ended, so it may not be off. If it is, say so again in a moment"
@@ -226,6 +227,6 @@ fn stop_error_text(error: Option<&FailedService>) -> String {
     }
 }
 
-fn node(heard: Heard) -> String {
-    heard.map_or("another node".to_owned(), |(from, _)| from.to_string())
+fn node(master: Heard) -> String {
+    master.map_or("another node".to_owned(), |(from, _)| from.to_string())
 }

@@ -1,4 +1,4 @@
-//! Which path is answered how.
+//! Maps HTTP requests on the read-only socket and the metrics port to routes.
 
 use std::time::Duration;
 
@@ -10,45 +10,51 @@ use super::view::{Fault, Refusal};
 
 pub(super) const JSON: &str = "application/json";
 
-/// What a path asks for.
+/// A route of the read-only HTTP API.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Route
 pub(super) enum Asked {
     /// `/v1/status`, `/v1/status/NAME`.
     Status(Option<String>),
     /// `/v1/why/NAME`.
     Why(String),
-    /// What the network may know too.
+    /// A route that is also served over the network.
+    //=> Public
     Open(Open),
-    /// `/v1/events`: the states, then a line for each change.
+    /// `/v1/events`: the current status, then one line for each state change.
     Events,
     /// `/v1/wait/NAME/STATE?timeout=SECONDS`.
     Wait(String, Awaited, Duration),
 }
 
-/// What a path asks for wherever it comes from.
+/// A route that is served on both the Unix socket and the `metrics` TCP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> PublicRoute
 pub(super) enum Open {
     /// `/metrics`, `/metrics?names=vrrpd,mehdy`.
     Metrics(Option<Vec<MetricNames>>),
-    /// `/`: the same for people.
+    /// `/`: the HTML status page.
     Page,
 }
 
-/// What can be waited for.
+/// A condition that `vrrpd wait` can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> WaitCondition
 pub(super) enum Awaited {
-    /// This state, in the words of the answers.
+    /// The instance is in the VRRP state with this name.
     State(&'static str),
-    /// This node serves, or hears who does.
+    /// This node is MASTER, or receives adverts from a MASTER.
     Served,
-    /// That, and nothing is under way or kept as it is by an operator.
+    /// As `Served`, and no maintenance, switchover hold or notify script is pending.
     Settled,
 }
 
 impl Awaited {
-    /// The words by which it is asked for.
+    /// The names of all conditions.
+    //=> NAMES
     pub(super) const WORDS: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
 
+    //=> from_name
     fn named(word: &str) -> Option<Self> {
         match Self::WORDS.into_iter().find(|known| *known == word)? {
             "served" => Some(Self::Served),
@@ -58,12 +64,15 @@ impl Awaited {
     }
 }
 
-/// Longest time that somebody may wait.
+/// Longest accepted timeout of `/v1/wait`, in seconds.
+//=> MAX_WAIT_SECONDS
 const LONGEST: f64 = 86_400.0;
-/// Time that is waited unless said otherwise.
+/// Timeout of `/v1/wait` if the request sets none, in seconds.
+//=> DEFAULT_WAIT_SECONDS
 const USUAL: f64 = 30.0;
 
-/// Understands a request from the network, where not everything is answered.
+/// Routes a request from the network, where only public routes exist.
+//=> route_public
 pub(super) fn asked_remotely(request: &Request) -> Result<Open, Answer> {
     match asked(request) {
         Ok(Asked::Open(open)) => Ok(open),
@@ -72,7 +81,8 @@ pub(super) fn asked_remotely(request: &Request) -> Result<Open, Answer> {
     }
 }
 
-/// Understands a request.
+/// Routes a request from the Unix socket.
+//=> route
 pub(super) fn asked(request: &Request) -> Result<Asked, Answer> {
     if !["GET", "HEAD"].contains(&request.method.as_str()) {
         return Err(refusal(405, "method", "there are only GET and HEAD here"));
@@ -86,7 +96,7 @@ pub(super) fn asked(request: &Request) -> Result<Asked, Answer> {
         ["metrics"] => metrics(request).map(|names| Asked::Open(Open::Metrics(names))),
         ["v1", "events"] => Ok(Asked::Events),
         ["v1", "wait", name, what] => {
-            let Some(awaited) = Awaited::named(what) else {
+            let Some(condition) = Awaited::named(what) else {
                 let words = Awaited::WORDS.join(", ");
                 return Err(refusal(400, "unknown_state", &format!("one can wait for {words}")));
             };
@@ -94,7 +104,7 @@ pub(super) fn asked(request: &Request) -> Result<Asked, Answer> {
                 request.query.iter().find(|(name, _)| name == "timeout").map(|(_, value)| value.parse());
             match given.unwrap_or(Ok(USUAL)) {
                 Ok(seconds) if (0.0..=LONGEST).contains(&seconds) => {
-                    Ok(Asked::Wait(name.to_owned(), awaited, Duration::from_secs_f64(seconds)))
+                    Ok(Asked::Wait(name.to_owned(), condition, Duration::from_secs_f64(seconds)))
                 }
                 _ => Err(refusal(400, "timeout", "the timeout is a number of seconds, at most a day")),
             }
@@ -106,7 +116,7 @@ pub(super) fn asked(request: &Request) -> Result<Asked, Answer> {
     }
 }
 
-/// The names that are asked for, if any.
+/// Parses the `names` query parameter. Returns `None` if it is absent or empty.
 fn metrics(request: &Request) -> Result<Option<Vec<MetricNames>>, Answer> {
     let given = request.query.iter().filter(|(name, _)| name == "names");
     let words = given.flat_map(|(_, value)| value.split([',', ' ', '+'])).filter(|word| !word.is_empty());
@@ -117,17 +127,19 @@ fn metrics(request: &Request) -> Result<Option<Vec<MetricNames>>, Answer> {
     Ok(Some(names).filter(|names| !names.is_empty()))
 }
 
+//=> error_response
 pub(super) fn refusal(status: u16, code: &str, message: &str) -> Answer {
     let error = Fault { code: code.to_owned(), message: message.to_owned(), did_you_mean: None };
     json(status, &Refusal { error })
 }
 
-/// An answer of one line.
+/// Creates a response whose body is one line of JSON.
 pub(super) fn json(status: u16, value: &impl Serialize) -> Answer {
     Answer { status, kind: JSON, policy: "", body: line(value) }
 }
 
+//=> json_line
 pub(super) fn line(value: &impl Serialize) -> String {
-    // Nothing that is shown could not be written.
+    // The API types always serialize.
     serde_json::to_string(value).unwrap_or_default() + "\n"
 }

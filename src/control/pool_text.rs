@@ -1,4 +1,4 @@
-//! Virtual servers as people read them at a terminal.
+//! Formats virtual servers for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
 
 use std::fmt::Write;
 
@@ -9,10 +9,11 @@ use super::pool_view::{CheckResult, Explained, Ordered, RealServer, VirtualServe
 use super::text::{self, clock, columns, plain, span};
 use super::view::Node;
 
-/// Troubles that are named in one line; of more only the number is said.
+/// Limit on the problems listed in the `status --check` line. The rest are only counted.
+//=> MAX_LISTED_PROBLEMS
 const NAMED: usize = 10;
 
-/// A table of the virtual servers, each followed by its real servers.
+/// Formats a table of the virtual servers, each followed by its real servers.
 pub(super) fn table(node: &Node, now: DateTime<Utc>) -> String {
     let mut text = String::new();
     if !node.virtual_servers.is_empty() {
@@ -45,8 +46,8 @@ pub(super) fn remark(server: &VirtualServer) -> String {
         parts.push("no quorum".to_owned());
     }
     if let Some(sorry) = &server.sorry_server {
-        let word = if sorry.used { "in use" } else { "not in use" };
-        parts.push(format!("sorry server {} {word}", plain(&sorry.address)));
+        let usage = if sorry.used { "in use" } else { "not in use" };
+        parts.push(format!("sorry server {} {usage}", plain(&sorry.address)));
     }
     if server.suspended {
         parts.push("checks rest: no address of it is here".to_owned());
@@ -70,14 +71,15 @@ fn real_row(real: &RealServer, now: DateTime<Utc>) -> [String; 5] {
     ]
 }
 
-/// `drain by alice: new disk, until 2026-12-23 14:00:00.000`
+/// Formats an operator's override, such as `drain by alice: new disk, until 2026-12-23 14:00:00.000`.
+//=> server_override
 pub(super) fn order(ordered: &Ordered) -> String {
     let reason = ordered.reason.as_ref().map_or_else(String::new, |reason| format!(": {}", plain(reason)));
     let until = ordered.until.map_or_else(String::new, |until| format!(", until {}", clock(&until.0)));
     format!("{} by {}{reason}{until}", plain(&ordered.order), plain(&ordered.by))
 }
 
-/// In the table, and in the file where that says something else.
+/// Formats a real server's IPVS weight, followed by the configured weight if that differs.
 pub(super) fn weight(real: &RealServer) -> String {
     let configured = real.configured_weight;
     match real.weight {
@@ -87,7 +89,7 @@ pub(super) fn weight(real: &RealServer) -> String {
     }
 }
 
-/// `TCP_CHECK 10.0.0.5:80: connection refused, 3 s ago`
+/// Formats a health check result, such as `TCP_CHECK 10.0.0.5:80: connection refused, 3 s ago`.
 pub(super) fn result(check: &CheckResult, now: DateTime<Utc>) -> String {
     let found = match (&*check.result, &*check.detail) {
         ("waiting", _) => "not checked yet".to_owned(),
@@ -96,17 +98,17 @@ pub(super) fn result(check: &CheckResult, now: DateTime<Utc>) -> String {
     };
     let ago =
         check.at.map_or_else(String::new, |at| format!(", {} s ago", (now - at.0).num_seconds().max(0)));
-    let forgiven = if check.unproven {
+    let qualifier = if check.unproven {
         ", takes effect only after its first success"
     } else if check.up && check.result == "failed" {
         ", tried again before it counts"
     } else {
         ""
     };
-    format!("{} {}: {found}{ago}{forgiven}", check.check, plain(&check.target))
+    format!("{} {}: {found}{ago}{qualifier}", check.check, plain(&check.target))
 }
 
-/// Why an instance or a virtual server is as it is.
+/// Formats the output of `vrrpd why` for an instance or a virtual server.
 pub(super) fn explained(explained: &Explained, now: DateTime<Utc>) -> String {
     match explained {
         Explained::Instance(why) => text::why(why),
@@ -114,7 +116,7 @@ pub(super) fn explained(explained: &Explained, now: DateTime<Utc>) -> String {
     }
 }
 
-/// The state of a virtual server in sentences, then the last changes.
+/// Describes the state of a virtual server in sentences, followed by its recent state changes.
 fn why(why: &WhyServer, now: DateTime<Utc>) -> String {
     let WhyServer { virtual_server: server, changes, .. } = why;
     let quorum = &server.quorum;
@@ -148,18 +150,22 @@ fn why(why: &WhyServer, now: DateTime<Utc>) -> String {
     text
 }
 
-/// What a monitoring system is to hear.
+/// The contribution of virtual servers to `status --check`.
 pub(super) struct Check {
+    //=> problems
     pub(super) troubles: Vec<String>,
-    /// Status of a plugin.
+    /// The worst monitoring plugin status: 0 OK, 1 WARNING, 2 CRITICAL.
     pub(super) worst: u8,
-    /// What there is to say without any trouble.
+    /// The text to print if there are no problems.
+    //=> summary
     pub(super) held: Option<String>,
-    /// For its curves.
+    /// Performance data, from which monitoring systems draw graphs.
+    //=> performance_data
     pub(super) figures: String,
 }
 
-/// A virtual server without quorum is critical. An IPVS error and a real server that gets no traffic are warnings.
+/// Grades the virtual servers. Lost quorum is CRITICAL. An IPVS error, or a real server that gets no traffic,
+/// is a WARNING.
 pub(super) fn check(node: &Node) -> Check {
     let servers = &node.virtual_servers;
     let mut critical: Vec<String> = Vec::new();
@@ -194,7 +200,7 @@ pub(super) fn check(node: &Node) -> Check {
     troubles.truncate(NAMED);
     troubles.extend((more > 0).then(|| format!("{more} more")));
     let some = !servers.is_empty();
-    let several = if servers.len() == 1 { "" } else { "s" };
-    let held = some.then(|| format!("{} virtual server{several}", servers.len()));
+    let plural = if servers.len() == 1 { "" } else { "s" };
+    let held = some.then(|| format!("{} virtual server{plural}", servers.len()));
     Check { troubles, worst, held, figures: if some { figures } else { String::new() } }
 }

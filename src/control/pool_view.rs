@@ -1,137 +1,142 @@
-//! What a node tells of its virtual servers: the part of schema 1 that is about load balancing.
+//! The JSON types for virtual servers and real servers.
 
 use serde::{Deserialize, Serialize};
 
 use super::bfd::BfdProblem;
 use super::view::{Change, Timestamp, Why};
 
-/// A virtual server.
+/// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualServer {
-    /// `10.0.0.100:80/tcp`, `fwmark:3`, `group:NAME`.
+    /// The name, in the form `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub name: String,
     /// `up` if it has quorum and is in the IPVS table, else `down`.
     pub state: String,
-    /// Since when.
+    /// Time of the last quorum change.
     pub since: Timestamp,
-    /// `lb_algo`.
+    /// The IPVS scheduler (`lb_algo`).
     pub scheduler: String,
-    /// `nat`, `dr` or `tun`.
+    /// The forwarding method: `nat`, `dr` or `tun`.
     pub forwarding: String,
-    /// How much is up, and how much must be.
     pub quorum: Quorum,
-    /// Its checks rest, since none of its addresses is here.
+    /// Health checks are suspended because this node has none of the virtual server's addresses
+    /// (`ha_suspend`).
     pub suspended: bool,
-    /// Who takes the place of all others when too few are up.
+    /// The server that gets the traffic while there is no quorum.
     pub sorry_server: Option<SorryServer>,
     /// Why one of its services is not in the IPVS table, or why the kernel rejected a change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ipvs_error: Option<String>,
-    /// In file order.
+    /// The real servers in configuration order.
     pub real_servers: Vec<RealServer>,
 }
 
-/// Whether enough real servers are up.
+/// Whether enough real servers of a virtual server are up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
-    /// They are.
+    /// Whether the virtual server has quorum.
     pub reached: bool,
-    /// The weight of those that are up.
+    /// Total weight of the real servers that are up.
     pub weight: u64,
-    /// `quorum`.
+    /// The configured `quorum`.
     pub needed: u64,
-    /// `hysteresis`: so much less loses it, so much more gains it.
+    /// The configured `hysteresis`. Quorum is lost this far below `needed`, and gained this far above it.
     pub hysteresis: u64,
 }
 
-/// A sorry server.
+/// The fallback server of a virtual server without quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SorryServer {
-    /// Address and port.
+    /// IP address and port.
     pub address: String,
-    /// It has the place of all others.
+    /// Whether the sorry server currently replaces the real servers.
     pub used: bool,
 }
 
-/// A real server.
+/// The status of a real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RealServer {
-    /// Address and port.
+    /// IP address and port.
     pub address: String,
     /// `up`, `down`, `inhibited` (down, and in the table with weight 0), `drained`, `unchecked` or `missing` (should
     /// be in the IPVS table, but is not).
     pub state: String,
-    /// Since when it gets traffic or does not.
+    /// When the real server last started or stopped receiving traffic.
     pub since: Timestamp,
-    /// What it has in the kernel's table; `None` when it is not there.
+    /// The weight in the IPVS table, or `None` if the real server is not in the table.
     pub weight: Option<u32>,
-    /// `weight`.
+    /// The `weight` in the configuration.
     pub configured_weight: u32,
-    /// `nat`, `dr` or `tun`.
+    /// The forwarding method: `nat`, `dr` or `tun`.
     pub forwarding: String,
-    /// What somebody has ordered for it.
+    /// The override set with `vrrpd server`, if any.
     #[serde(default)]
     pub order: Option<Ordered>,
-    /// In file order.
+    /// The health checks in configuration order.
     pub checks: Vec<CheckResult>,
 }
 
-/// An order of somebody who steers.
+/// An operator's override of a real server, set with `vrrpd server`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerOverride
 pub struct Ordered {
-    /// `drain`, `weight 5`.
+    /// The action, such as `drain` or `weight 5`.
     pub order: String,
-    /// Who gave it.
+    /// The user who set the override.
     pub by: String,
-    /// Why.
+    /// The text given with `--reason`.
     pub reason: Option<String>,
-    /// Since when it counts.
+    /// When the override was set.
     pub since: Timestamp,
-    /// When it ends by itself.
+    /// When the override expires, if it does.
     pub until: Option<Timestamp>,
 }
 
-/// What a check found last.
+/// The latest result of a health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckResult {
-    /// Its keyword.
+    /// The keyword of the check, such as `TCP_CHECK`.
     pub check: String,
-    /// What it looks at.
+    /// The address, script or session that is checked.
     pub target: String,
-    /// Whether the real server may get traffic as far as it is concerned: first failures may be forgiven.
+    /// Whether this check allows traffic to the real server. It stays true while a failed check has retries
+    /// left.
     pub up: bool,
-    /// It has never succeeded, and has no effect until it does.
+    /// The check has never succeeded, and has no effect until it does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
-    /// `passed`, `failed`, `unknown` (something on this host went wrong) or `waiting` for the first look.
+    /// `passed`, `failed`, `unknown` (the check could not run because of a local error) or `waiting` (no
+    /// result yet).
     pub result: String,
-    /// When.
+    /// Time of the result.
     pub at: Option<Timestamp>,
-    /// What was wrong.
+    /// Why the check failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }
 
-/// A virtual server with the last changes of its real servers, the newest first.
+/// The reply to `vrrpd why` for a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerExplanation
 pub struct WhyServer {
-    /// [`super::view::SCHEMA`].
+    /// Version of the JSON schema.
     pub schema: u8,
-    /// How it is now.
+    /// The current status.
     pub virtual_server: VirtualServer,
-    /// How it came to be so.
+    /// Recent state changes of the quorum and the real servers, newest first.
     pub changes: Vec<Change>,
     /// Why BFD sessions that its real servers check are not up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bfd_problems: Vec<BfdProblem<Timestamp>>,
 }
 
-/// What is said of one name.
+/// The reply to `vrrpd why`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
+//=> Explanation
 pub enum Explained {
-    /// That of an instance.
+    /// The name refers to a VRRP instance.
     Instance(Why),
-    /// That of a virtual server.
+    /// The name refers to a virtual server.
     Server(WhyServer),
 }

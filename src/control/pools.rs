@@ -1,4 +1,4 @@
-//! What is known of virtual servers, as it is told in parts.
+//! Caches the status of virtual servers, which the checker process reports in several parts.
 
 use std::net::SocketAddr;
 
@@ -9,30 +9,40 @@ use vrrpd_proto::balancer::{CheckStatus, Part, Piece, Place, RealStatus, ServerS
 use super::pool_view::{CheckResult, Ordered, Quorum, RealServer, SorryServer, VirtualServer, WhyServer};
 use super::view::{Change, SCHEMA, Timestamp};
 
-/// All virtual servers: those of the last look, and those of one that is under way.
+/// The status of all virtual servers from the last complete poll, and the parts received so far of the next
+/// poll.
 #[derive(Debug, Default)]
+//=> ServerCache
 pub struct Pools {
+    //=> current
     known: Look,
+    //=> incoming
     coming: Look,
 }
 
 #[derive(Debug, Default)]
+//=> Poll
 struct Look {
+    //=> servers
     pools: Vec<Pool>,
-    /// Why nothing is known.
+    /// Why the status is unavailable.
+    //=> error
     fault: Option<String>,
 }
 
 #[derive(Debug)]
+//=> CachedServer
 struct Pool {
     status: ServerStatus,
     reals: Vec<RealStatus>,
-    /// The oldest first.
+    /// Recent state changes, oldest first.
+    //=> changes
     turns: Vec<Turn>,
 }
 
 impl Pools {
-    /// Takes a part down; answers from where on there is more.
+    /// Stores one part of a poll. Returns where the next part starts, or `None` if the poll is complete.
+    //=> add_part
     pub fn note(&mut self, part: Part) -> Option<Place> {
         if part.is_first {
             self.coming = Look { pools: Vec::new(), fault: part.fault };
@@ -44,7 +54,7 @@ impl Pools {
                 }
                 (Piece::Real(real), Some(pool)) => pool.reals.push(real),
                 (Piece::Turn(turn), Some(pool)) => pool.turns.push(turn),
-                // The beginning went down with a process.
+                // The part with the virtual server was lost in a process restart.
                 (Piece::Real(_) | Piece::Turn(_), None) => {}
             }
         }
@@ -54,27 +64,32 @@ impl Pools {
         part.next
     }
 
-    /// Nobody could say how they are.
+    /// Discards the status because the checker process did not report it.
+    //=> set_error
     pub fn lose(&mut self, fault: &str) {
         self.known = Look { pools: Vec::new(), fault: Some(fault.to_owned()) };
     }
 
-    /// Why nothing is known.
+    /// Returns why the status is unavailable, if it is.
+    //=> error
     pub(super) fn fault(&self) -> Option<String> {
         self.known.fault.clone()
     }
 
-    /// The virtual server at this place in file order, with its real servers.
-    pub(super) fn at(&self, place: usize) -> Option<(&ServerStatus, &[RealStatus])> {
-        self.known.pools.get(place).map(|pool| (&pool.status, &pool.reals[..]))
+    /// Returns the virtual server at this index in the configuration, with its real servers.
+    pub(super) fn at(&self, index: usize) -> Option<(&ServerStatus, &[RealStatus])> {
+        self.known.pools.get(index).map(|pool| (&pool.status, &pool.reals[..]))
     }
 
-    /// Where the virtual server of this name stands.
+    /// Returns the index of the virtual server called `name`.
+    //=> index_of
     pub(super) fn place_of(&self, name: &str) -> Option<usize> {
         self.known.pools.iter().position(|pool| pool.status.name == name)
     }
 
-    /// The index of a virtual server and of its real server. The IPv4 and IPv6 services of a fwmark share one name.
+    /// Returns the indexes of a virtual server and its real server. The IPv4 and IPv6 services of a fwmark
+    /// share one name.
+    //=> index_of_real
     pub(super) fn place_of_real(&self, server: &str, real: &str) -> Option<(usize, usize)> {
         let mut named = self.known.pools.iter().enumerate().filter(|(_, pool)| pool.status.name == server);
         named.find_map(|(index, pool)| Some((index, pool.reals.iter().position(|one| one.name == real)?)))
@@ -84,7 +99,8 @@ impl Pools {
         self.known.pools.iter().map(|pool| &*pool.status.name)
     }
 
-    /// All of them, or those of this name.
+    /// Returns the API form of all virtual servers, or of those that match `name`.
+    //=> to_api
     pub(super) fn shown(
         &self,
         name: Option<&str>,
@@ -93,7 +109,8 @@ impl Pools {
         self.called(name).map(|pool| pool.shown(&time)).collect()
     }
 
-    /// The first of this name, with how it came to be so.
+    /// Returns the status and recent changes of the first virtual server that matches `name`.
+    //=> explain
     pub(super) fn why(&self, name: &str, time: impl Fn(Instant) -> Timestamp) -> Option<WhyServer> {
         let pool = self.called(Some(name)).next()?;
         let changes = pool.turns.iter().rev().map(|turn| change(turn, &time)).collect();
@@ -105,24 +122,27 @@ impl Pools {
         })
     }
 
+    //=> matching
     fn called<'p>(&'p self, name: Option<&'p str>) -> impl Iterator<Item = &'p Pool> {
         self.known.pools.iter().filter(move |pool| name.is_none_or(|name| is_called(&pool.status.name, name)))
     }
 }
 
-/// Whether a virtual server is meant by a name: its address may be written in any way, and its protocol need not be said.
+/// Whether the user's `name` refers to the virtual server called `own`. The address may use any notation, and
+/// the protocol is optional.
+//=> matches_server_name
 pub fn is_called(own: &str, name: &str) -> bool {
     let parts = |name: &str| {
         let (address, protocol) = name.rsplit_once('/').unwrap_or((name, ""));
         Some((address.parse::<SocketAddr>().ok()?, protocol.to_ascii_lowercase()))
     };
-    let is_same = |(own, protocol), (name, said): (SocketAddr, String)| {
-        own == name && (said.is_empty() || said == protocol)
+    let is_same = |(own, protocol), (name, given): (SocketAddr, String)| {
+        own == name && (given.is_empty() || given == protocol)
     };
     own == name || parts(own).zip(parts(name)).is_some_and(|(own, name)| is_same(own, name))
 }
 
-/// A turn as people who watch see it.
+/// Converts a state change of a real server or quorum to its API form.
 pub(super) fn change(turn: &Turn, time: impl Fn(Instant) -> Timestamp) -> Change {
     Change {
         at: time(turn.at),
@@ -136,6 +156,7 @@ pub(super) fn change(turn: &Turn, time: impl Fn(Instant) -> Timestamp) -> Change
 }
 
 impl Pool {
+    //=> to_api
     fn shown(&self, time: &impl Fn(Instant) -> Timestamp) -> VirtualServer {
         let ServerStatus { has_quorum, weight, quorum, hysteresis, .. } = self.status;
         let sorry = self.status.sorry.clone();
@@ -154,6 +175,7 @@ impl Pool {
     }
 }
 
+//=> real_to_api
 fn shown_real(real: &RealStatus, time: &impl Fn(Instant) -> Timestamp) -> RealServer {
     let has_failed = real.checks.iter().any(|check| !check.is_up && check.last.is_some());
     let state = match (real.serving, has_failed) {
@@ -183,6 +205,7 @@ fn shown_real(real: &RealStatus, time: &impl Fn(Instant) -> Timestamp) -> RealSe
     }
 }
 
+//=> check_to_api
 fn shown_check(check: &CheckStatus, time: &impl Fn(Instant) -> Timestamp) -> CheckResult {
     let last = check.last.as_ref();
     let result = match last.map(|last| last.passed) {
@@ -202,6 +225,7 @@ fn shown_check(check: &CheckStatus, time: &impl Fn(Instant) -> Timestamp) -> Che
     }
 }
 
+//=> forwarding_name
 fn word(forwarding: Forwarding) -> String {
     match forwarding {
         Forwarding::Nat => "nat",

@@ -1,4 +1,4 @@
-//! Virtual servers as they are told, shown and judged.
+//! Tests of how virtual servers are cached, formatted and graded.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_proto::balancer::{Cause, Finding, Serving};
@@ -84,6 +84,7 @@ fn now() -> DateTime<Utc> {
 const NAMES: [&str; 4] = ["10.0.0.100:80/tcp", "[fd00::1]:80/udp", "fwmark:3", "group:web"];
 
 #[test]
+//=> the_table_shows_real_servers_and_check_results
 fn a_table_says_who_gets_traffic_and_what_each_check_found() {
     let pools = pools(vec![
         server("10.0.0.100:80/tcp", true),
@@ -103,9 +104,10 @@ fn a_table_says_who_gets_traffic_and_what_each_check_found() {
 }
 
 #[test]
+//=> names_match_in_any_notation
 fn a_name_may_be_written_as_people_write_it() {
     let pools = pools(NAMES.iter().map(|name| server(name, true)).collect());
-    for (asked, found) in [
+    for (query, found) in [
         ("10.0.0.100:80/tcp", Some(0)),
         ("10.0.0.100:80/TCP", Some(0)),
         ("10.0.0.100:80", Some(0)),
@@ -115,13 +117,14 @@ fn a_name_may_be_written_as_people_write_it() {
         ("group:web", Some(3)),
         ("web", None),
     ] {
-        let shown = pools.shown(Some(asked), time);
+        let shown = pools.shown(Some(query), time);
         let names: Vec<&str> = shown.iter().map(|server| &*server.name).collect();
-        assert_eq!(names, found.map(|place: usize| NAMES[place]).into_iter().collect::<Vec<_>>(), "{asked}");
+        assert_eq!(names, found.map(|place: usize| NAMES[place]).into_iter().collect::<Vec<_>>(), "{query}");
     }
 }
 
 #[test]
+//=> the_check_line_lists_lost_quorum_first_and_stays_short
 fn a_monitoring_system_hears_of_quorums_first_and_not_of_thousands() {
     let check = |pieces| text::check(&node(&pools(pieces), None), &[]);
     let fine = check(vec![server("fwmark:3", true), real("10.0.0.5:80", true, "")]);
@@ -141,6 +144,7 @@ fn a_monitoring_system_hears_of_quorums_first_and_not_of_thousands() {
 }
 
 #[test]
+//=> why_explains_the_state_of_a_virtual_server
 fn a_virtual_server_says_how_it_came_to_be_so() {
     let turn = |real: Option<&str>, cause, detail: &str| {
         Piece::Turn(Turn {
@@ -161,7 +165,7 @@ fn a_virtual_server_says_how_it_came_to_be_so() {
     ]);
     let why = pools.why("fwmark:3", time).unwrap();
     let shown = pool_text::explained(&super::super::pool_view::Explained::Server(why), now());
-    // Times of day are local ones.
+    // Mask the times, which depend on the local time zone.
     let shown =
         [500, 900].iter().fold(shown, |shown, second| shown.replace(&text::clock(&time(at(*second)).0), "X"));
     insta::assert_snapshot!(shown, @r"
@@ -174,6 +178,7 @@ fn a_virtual_server_says_how_it_came_to_be_so() {
 }
 
 #[test]
+//=> an_interrupted_poll_is_not_mixed_with_the_next
 fn a_look_that_broke_off_is_not_mixed_with_the_next() {
     let mut pools = Pools::default();
     let next = Some(Place::default());
@@ -184,8 +189,8 @@ fn a_look_that_broke_off_is_not_mixed_with_the_next() {
     pools.note(part(false, vec![real("10.0.0.7:80", true, "")], None));
     let [only] = &pools.shown(None, time)[..] else { panic!("one virtual server") };
     assert_eq!((&*only.name, only.real_servers.len()), ("fwmark:2", 1));
-    pools.lose("nobody answers");
-    assert_eq!(pools.fault().as_deref(), Some("nobody answers"));
+    pools.lose("no response");
+    assert_eq!(pools.fault().as_deref(), Some("no response"));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Answers who connects, however slow or odd they are.
+//! Serves the read-only HTTP API. Slow or misbehaving clients cannot block others.
 
 use std::cell::{Cell, Ref, RefCell};
 use std::io;
@@ -27,32 +27,48 @@ use super::view::{Change, Node};
 use super::visitors::{Visit, Visitor, Visitors};
 use super::{Changed, Description, board, metrics, page};
 
-/// Changes that wait for somebody who reads slowly.
+/// Number of state changes queued for a slow subscriber.
+//=> EVENT_QUEUE_LEN
 const CHANGES: usize = 1024;
-/// Time for a whole answer to the network, however slowly it is read: it may have megabytes.
+/// Time limit for a whole exchange with a network client, however slowly it reads. A response can have
+/// several megabytes.
+//=> REMOTE_TIMEOUT
 const WHOLE: Duration = Duration::from_secs(60);
-/// How old a look at the instances may be.
+/// Cached status older than this is polled again before a request is answered.
+//=> MAX_STATUS_AGE
 const FRESH: Duration = Duration::from_millis(250);
-/// How long the worker may take to tell how they are.
+/// Timeout for a status poll of the VRRP process.
+//=> POLL_TIMEOUT
 const PATIENCE: Duration = Duration::from_secs(2);
-/// The same for the process that balances.
+/// Timeout for a status poll of the checker process.
+//=> SERVER_POLL_TIMEOUT
 const PATIENCE_WITH_POOLS: Duration = Duration::from_secs(1);
 
-/// What the connections share with who hears the supervisor.
+/// The state shared by client connections, D-Bus, SNMP and the task that receives updates from the
+/// supervisor.
 #[derive(Debug)]
+//=> ControlService
 pub struct Service {
+    //=> cache
     known: RefCell<board::Board>,
+    //=> poll_requested
     wanted: Notify,
+    //=> queries
     seeking: Seeking,
+    //=> instances_polled
     looked: watch::Sender<Option<Instant>>,
+    //=> servers_polled
     looked_at_pools: watch::Sender<Option<Instant>>,
     /// When the configuration last changed or a command last ended. Status polled before that is out of date.
     invalidated_at: Cell<Option<Instant>>,
     changes: broadcast::Sender<Change>,
     bus_events: broadcast::Sender<InstanceEvent>,
-    /// For SNMP.
+    /// The queue of events that become SNMP traps, once an SNMP agent exists.
+    //=> traps
     told: RefCell<Option<mpsc::Sender<Told>>>,
+    //=> generation
     runs: watch::Sender<Option<u32>>,
+    //=> connections
     visitors: Rc<Visitors>,
 }
 
@@ -75,12 +91,13 @@ impl Default for Service {
 }
 
 impl Service {
-    /// Changes what is known.
+    /// Runs `change` with mutable access to the state cache.
     pub fn update<T>(&self, change: impl FnOnce(&mut board::Board) -> T) -> T {
         change(&mut self.known.borrow_mut())
     }
 
     /// Switches to another configuration, and reports the instances that it removes or adds.
+    //=> set_description
     pub fn describe(&self, description: Description) {
         for removed in self.update(|known| known.describe(description)) {
             // There is no receiver without D-Bus.
@@ -106,6 +123,7 @@ impl Service {
     }
 
     /// Announces the shutdown on D-Bus and by SNMP.
+    //=> shut_down
     pub fn end(&self) {
         self.tell(|_| Told::InstancesStopped);
         // Closing the queue ends the AgentX session after the last trap.
@@ -116,11 +134,14 @@ impl Service {
         self.looked_at_pools.send_modify(|_| {});
     }
 
+    //=> is_shut_down
     fn has_ended(&self) -> bool {
         self.runs.borrow().is_none()
     }
 
-    /// The number of the configuration that runs, `None` once the daemon ends.
+    /// Subscribes to the configuration generation, which increases with each reload and becomes `None` at
+    /// shutdown.
+    //=> generation
     pub(super) fn runs(&self) -> watch::Receiver<Option<u32>> {
         self.runs.subscribe()
     }
@@ -130,20 +151,23 @@ impl Service {
         self.bus_events.subscribe()
     }
 
-    /// What is known.
+    /// Borrows the state cache.
+    //=> cache
     pub(super) fn known(&self) -> Ref<'_, board::Board> {
         self.known.borrow()
     }
 
-    /// Has the worker tell how all instances are; it may not answer.
+    /// Polls the status of all instances, and returns when it has arrived or the poll has timed out.
+    //=> poll_instances
     pub(super) async fn look(&self) {
         self.has_looked(&self.looked, Instant::now(), PATIENCE).await;
     }
 
-    /// Takes a change down and tells who watches.
+    /// Records an instance's state change and publishes it to watchers, D-Bus and SNMP.
+    //=> publish_change
     pub fn changed(&self, changed: &Changed) {
         if let Some(change) = self.update(|known| known.change(changed)) {
-            // Nobody may be watching.
+            // Sending fails if no client is watching.
             let _ = self.changes.send(change);
             if let Some(identity) = changed.identity {
                 let _ = self.bus_events.send(InstanceEvent::Entered(identity, changed.state));
@@ -152,70 +176,84 @@ impl Service {
         }
     }
 
-    /// Tells who watches that a real server or a quorum has turned.
+    /// Publishes a state change of a real server or quorum to watchers and SNMP.
+    //=> publish_server_change
     pub fn turned(&self, turn: &Turn) {
-        // Nobody may be watching.
+        // Sending fails if no client is watching.
         let _ = self.changes.send(self.update(|known| known.turned(turn)));
         self.tell(|_| Told::Turned(turn.clone()));
     }
 
-    /// Tells managers that a packet was dropped.
+    /// Queues the SNMP trap for a rejected VRRP packet.
+    //=> publish_rejection
     pub fn rejected(&self, rejection: Rejection) {
         self.tell(|_| Told::Rejected(rejection.clone()));
     }
 
-    /// Changes are told here from now on, beside those who watch.
+    /// Sets the queue that receives events for SNMP traps.
+    //=> set_trap_queue
     pub(super) fn tell_of_changes(&self, to: mpsc::Sender<Told>) {
         self.told.replace(Some(to));
     }
 
-    fn tell(&self, told: impl Fn(&board::Board) -> Told) {
-        // When there is no room for more, somebody has not listened for long.
-        self.told.borrow().iter().for_each(|to| drop(to.try_send(told(&self.known.borrow()))));
+    //=> queue_trap
+    fn tell(&self, event: impl Fn(&board::Board) -> Told) {
+        // The queue only fills up if the master agent has been away for a long time. The event is then
+        // dropped.
+        if let Some(queue) = &*self.told.borrow() { drop(queue.try_send(event(&self.known.borrow()))); }
     }
 
-    /// Waits until somebody wants to know how instances are.
+    /// Waits until a client needs the status of all instances to be polled.
+    //=> poll_requested
     pub async fn wanted(&self) {
         self.wanted.notified().await;
     }
 
-    /// Waits until nobody has been connected for so long. Cancel-safe.
+    /// Waits until no client has been connected for `span`. Cancel-safe.
+    //=> idle_for
     pub async fn unused_for(&self, span: Duration) {
         self.visitors.are_away_for(span).await;
     }
 
-    /// All instances have been told of by a look that began then.
+    /// Records that the poll of all instances that started at `began` is complete.
+    //=> instances_polled
     pub fn looked(&self, began: Instant) {
         self.looked.send_replace(Some(began));
     }
 
-    /// All virtual servers have been told of by a look that began then.
+    /// Records that the poll of all virtual servers that started at `began` is complete.
+    //=> servers_polled
     pub fn looked_at_pools(&self, began: Instant) {
         self.looked_at_pools.send_replace(Some(began));
     }
 
-    /// Waits until somebody wants to know how some instances are. Cancel-safe.
+    /// Waits until clients need the status of particular instances. Cancel-safe.
+    //=> next_queries
     pub async fn sought(&self) -> Vec<Sought> {
         self.seeking.next().await
     }
 
-    /// Whether how instances are is known, and not older than `since`; it may have to be asked for. Virtual servers that
-    /// nobody tells of keep nobody from hearing of instances.
-    pub(super) async fn knows(&self, since: Instant) -> bool {
+    /// Polls instances and virtual servers unless their cached status is from `since` or later. Returns
+    /// whether the instances' status is now that recent. A failed poll of virtual servers does not affect the
+    /// result.
+    //=> refresh
+    pub(super) async fn is_fresh(&self, since: Instant) -> bool {
         tokio::join!(self.has_looked(&self.looked, since, PATIENCE), self.look_at_pools(since)).0
     }
 
-    /// The same of what has this name.
+    /// Like `refresh`, but polls only the instance or sync group `name` where possible.
+    //=> refresh_named
     async fn knows_of(&self, name: Option<&str>, since: Instant) -> bool {
         let instances = name.and_then(|name| self.known.borrow().places(name));
         let Some(instances) = instances else { return self.knows(since).await };
-        let (told, ()) = tokio::join!(self.seeking.ask(instances, PATIENCE), self.look_at_pools(since));
-        match told {
-            Some(told) => told,
+        let (responded, ()) = tokio::join!(self.seeking.ask(instances, PATIENCE), self.look_at_pools(since));
+        match responded {
+            Some(responded) => responded,
             None => self.knows(since).await,
         }
     }
 
+    //=> refresh_servers
     async fn look_at_pools(&self, since: Instant) {
         if self.update(|known| known.balances())
             && !self.has_looked(&self.looked_at_pools, since, PATIENCE_WITH_POOLS).await
@@ -225,7 +263,8 @@ impl Service {
         }
     }
 
-    /// Whether there was a look at the instances that began within this span.
+    /// Whether the cached status of the instances is valid and at most `span` old.
+    //=> is_fresher_than
     pub(super) fn has_known_for(&self, span: Duration) -> bool {
         self.looked.borrow().is_some_and(|began| began.elapsed() < span && self.is_current(began))
     }
@@ -234,21 +273,23 @@ impl Service {
         self.invalidated_at.get().is_none_or(|invalidated_at| time >= invalidated_at)
     }
 
-    /// Has the instances looked at, without waiting for it, unless that is fresh.
+    /// Starts a poll of the instances in the background if their cached status is older than `span`.
+    //=> poll_if_older_than
     pub(super) fn look_unless_known_for(&self, span: Duration) {
         if !self.has_known_for(span) {
             self.wanted.notify_one();
         }
     }
 
+    //=> await_poll
     async fn has_looked(
         &self,
         looked: &watch::Sender<Option<Instant>>,
         since: Instant,
-        patience: Duration,
+        limit: Duration,
     ) -> bool {
         let mut looked = looked.subscribe();
-        let until = Instant::now() + patience;
+        let until = Instant::now() + limit;
         while !looked.borrow_and_update().is_some_and(|began| began >= since && self.is_current(began)) {
             self.wanted.notify_one();
             if self.has_ended() || !matches!(timeout_at(until, looked.changed()).await, Ok(Ok(()))) {
@@ -259,7 +300,7 @@ impl Service {
     }
 }
 
-/// Answers whoever connects, for ever. Needs a `LocalSet`.
+/// Accepts and serves connections on the Unix socket forever. Must run in a `LocalSet`.
 pub async fn serve(service: Rc<Service>, listener: UnixListener) {
     accept_local(service, listener, None).await;
 }
@@ -273,32 +314,34 @@ async fn accept_local(service: Rc<Service>, listener: UnixListener, refusal: Opt
     loop {
         match listener.accept().await {
             Ok((mut stream, _)) => {
-                let user = stream.peer_cred().map_or(u32::MAX, |who| who.uid());
+                let user = stream.peer_cred().map_or(u32::MAX, |peer| peer.uid());
                 if let Some(refusal) = refusal.as_ref().filter(|_| user != 0 && user != geteuid().as_raw()) {
                     let answer = pages::refusal(503, "busy", refusal);
                     spawn_local(async move { http::write(&mut stream, &answer).await });
                     continue;
                 }
-                // At once: nobody may think that there is no visitor.
-                let visit = service.visitors.admit(Visitor::User(user));
+                // Count the connection before spawning its task, so that the process cannot exit as idle in
+                // between.
+                let permit = service.visitors.admit(Visitor::User(user));
                 let service = service.clone();
-                spawn_local(async move { service.connected(stream, visit).await });
+                spawn_local(async move { service.connected(stream, permit).await });
             }
             Err(error) => not_accepted(&error).await,
         }
     }
 }
 
-/// The same for those who come from the network, who are told less.
+/// Accepts and serves connections on a `metrics` TCP port forever. Only the public routes are available
+/// there.
 pub async fn serve_remote(service: Rc<Service>, listener: TcpListener) {
     loop {
         match listener.accept().await {
             Ok((mut stream, from)) => {
-                let visit = service.visitors.admit(Visitor::Host(from.ip()));
+                let permit = service.visitors.admit(Visitor::Host(from.ip()));
                 let service = service.clone();
                 spawn_local(async move {
-                    // Who leaves before the answer has no harm from it.
-                    drop(match visit {
+                    // An error only means that the client has disconnected.
+                    drop(match permit {
                         Some(_) => {
                             timeout(WHOLE, service.serve_remotely(&mut stream)).await.unwrap_or(Ok(()))
                         }
@@ -311,6 +354,7 @@ pub async fn serve_remote(service: Rc<Service>, listener: TcpListener) {
     }
 }
 
+//=> handle_accept_error
 async fn not_accepted(error: &io::Error) {
     shortage::report("Cannot accept a status request, retrying", error);
     sleep(Duration::from_secs(1)).await;
@@ -321,9 +365,9 @@ fn busy() -> Answer {
 }
 
 impl Service {
-    async fn connected(&self, mut stream: UnixStream, visit: Option<Visit>) {
-        // Who leaves before the answer has no harm from it.
-        drop(match visit {
+    async fn connected(&self, mut stream: UnixStream, permit: Option<Visit>) {
+        // An error only means that the client has disconnected.
+        drop(match permit {
             Some(_) => self.serve_one(&mut stream).await,
             None => http::write(&mut stream, &busy()).await,
         });
@@ -338,15 +382,15 @@ impl Service {
         let answer = match pages::asked(&request) {
             Err(answer) => answer,
             Ok(Asked::Events) if !is_head => match self.visitors.let_stay() {
-                Some(_stays) => return self.watch(stream).await,
+                Some(_slot) => return self.watch(stream).await,
                 None => busy(),
             },
-            Ok(Asked::Wait(name, awaited, patience)) => match self.visitors.let_stay() {
-                Some(_stays) => {
+            Ok(Asked::Wait(name, condition, limit)) => match self.visitors.let_stay() {
+                Some(_slot) => {
                     let (mut reader, _) = stream.split();
                     tokio::select! {
-                        answer = self.wait(&name, awaited, patience) => answer,
-                        // Who asked is gone.
+                        answer = self.wait(&name, condition, limit) => answer,
+                        // The client has disconnected.
                         _ = reader.read_u8() => return Ok(()),
                     }
                 }
@@ -377,44 +421,46 @@ impl Service {
         http::write(stream, &answer).await
     }
 
-    async fn open(&self, asked: Open) -> Answer {
-        match asked {
+    async fn open(&self, route: Open) -> Answer {
+        match route {
             Open::Metrics(names) => self.metrics(names).await,
             Open::Page => self.page().await,
         }
     }
 
-    /// Prometheus wants an answer in any case: by its absence it would take a daemon that hangs for one that is gone.
+    /// Renders the metrics. Always returns status 200, because Prometheus could not otherwise distinguish a
+    /// hung daemon from a stopped one.
     async fn metrics(&self, names: Option<Vec<MetricNames>>) -> Answer {
-        let knows = self.knows(Instant::now() - FRESH).await;
+        let is_fresh = self.knows(Instant::now() - FRESH).await;
         let known = self.known.borrow();
         let names = names.as_deref().unwrap_or(known.metric_names());
-        let body = if knows { metrics::text(&known, names) } else { metrics::silence(names) };
+        let body = if is_fresh { metrics::text(&known, names) } else { metrics::silence(names) };
         Answer { status: 200, kind: metrics::KIND, policy: "", body }
     }
 
-    /// People too want to see that nobody answers.
+    /// Renders the status page, which also reports an unresponsive VRRP process.
     async fn page(&self) -> Answer {
-        let knows = self.knows(Instant::now() - FRESH).await;
-        let body = page::document(&self.known.borrow(), knows, Utc::now());
+        let is_fresh = self.knows(Instant::now() - FRESH).await;
+        let body = page::document(&self.known.borrow(), is_fresh, Utc::now());
         Answer { status: 200, kind: page::KIND, policy: &page::POLICY, body }
     }
 
     async fn answer<T: serde::Serialize>(
         &self,
         name: Option<&str>,
-        look: impl FnOnce(&board::Board) -> Result<T, super::view::Refusal>,
+        build: impl FnOnce(&board::Board) -> Result<T, super::view::Refusal>,
     ) -> Answer {
         if !self.knows_of(name, Instant::now() - FRESH).await {
             return silent();
         }
-        match look(&self.known.borrow()) {
+        match build(&self.known.borrow()) {
             Ok(found) => pages::json(200, &found),
             Err(refusal) => pages::json(404, &refusal),
         }
     }
 
-    /// The states, then each change in a line. Who was too slow hears how many were lost, and the states again.
+    /// Streams the current status and then one line for each change. A client that falls behind gets the
+    /// number of lost changes and the status again.
     async fn watch(&self, stream: &mut UnixStream) -> io::Result<()> {
         let mut changes = self.changes.subscribe();
         let (mut reader, mut writer) = stream.split();
@@ -439,8 +485,8 @@ impl Service {
         self.answer(None, |known| known.node(None)).await.body
     }
 
-    async fn wait(&self, name: &str, awaited: Awaited, patience: Duration) -> Answer {
-        let until = Instant::now() + patience;
+    async fn wait(&self, name: &str, condition: Awaited, limit: Duration) -> Answer {
+        let until = Instant::now() + limit;
         let mut changes = self.changes.subscribe();
         loop {
             if !self.knows_of(Some(name), Instant::now()).await {
@@ -450,22 +496,24 @@ impl Service {
                 Ok(node) => node,
                 Err(refusal) => return pages::json(404, &refusal),
             };
-            let (is_so, now) = (holds(&node, awaited), Instant::now());
-            if is_so || now >= until {
-                return pages::json(if is_so { 200 } else { 408 }, &node);
+            let (satisfied, now) = (holds(&node, condition), Instant::now());
+            if satisfied || now >= until {
+                return pages::json(if satisfied { 200 } else { 408 }, &node);
             }
-            // Whom a backup follows is no change that is told.
+            // Poll periodically too, because no event is sent when a backup learns of a new master.
             drop(timeout((until - now).min(FRESH), changes.recv()).await);
         }
     }
 }
 
+//=> no_response
 fn silent() -> Answer {
     pages::refusal(503, "worker_silent", "the worker does not answer")
 }
 
-fn holds(node: &Node, awaited: Awaited) -> bool {
-    node.instances.iter().all(|instance| match awaited {
+//=> is_met
+fn holds(node: &Node, condition: Awaited) -> bool {
+    node.instances.iter().all(|instance| match condition {
         Awaited::State(state) => instance.state == state,
         Awaited::Served => instance.master.is_some(),
         Awaited::Settled => {

@@ -1,4 +1,4 @@
-//! `vrrpd server`: what may be ordered for a real server of a virtual server.
+//! The `vrrpd server` command, which overrides the state or weight of a real server.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -12,44 +12,48 @@ use super::span::span;
 pub(super) const USAGE: &str =
     "VIRTUAL-SERVER REAL-SERVER drain|ready|weight N [--for 2h] [--reason TEXT] [--json]";
 
-/// Longest reason, in bytes: it stands in every line that shows the order.
+/// Limit on the length of a reason, in bytes. The reason appears in every line that shows the override.
+//=> MAX_REASON_LEN
 const LONGEST_REASON: usize = 200;
 
-/// An order for a real server.
+/// A command that sets or removes the override of one real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+//=> RealServerCommand
 pub struct ServerWish {
-    /// `10.0.0.100:80/tcp`, `fwmark:3`, `group:NAME`.
+    /// Name of the virtual server: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub virtual_server: String,
-    /// `10.0.0.5:80`.
+    /// Address and port of the real server, such as `10.0.0.5:80`.
     pub real_server: String,
-    /// What it is to do.
     pub task: ServerDuty,
-    /// Seconds after which it ends by itself.
+    /// Seconds after which the override expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<u32>,
-    /// Why.
+    /// Free text that `status` and `why` show.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// What a real server is to do.
+/// What `vrrpd server` does to a real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+//=> RealServerAction
 pub enum ServerDuty {
-    /// No new connections; those that are there go on.
+    /// Send no new connections to the real server. Existing connections continue.
     Drain,
-    /// As the file and the checks say.
+    /// Remove the override, so that the configuration and health checks apply again.
     Ready,
-    /// This weight instead of the configured one.
+    /// Use this weight instead of the configured one.
     Weight(u32),
 }
 
-/// Most that IPVS takes.
+/// The highest weight that IPVS accepts.
+//=> MAX_WEIGHT
 const MOST_WEIGHT: u32 = 65_535;
 
 impl ServerWish {
-    /// Whether it can be carried out whoever is meant.
+    /// Checks the limits that do not depend on which server is named.
+    //=> validate
     pub(super) fn check(&self) -> Result<(), String> {
         if matches!(self.task, ServerDuty::Weight(weight) if weight > MOST_WEIGHT) {
             return Err(format!("a weight is a number from 0 to {MOST_WEIGHT}"));

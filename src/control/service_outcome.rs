@@ -7,7 +7,7 @@ use vrrpd_proto::takeover::services::Task;
 use super::service_view::word;
 use super::steer::{Outcome, Refused};
 
-/// Translates the worker's answer for the operator.
+/// Converts the engine's result of a service command to the outcome that the operator sees.
 pub(super) fn outcome_of(answer: &ServiceAnswer) -> Outcome {
     let ServiceAnswer { service, action, outcome } = answer;
     let failed = |reason: String| {

@@ -1,4 +1,4 @@
-//! The services of takeovers in `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
+//! Formats the services of takeovers for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
 
 use std::fmt::Write;
 
@@ -13,7 +13,7 @@ use super::view::{Instance, Timestamp};
 const WARNING: u8 = 1;
 const CRITICAL: u8 = 2;
 
-/// A table of all services after an empty line, or nothing if there are none.
+/// Formats an empty line and a table of all services, or nothing if there are no services.
 pub(super) fn table(instances: &[Instance]) -> String {
     const HEAD: [&str; 5] = ["SERVICE", "TAKEOVER", "STATE", "FAILURES", ""];
     let mut rows = vec![HEAD.map(str::to_owned)];
@@ -31,7 +31,7 @@ pub(super) fn table(instances: &[Instance]) -> String {
     if rows.len() == 1 { String::new() } else { format!("\n{}", columns(&rows)) }
 }
 
-/// Whether a service is unmanaged, when it is retried, and how it last failed.
+/// Describes whether a service is unmanaged, when it is retried, and how it last failed.
 pub(super) fn details(service: &Service) -> Vec<String> {
     let unmanaged = service.unmanaged.as_ref().map(|standing| standing.text("unmanaged"));
     let retry = service.retry_at.as_ref().map(|at| format!("next attempt at {}", time(at)));
@@ -40,7 +40,7 @@ pub(super) fn details(service: &Service) -> Vec<String> {
     [unmanaged, retry, failure].into_iter().flatten().collect()
 }
 
-/// What the services mean for the instance, in a few words each.
+/// Returns short remarks on how the services affect the instance.
 pub(super) fn remarks(instance: &Instance) -> Vec<String> {
     let Some(takeover) = instance.takeover.as_deref() else { return Vec::new() };
     let mut remarks: Vec<String> = takeover_problems(takeover).into_iter().map(|(_, text)| text).collect();
@@ -48,13 +48,13 @@ pub(super) fn remarks(instance: &Instance) -> Vec<String> {
     remarks
 }
 
-/// The unmanaged service that keeps a backup out of the election.
+/// Names the unmanaged service that keeps a backup out of the election, if there is one.
 fn stays_out(takeover: &Takeover) -> Option<String> {
     let unmanaged = takeover.services.iter().find(|service| service.unmanaged.is_some())?;
     takeover.abstains.then(|| format!("service {}", plain(&unmanaged.name)))
 }
 
-/// The state of each service in sentences, with the command that resolves a problem.
+/// Describes the state of each service in sentences, with the command that resolves each problem.
 pub(super) fn sentences(instance: &Instance) -> String {
     let Some(takeover) = instance.takeover.as_deref() else { return String::new() };
     let mut text = String::new();
@@ -95,7 +95,7 @@ pub(super) fn sentences(instance: &Instance) -> String {
     text
 }
 
-/// The findings for `status --check`, each with its exit status.
+/// Returns the service problems for `status --check`, each with its exit status.
 pub(super) fn problems(instances: &[Instance]) -> Vec<(u8, String)> {
     let mut found = Vec::new();
     for takeover in Takeover::all(instances) {
@@ -130,7 +130,7 @@ fn service_problems(service: &Service) -> impl Iterator<Item = (u8, String)> {
     failed.into_iter().chain(unmanaged)
 }
 
-/// The state of a service as the predicate of a sentence.
+/// Formats the state of a service to follow its name in a sentence, such as "has failed".
 fn condition(service: &Service) -> String {
     if service.is(ServiceState::StopFailed) {
         "failed to stop and may still run here".to_owned()
@@ -152,7 +152,7 @@ fn cause(gave_up: &GaveUp) -> String {
     }
 }
 
-/// Local time to the second.
+/// Formats a time in the local time zone, to the second.
 fn time(at: &Timestamp) -> String {
     at.0.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S").to_string()
 }

@@ -1,4 +1,5 @@
-//! The services of a takeover in `--json`, and the source of their text, web page and metrics.
+//! The JSON types for takeovers and their services. The text output, status page and metrics are rendered
+//! from them too.
 
 use std::collections::HashSet;
 
@@ -46,17 +47,18 @@ pub struct Takeover {
 pub struct Service {
     /// Name of the block.
     pub name: String,
-    /// One of the words of [`word`].
+    /// The state, such as `running` or `stop_failed`.
     pub state: String,
-    /// Whether it has failed and not run since, which includes the stop and start of its recovery.
+    /// Whether the service has failed and not run since. This stays true during the stop and start of its
+    /// recovery.
     pub failed: bool,
     /// Failed agent calls since the daemon started or since the last cleanup.
     pub failure_count: u32,
-    /// The most recent of those failures.
+    /// The most recent failed agent call.
     pub last_failure: Option<Failure>,
     /// When a failed stop, or a service with `on_fail retry`, is attempted again.
     pub retry_at: Option<Timestamp>,
-    /// Set while an operator has suspended its monitoring.
+    /// Set while an operator has suspended the monitoring of the service.
     pub unmanaged: Option<Standing>,
 }
 
@@ -78,16 +80,16 @@ pub struct Failure {
 /// Why and for how long a node leaves its VIPs to other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GaveUp {
-    /// The service that caused it, unless a reload has removed that service.
+    /// The service whose failure caused the penalty, unless a reload has removed that service.
     pub service: Option<String>,
     /// When the configured priority is restored; `None` while the services are still stopping.
     pub until: Option<Timestamp>,
-    /// The node stays out of the election until then.
+    /// End of the backoff, during which the node stays out of the election.
     pub backoff_until: Option<Timestamp>,
 }
 
 impl Takeover {
-    /// `time` converts the worker's clock to the wall clock.
+    /// Converts the engine's status of a takeover. `time` converts monotonic times to wall-clock times.
     pub(super) fn of(status: &TakeoverStatus, time: impl Fn(Instant) -> Timestamp) -> Self {
         let services = status.services.iter();
         Self {
@@ -106,7 +108,7 @@ impl Takeover {
         }
     }
 
-    /// The takeovers of `instances`, each once.
+    /// Iterates over the distinct takeovers of `instances`.
     pub(super) fn all(instances: &[Instance]) -> impl Iterator<Item = &Self> {
         let mut seen = HashSet::new();
         let all = instances.iter().filter_map(|instance| instance.takeover.as_deref());
@@ -148,6 +150,7 @@ impl Failure {
 }
 
 /// The name of a state in JSON and in metric labels.
+//=> service_state_name
 pub(super) fn word(state: ServiceState) -> &'static str {
     match state {
         ServiceState::Unknown => "unknown",

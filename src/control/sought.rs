@@ -1,4 +1,4 @@
-//! Instances that somebody asks for by name: the worker tells of them without telling of all that there are.
+//! Status queries for named instances. They spare the VRRP process from reporting all instances.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -8,39 +8,48 @@ use tokio::time::timeout;
 
 use super::told::Slice;
 
-/// An instance of which somebody wants to know how it is.
+/// A client's pending query for the status of one instance.
 #[derive(Debug)]
+//=> StatusQuery
 pub struct Sought {
-    /// Its place in the file.
+    /// The index of the instance in the configuration.
+    //=> index
     pub place: usize,
     name: String,
+    //=> done
     tell: oneshot::Sender<()>,
 }
 
 impl Sought {
-    /// What is said of its place is known now; it may be another one's after a reload.
+    /// Completes the query if `slice` contains its instance. Otherwise a reload has moved the instance, and
+    /// the query is dropped.
+    //=> complete
     pub fn answer(self, slice: &Slice) {
         if slice.instances.iter().any(|(name, ..)| **name == *self.name) {
-            // Who asked may have left.
+            // The client may have disconnected.
             let _ = self.tell.send(());
         }
     }
 
-    /// Nobody waits for it any more.
+    /// Whether the client has stopped waiting.
+    //=> is_cancelled
     pub fn is_given_up(&self) -> bool {
         self.tell.is_closed()
     }
 }
 
-/// Those of which nobody has asked the worker yet.
+/// The status queries that have not been sent to the VRRP process yet.
 #[derive(Debug, Default)]
+//=> QueryQueue
 pub(super) struct Seeking {
+    //=> pending
     new: RefCell<Vec<Sought>>,
+    //=> added
     came: Notify,
 }
 
 impl Seeking {
-    /// Waits for some. Cancel-safe.
+    /// Waits for queries and takes all of them. Cancel-safe.
     pub(super) async fn next(&self) -> Vec<Sought> {
         loop {
             let new = self.new.take();
@@ -51,21 +60,23 @@ impl Seeking {
         }
     }
 
-    /// Waits until it is known how these are; false when nobody says it, `None` when one stands elsewhere.
-    pub(super) async fn ask(&self, instances: Vec<(usize, String)>, patience: Duration) -> Option<bool> {
-        let mut answers = Vec::new();
+    /// Queries the given instances and waits for their status. Returns `Some(false)` on timeout, and `None`
+    /// if a reload has moved one of them.
+    //=> query
+    pub(super) async fn ask(&self, instances: Vec<(usize, String)>, limit: Duration) -> Option<bool> {
+        let mut receivers = Vec::new();
         for (place, name) in instances {
-            let (tell, told) = oneshot::channel();
+            let (tell, receiver) = oneshot::channel();
             self.new.borrow_mut().push(Sought { place, name, tell });
-            answers.push(told);
+            receivers.push(receiver);
         }
         self.came.notify_one();
         let all = async {
-            for told in answers {
-                told.await.ok()?;
+            for receiver in receivers {
+                receiver.await.ok()?;
             }
             Some(true)
         };
-        timeout(patience, all).await.unwrap_or(Some(false))
+        timeout(limit, all).await.unwrap_or(Some(false))
     }
 }

@@ -8,19 +8,21 @@ use vrrpd_proto::vrrp::Duty;
 use super::text::plain;
 use super::view::{Instance, Timestamp};
 
-/// Who ordered it, since when, why, and until when.
+/// An administrative state set by an operator: maintenance, the hold after a switchover, or an unmanaged
+/// service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> AdminStatus
 pub struct Standing {
-    /// When it was ordered.
+    /// When the operator set the state.
     pub since: Timestamp,
-    /// The user.
+    /// The user who set the state.
     pub by: String,
-    /// In his words.
+    /// The text given with `--reason`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// When it ends by itself; `None` when it does not.
+    /// When the state expires, if it does.
     pub until: Option<Timestamp>,
-    /// It ends when the host starts again.
+    /// Whether a reboot ends the state.
     pub until_boot: bool,
 }
 
@@ -37,7 +39,7 @@ impl From<&Remark> for Standing {
 }
 
 impl Standing {
-    /// That of an instance with this duty, if it has it.
+    /// Returns the instance's administrative state if it is of the kind `duty`.
     pub(super) fn of(status: &InstanceStatus, duty: Duty) -> Option<Box<Self>> {
         let ordered = status.ordered.as_ref().filter(|ordered| ordered.duty == duty)?;
         let mut standing = Self::from(&*ordered.remark);
@@ -46,7 +48,7 @@ impl Standing {
         Some(Box::new(standing))
     }
 
-    /// For example "`what` since 12:00, by alice, until 13:00".
+    /// Formats the state, such as "`what` since 12:00, by alice, until 13:00".
     pub(super) fn text(&self, what: &str) -> String {
         let mut text = format!("{what} since {}, by {}", clock(&self.since), plain(&self.by));
         if let Some(until) = &self.until {
@@ -59,14 +61,15 @@ impl Standing {
     }
 }
 
-/// What holds of an instance, in a few words each.
+/// Returns short remarks on the maintenance and switchover hold of an instance.
 pub(super) fn remarks(instance: &Instance) -> Vec<String> {
     let maintenance = instance.maintenance.as_ref().map(|one| one.text("in maintenance"));
     let hold = instance.hold.as_ref().map(|one| one.text("held after a switchover"));
     maintenance.into_iter().chain(hold).collect()
 }
 
-/// The same in sentences, with how to end it.
+/// Describes the maintenance and switchover hold of an instance in sentences, with the commands that end
+/// them.
 pub(super) fn sentences(instance: &Instance) -> String {
     let name = plain(&instance.name);
     let mut text = String::new();
@@ -93,7 +96,7 @@ fn time(seconds: u64) -> Timestamp {
     Timestamp(DateTime::from_timestamp(seconds, 0).unwrap_or_default())
 }
 
-/// The day too, unless it is today.
+/// Formats a local time, with the date unless it is today.
 fn clock(at: &Timestamp) -> String {
     let (at, today) = (at.0.with_timezone(&Local), Utc::now().with_timezone(&Local).date_naive());
     let form = if at.date_naive() == today { "%H:%M" } else { "%Y-%m-%d %H:%M" };

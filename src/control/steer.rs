@@ -11,45 +11,49 @@ use super::order::Order;
 use super::pages;
 use super::view::{Fault, Refusal, SCHEMA};
 
-/// Longest body of a request.
+/// Size limit for a request body, in bytes.
+//=> MAX_BODY_LEN
 const BODY: usize = 65_536;
-/// Header lines of one.
+/// Limit on the number of request headers.
+//=> MAX_HEADERS
 const LINES: usize = 64;
 
-/// What came of an order.
+/// The result of an operator command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was done.
+    /// The command succeeded, with this message.
     Done(String),
-    /// It was not achieved; the text says what is the case now.
+    /// The command was attempted and failed. The message describes the resulting state.
+    //=> Failed
     NotDone(String),
-    /// Nothing was begun.
+    /// The command was rejected, and nothing was changed.
     Refused {
-        /// Why.
         why: Refused,
-        /// The same for people.
+        /// The explanation for the operator.
         message: String,
-        /// A name that may have been meant.
+        /// A similar name, if the command had an unknown one.
         did_you_mean: Option<String>,
     },
 }
 
-/// Why an order was not even begun.
+/// Why a command was rejected without being attempted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> RefusalReason
 pub enum Refused {
-    /// It makes no sense.
+    /// The request is invalid.
     Malformed,
-    /// Not by this user.
+    /// The user lacks permission.
     NotPermitted,
-    /// Nothing is called so.
+    /// No instance, sync group, server or service has the given name.
     UnknownName,
-    /// Another order is under way.
+    /// Another command is in progress.
     Busy,
-    /// Nobody is there who could do it.
+    /// The process that would execute the command does not respond.
+    //=> Unavailable
     Unanswered,
 }
 
-/// An outcome that is no refusal, as it travels.
+/// The JSON reply to a command that was attempted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Report {
     pub(super) schema: u8,
@@ -58,7 +62,7 @@ pub(super) struct Report {
 }
 
 impl Outcome {
-    /// A refusal that needs no hint.
+    /// Creates a rejection without a suggested name.
     pub fn refused(why: Refused, message: impl Into<String>) -> Self {
         Self::Refused { why, message: message.into(), did_you_mean: None }
     }
@@ -83,27 +87,28 @@ impl Outcome {
     }
 }
 
-/// Reads an order.
+/// Reads one command from a client.
 ///
 /// # Errors
-/// What to answer to who sends anything else.
+/// The request is invalid or too slow. The error is the outcome to send back.
+//=> read_command
 pub async fn hear_order(stream: &mut UnixStream) -> Result<Order, Outcome> {
     let refused = |message: &str| Outcome::refused(Refused::Malformed, message);
     match timeout(REQUEST, read(stream)).await {
         Err(_) => Err(refused("the request took too long")),
         Ok(Err(message)) => Err(refused(&message)),
-        Ok(Ok((verb, body))) => Order::of_request(&verb, &body).map_err(|message| refused(&message)),
+        Ok(Ok((subcommand, body))) => Order::of_request(&subcommand, &body).map_err(|message| refused(&message)),
     }
 }
 
-/// The name of an order and its fields.
+/// Reads a POST request, and returns the command name from its path and its body.
 async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), String> {
     const NO_REQUEST: &str = "this is no request of HTTP";
     let text = http::head(stream).await.map_err(|_| NO_REQUEST)?;
     let mut lines = [httparse::EMPTY_HEADER; LINES];
     let mut request = httparse::Request::new(&mut lines);
     let Ok(httparse::Status::Complete(head)) = request.parse(&text) else { return Err(NO_REQUEST.into()) };
-    let verb = request.path.and_then(|path| path.strip_prefix("/v1/")).unwrap_or_default().to_owned();
+    let subcommand = request.path.and_then(|path| path.strip_prefix("/v1/")).unwrap_or_default().to_owned();
     if request.method != Some("POST") {
         return Err("orders are given by POST".into());
     }
@@ -121,10 +126,11 @@ async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), String> {
         body.extend(rest);
     }
     body.truncate(length);
-    Ok((verb, body))
+    Ok((subcommand, body))
 }
 
-/// Tells what came of it; who has left has no harm from that.
+/// Sends the outcome of a command. Errors are ignored, because the client may have disconnected.
+//=> write_outcome
 pub async fn tell_outcome(stream: &mut UnixStream, outcome: Outcome) {
     drop(http::write(stream, &outcome.answer()).await);
 }

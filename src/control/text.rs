@@ -1,4 +1,4 @@
-//! Answers as people read them at a terminal. Whatever a file or a host says stays text there.
+//! Formats instances for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
 
 use std::fmt::Write;
 
@@ -11,7 +11,7 @@ use super::service_text;
 use super::standing;
 use super::view::{Change, Conflict, FenceRemark, Instance, NoLease, Node, Service, Why};
 
-/// A table of the instances, with what is odd about each, and one of the virtual servers.
+/// Formats the output of `vrrpd status`: the tables of instances, services and virtual servers.
 pub(super) fn table(node: &Node, now: DateTime<Utc>) -> String {
     let balancing = pool_text::table(node, now);
     if node.instances.is_empty() && !balancing.is_empty() {
@@ -28,7 +28,7 @@ fn instances(node: &Node, now: DateTime<Utc>) -> String {
     columns(&std::iter::once(HEAD.map(ToOwned::to_owned)).chain(rows).collect::<Vec<_>>())
 }
 
-/// Rows of cells, each column as wide as its widest; the last one as wide as it likes.
+/// Aligns rows in columns, each as wide as its widest cell. Lines have no trailing spaces.
 pub(super) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
     let widths: Vec<usize> =
         (0..N).map(|column| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0)).collect();
@@ -66,6 +66,7 @@ fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
     ]
 }
 
+//=> master_address
 pub(super) fn address_of(instance: &Instance) -> String {
     let address = instance.master.as_ref().and_then(|master| master.address);
     address.map_or("another node".to_owned(), |address| address.to_string())
@@ -80,7 +81,8 @@ pub(super) fn priority(instance: &Instance) -> String {
     }
 }
 
-/// What keeps it from serving or makes it less likely to, and who else wants to serve.
+/// Summarizes an instance's problems: faults, negative weights, administrative states, conflicts, and what it
+/// is waiting for.
 pub(super) fn remark(instance: &Instance) -> String {
     let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
     let lowered = lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight));
@@ -89,8 +91,8 @@ pub(super) fn remark(instance: &Instance) -> String {
     let service = instance.waits_for.as_ref();
     let service = service.map(|one| format!("waits for {} to {}", plain(&one.service), plain(&one.task)));
     let lease = instance.lacks_lease.as_ref();
-    let stands = if instance.state == "master" { "serves without" } else { "waits for" };
-    let lease = lease.map(|one| format!("{stands} its lease: {}", plain(&one.detail)));
+    let phrase = if instance.state == "master" { "serves without" } else { "waits for" };
+    let lease = lease.map(|one| format!("{phrase} its lease: {}", plain(&one.detail)));
     let store = unheard(instance).map(|one| format!("{STORE}: {}", plain(&one.detail)));
     let fences = instance.waits_for_fence.iter().map(|one| format!("waits for {}", fence(one)));
     let fences = fences.chain(instance.fence_fault.iter().map(|one| format!("fence {}", fence(one))));
@@ -101,7 +103,8 @@ pub(super) fn remark(instance: &Instance) -> String {
 
 const STORE: &str = "the store of its lease does not answer";
 
-/// What is wrong with the store of one that does not need it yet.
+/// Returns the etcd error of an instance that is not trying to get its lease yet.
+//=> standby_etcd_error
 fn unheard(instance: &Instance) -> Option<&NoLease> {
     instance.store_fault.as_deref().filter(|_| instance.lacks_lease.is_none())
 }
@@ -120,7 +123,7 @@ fn tracked(tracked: &Tracked) -> String {
     }
 }
 
-/// The state of an instance in sentences, then its last changes.
+/// Describes the state of an instance in sentences, followed by its recent state changes.
 pub(super) fn why(why: &Why) -> String {
     let Why { instance, changes, .. } = why;
     let mut text = format!(
@@ -212,7 +215,7 @@ pub(super) fn why(why: &Why) -> String {
     text
 }
 
-/// A change in a line.
+/// Formats a state change as one line.
 pub(super) fn change(change: &Change) -> String {
     let Change { at, name, real_server, from, to, reason, detail } = change;
     let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", plain(real)));
@@ -227,7 +230,7 @@ pub(super) fn change(change: &Change) -> String {
     line.trim_end().to_owned()
 }
 
-/// How a state came about, as the end of a sentence.
+/// Formats the reason for a state change as a clause that starts with a colon.
 pub(super) fn sentence(reason: &str, detail: &str) -> String {
     let what = match reason {
         "start" => "the instance began",
@@ -251,9 +254,9 @@ pub(super) fn sentence(reason: &str, detail: &str) -> String {
     }
 }
 
-/// One line for a monitoring system, with its exit status.
+/// Returns the output line and exit status of `vrrpd status --check`, in the format of a monitoring plugin.
 pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
-    const WORDS: [&str; 3] = ["OK", "WARNING", "CRITICAL"];
+    const LEVELS: [&str; 3] = ["OK", "WARNING", "CRITICAL"];
     let mut worst = 0;
     let mut found = Vec::new();
     for instance in &node.instances {
@@ -295,9 +298,9 @@ pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) 
         worst = worst.max(status);
         found.push(problem);
     }
-    // A monitor that nobody told of another name would be content for ever.
-    let is_there = |name: &str| node.instances.iter().any(|instance| instance.name == name);
-    for (name, _) in expected.iter().filter(|(name, _)| !is_there(name)) {
+    // An `--expect` for a renamed or removed instance must not pass silently.
+    let exists = |name: &str| node.instances.iter().any(|instance| instance.name == name);
+    for (name, _) in expected.iter().filter(|(name, _)| !exists(name)) {
         worst = 2;
         found.push(format!("there is no instance {}", plain(name)));
     }
@@ -315,25 +318,29 @@ pub(super) fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) 
             counts.iter().filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}"));
         found.push(held.chain(balancing.held).collect::<Vec<_>>().join(", "));
     }
-    let figures = counts.map(|(state, count)| format!("{state}={count}")).join(" ");
-    // A bar would begin the performance data.
+    let performance_data = counts.map(|(state, count)| format!("{state}={count}")).join(" ");
+    // An unescaped `|` would start the performance data.
     let found = found.join("; ").replace('|', "\\x7c");
-    (format!("{} - {found} | {figures}{}\n", WORDS[usize::from(worst)], balancing.figures), worst)
+    (format!("{} - {found} | {performance_data}{}\n", LEVELS[usize::from(worst)], balancing.figures), worst)
 }
 
-/// Letters that would move a cursor or colour a terminal are shown, not obeyed.
+/// Escapes control characters, so that untrusted text cannot move the cursor or change the terminal's
+/// colours.
+//=> escape
 pub(super) fn plain(text: &str) -> String {
-    let shown = |letter: char| {
-        if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() }
+    let shown = |character: char| {
+        if character.is_control() { character.escape_default().to_string() } else { character.to_string() }
     };
     text.chars().map(shown).collect()
 }
 
+//=> local_time
 pub(super) fn clock(at: &DateTime<Utc>) -> String {
     at.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }
 
-/// `3d 04:12`, or `00:00:41`.
+/// Formats a duration as `3d 04:12` or `00:00:41`.
+//=> duration
 pub(super) fn span(time: TimeDelta) -> String {
     let seconds = time.num_seconds().max(0);
     let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);

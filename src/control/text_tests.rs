@@ -1,4 +1,4 @@
-//! Answers as they look at a terminal.
+//! Tests of the text output for instances.
 
 use chrono::{TimeZone, Utc};
 
@@ -49,6 +49,7 @@ fn node(instances: Vec<Instance>) -> Node {
     }
 }
 
+//=> without_etcd
 fn storeless() -> Instance {
     let web = instance("web");
     let fault = NoLease { detail: "TLS".to_owned(), since: web.since, no_master: false };
@@ -70,6 +71,7 @@ fn an_elected_node_without_its_lease_is_not_ok() {
 }
 
 #[test]
+//=> an_etcd_error_is_reported_before_the_lease_is_needed
 fn a_store_that_does_not_answer_is_told_before_it_is_needed() {
     assert_eq!(remark(&storeless()), "the store of its lease does not answer: TLS");
     let why = why(&Why { schema: 1, instance: storeless(), changes: Vec::new(), bfd_problems: Vec::new() });
@@ -83,6 +85,7 @@ fn lowered() -> Instance {
 }
 
 #[test]
+//=> the_table_shows_the_master_and_any_problems
 fn a_table_says_who_serves_and_what_is_odd() {
     let now = Utc.with_ymd_and_hms(2026, 12, 21, 16, 12, 30).unwrap();
     let broken = Instance {
@@ -107,6 +110,7 @@ fn names_do_not_move_the_cursor() {
 }
 
 #[test]
+//=> check_reports_the_worst_status
 fn a_monitoring_system_hears_the_worst() {
     let expected = |name: &str, state: &str| vec![(name.to_owned(), state.to_owned())];
     let broken = || Instance { state: "fault".to_owned(), ..instance("lan") };

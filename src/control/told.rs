@@ -1,4 +1,4 @@
-//! What the other processes tell of the daemon as a whole.
+//! The status updates that the supervisor and the VRRP process send to the control process.
 
 use std::time::Duration;
 
@@ -8,14 +8,15 @@ use vrrpd_model::units::Instant;
 use super::board::Status;
 use super::identity::Identity;
 
-/// From the supervisor.
+/// The status that the supervisor reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> DaemonStatus
 pub struct Daemon {
-    /// Workers that it has started.
+    /// Number of times the VRRP process has been started.
     pub workers: u64,
-    /// Since when the configuration runs.
+    /// When the current configuration was loaded.
     pub configured: Instant,
-    /// When the last reload ended, and whether the new file runs.
+    /// When the last reload finished, and whether its configuration was applied.
     pub reload: Option<(Instant, bool)>,
 }
 
@@ -25,63 +26,66 @@ impl Default for Daemon {
     }
 }
 
-/// From the worker: some instances.
+/// The status of some consecutive instances, as reported by the VRRP process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> StatusBatch
 pub struct Slice {
-    /// From this place on in file order.
+    /// Index of the first instance in the configuration.
     pub first: usize,
-    /// How they are.
+    /// The status of each instance.
     pub instances: Vec<Status>,
     /// The identity of each of `instances`.
     pub identities: Vec<Identity>,
-    /// With the last ones.
+    /// The status that belongs to no instance. Only the last batch of a poll has it.
     pub overall: Option<Overall>,
 }
 
 impl Slice {
-    /// So many have a place in it: the worker tells of few at a time, since adverts are due.
+    /// Limit on the instances in one batch. Batches are small, so that building one cannot delay adverts.
+    //=> MAX_INSTANCES
     pub const MOST: usize = 64;
 }
 
-/// The same, beside what it tells of each instance.
+/// The part of the VRRP process's status that belongs to no instance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+//=> GlobalStatus
 pub struct Overall {
-    /// The `vrrp_script` blocks in file order.
+    /// The status of each `vrrp_script`, in configuration order.
     pub checks: Vec<CheckStatus>,
-    /// How late adverts were.
+    /// The histogram of how late adverts were sent.
     pub delays: AdvertDelays,
-    /// Numbers in the tracked files, in file order; 0 before one was read.
+    /// The value of each `track_file` in configuration order, or 0 if it has not been read yet.
     pub numbers: Vec<i32>,
-    /// How many processes each `vrrp_track_process` found, and whether that is enough, in file order.
+    /// For each `vrrp_track_process` in configuration order: the number of matching processes, and whether
+    /// that meets the quorum.
     pub quorums: Vec<(u32, bool)>,
 }
 
-/// How a `vrrp_script` fares.
+/// The status of a `vrrp_script`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckStatus {
-    /// Name.
     pub name: String,
-    /// Whether it passes; `None` before the first result.
+    /// Whether the script succeeds, or `None` before its first result.
     pub passes: Option<bool>,
-    /// Not before it has succeeded once, for some.
+    /// Whether the result affects the instances. Some scripts only take effect after their first success.
     pub counts: bool,
-    /// How often the run that is under way has been told to end; `None` when there is none.
+    /// Number of termination signals sent to the running script, or `None` if it is not running.
     pub kills: Option<u32>,
 }
 
-/// How much later than planned adverts were sent, over all instances.
+/// A histogram of how much later than scheduled adverts were sent, over all instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdvertDelays {
-    /// By the first of [`Self::LIMITS`] that they kept.
+    /// The number of adverts in each bucket of [`Self::LIMITS`]. The buckets are not cumulative.
     pub counts: [u64; 5],
-    /// Those that kept none.
+    /// The number of adverts later than the highest limit.
     pub beyond: u64,
-    /// All delays together.
+    /// The sum of all delays.
     pub sum: Duration,
 }
 
 impl AdvertDelays {
-    /// The longest delay of each class.
+    /// The inclusive upper bound of each bucket.
     pub const LIMITS: [Duration; 5] = [
         Duration::from_micros(500),
         Duration::from_millis(2),
@@ -90,11 +94,11 @@ impl AdvertDelays {
         Duration::from_secs(1),
     ];
 
-    /// So many more.
+    /// Records that `adverts` adverts were sent `delay` late.
     #[inline]
     pub fn count(&mut self, delay: Duration, adverts: u32) {
-        let kept = Self::LIMITS.iter().position(|limit| delay <= *limit);
-        *kept.map_or(&mut self.beyond, |place| &mut self.counts[place]) += u64::from(adverts);
+        let bucket = Self::LIMITS.iter().position(|limit| delay <= *limit);
+        *bucket.map_or(&mut self.beyond, |index| &mut self.counts[index]) += u64::from(adverts);
         self.sum = self.sum.saturating_add(delay.saturating_mul(adverts));
     }
 }
@@ -104,6 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> a_delay_is_counted_in_the_first_bucket_that_fits
     fn a_delay_counts_where_it_kept_the_limit() {
         let mut delays = AdvertDelays::default();
         [0, 500, 501, 2_000, 900_000, 1_000_001]

@@ -1,4 +1,5 @@
-//! What a node tells of itself: schema 1 of `--json`. Within a schema fields are only added.
+//! The JSON types for the status of a node and its instances. Within a schema version, fields are only ever
+//! added.
 
 use std::net::IpAddr;
 
@@ -11,246 +12,250 @@ use super::pool_view::VirtualServer;
 use super::service_view::Takeover;
 use super::standing::Standing;
 
-/// Number of the schema.
+/// Version of the JSON schema.
 pub(super) const SCHEMA: u8 = 1;
 
-/// A node with its instances.
+/// The reply to `vrrpd status`: a node with its instances and virtual servers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Node {
-    /// [`SCHEMA`].
+    /// Version of the JSON schema.
     pub schema: u8,
-    /// `router_id`, else the host's name.
+    /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
     /// Version of the daemon.
     pub version: String,
-    /// How the last reload went; `None` before the first one.
+    /// The result of the last reload, or `None` if there has been none.
     pub reload: Option<Reload>,
-    /// In file order.
+    /// The VRRP instances in configuration order.
     pub instances: Vec<Instance>,
-    /// In file order.
+    /// The virtual servers in configuration order.
     #[serde(default)]
     pub virtual_servers: Vec<VirtualServer>,
-    /// Why nobody knows how virtual servers are.
+    /// Why the status of the virtual servers is unavailable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balancing_fault: Option<String>,
 }
 
-/// How a reload went.
+/// The result of a configuration reload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reload {
-    /// When.
+    /// When the reload finished.
     pub at: Timestamp,
-    /// Whether the file runs; if not, the one before it does.
+    /// Whether the new configuration was applied. If not, the previous one is still running.
     pub applied: bool,
 }
 
-/// An instance.
+/// The status of a VRRP instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Instance {
-    /// Name.
     pub name: String,
-    /// `init`, `backup`, `master` or `fault`.
+    /// The VRRP state: `init`, `backup`, `master` or `fault`.
     pub state: String,
-    /// When it entered that state.
+    /// When the instance entered its state.
     pub since: Timestamp,
-    /// Why, in one word.
+    /// The reason code for the last state change.
     pub reason: String,
-    /// `interface`.
+    /// The configured `interface`.
     pub interface: Option<String>,
-    /// `virtual_router_id`.
+    /// The configured `virtual_router_id`.
     pub vrid: u8,
-    /// `ipv4` or `ipv6`.
+    /// The address family: `ipv4` or `ipv6`.
     pub family: String,
-    /// The sync group in which it is.
+    /// The sync group that the instance belongs to.
     pub group: Option<String>,
-    /// The priority that counts.
+    /// The effective priority, including the weights of tracked objects.
     pub priority: u8,
-    /// The priority of the configuration.
+    /// The `priority` in the configuration.
     pub configured_priority: u8,
-    /// Whether it takes over from a worse master.
+    /// Whether the instance preempts a lower-priority master.
     pub preempt: bool,
-    /// Who serves, as far as this node knows.
+    /// The current master, if this node knows of one.
     pub master: Option<Master>,
-    /// Seconds without an advert after which it takes over.
+    /// The master down interval in seconds, if this node would take over when it expires.
     pub takes_over_after: Option<f64>,
-    /// Virtual addresses.
+    /// The VIPs.
     pub addresses: Vec<Address>,
-    /// What keeps it in FAULT.
+    /// The conditions that keep the instance in FAULT.
     pub faults: Vec<String>,
-    /// What moves its priority.
+    /// The tracked objects that currently change the priority.
     pub weights: Vec<Weight>,
-    /// Since a switchover: it leaves its addresses to the other node until that one falls silent or leaves.
+    /// Set after a switchover: the instance leaves its VIPs to the other node until that node stops
+    /// advertising or resigns.
     #[serde(default)]
     pub hold: Option<Box<Standing>>,
-    /// It serves nothing, whatever happens to others.
+    /// Set in maintenance: the instance does not become MASTER, even if no other node does.
     #[serde(default)]
     pub maintenance: Option<Box<Standing>>,
-    /// Who does not agree with it.
+    /// Conflicts with other hosts, such as split brain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<Conflict>,
-    /// The service that has to start, or to stop, before its takeover goes on.
+    /// The service that must start or stop before the takeover can continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<Service>>,
-    /// The services of its takeover.
+    /// The instance's `vrrp_takeover`, with its services.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takeover: Option<Box<Takeover>>,
-    /// It serves only while a store permits it.
+    /// Whether the instance needs an etcd lease to hold its VIPs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_lease: bool,
-    /// It would serve if a store permitted it, or serves without.
+    /// Set while the instance is waiting for its lease, or is MASTER without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lacks_lease: Option<Box<NoLease>>,
-    /// What is wrong with the store that is to permit it, found out before its turn comes.
+    /// An etcd error. A backup probes etcd, so this can be set before the lease is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_fault: Option<Box<NoLease>>,
-    /// The node that may still run its services, so that none starts here.
+    /// The node that must be fenced before services can start here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for_fence: Option<Box<FenceRemark>>,
-    /// Why other nodes may not be able to switch this one off.
+    /// Why other nodes may be unable to fence this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence_fault: Option<Box<FenceRemark>>,
-    /// Hooks that tell of its states wait or run.
+    /// Whether notify scripts of the instance are queued or running.
     #[serde(default)]
     pub has_hooks: bool,
 }
 
-/// A service on its way.
+/// A service start or stop that is in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> PendingService
 pub struct Service {
-    /// Name of its `vrrp_service`.
+    /// Name of the `vrrp_service` block.
     pub service: String,
-    /// `start` or `stop`.
+    /// The action: `start` or `stop`.
     pub task: String,
-    /// When that began.
+    /// When the action began.
     pub since: Timestamp,
-    /// When it will have failed.
+    /// When the action times out.
     pub until: Timestamp,
 }
 
-/// Why a node that is to serve, or does, has no lease, or could have none.
+/// Why a node does not have its etcd lease, or would not get it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoLease {
-    /// In words: who has it, or what is wrong with the store.
+    /// A description that names the lease holder or the etcd error.
     pub detail: String,
-    /// When it began to ask, or found out.
+    /// When the node first requested the lease or detected the error.
     pub since: Timestamp,
     /// This node has won the election and receives no adverts, so the VIP is probably on no node.
     #[serde(default)]
     pub no_master: bool,
 }
 
-/// Something about switching a node off.
+/// A pending or failed fencing operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> FenceProblem
 pub struct FenceRemark {
-    /// Its name.
+    /// Name of the node to be fenced.
     pub node: String,
-    /// In words.
+    /// A description for the operator.
     pub detail: String,
-    /// Since when.
+    /// When the condition began.
     pub since: Timestamp,
 }
 
-/// Somebody who does not agree with an instance on who serves, or on how.
+/// A conflict between an instance and another host, about which node is MASTER or about their settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conflict {
-    /// `second_master`, `address_claimed`, `foreign_router` or `disagreement`.
+    /// The conflict type: `second_master`, `address_claimed`, `foreign_router` or `disagreement`.
     pub kind: String,
-    /// Address of the other router, or link-layer address of the host.
+    /// IP address of the other router, or MAC address of the other host.
     pub with: String,
-    /// When it began.
+    /// When the conflict was detected.
     pub since: Timestamp,
-    /// The same in words.
+    /// A description for the operator.
     pub detail: String,
 }
 
-/// Who serves.
+/// The current master of a virtual router.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Master {
-    /// Where its adverts come from; `None` for this node when it has no address to send from.
+    /// The source address of the master's adverts. `None` if this node is MASTER and has no source address.
     pub address: Option<IpAddr>,
-    /// Its priority.
+    /// The master's priority.
     pub priority: u8,
-    /// It is this node.
+    /// Whether this node is the master.
     #[serde(default, rename = "self")]
     pub is_self: bool,
 }
 
-/// A virtual address.
+/// A VIP of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Address {
-    /// With its prefix length.
+    /// The address with its prefix length.
     pub address: String,
-    /// Where it belongs.
+    /// The interface to which the VIP is added.
     pub interface: Option<String>,
-    /// Whether this node has it.
+    /// Whether this node holds the VIP.
     pub served: bool,
 }
 
-/// What something tracked adds to the priority.
+/// The current effect of a tracked object on an instance's priority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weight {
-    /// `script`, `interface`, `file` or `process`, with its name.
+    /// The type and name of the tracked object, such as `"script": "nginx"`.
     #[serde(flatten)]
     pub tracked: Tracked,
-    /// How much.
+    /// The amount added to the priority.
     pub weight: i64,
 }
 
-/// A change of state.
+/// A state change of an instance, a real server or a virtual server's quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// When.
+    /// Time of the change.
     pub at: Timestamp,
-    /// Which instance, or which virtual server.
+    /// Name of the instance or virtual server.
     pub name: String,
-    /// The real server of it, if it is about one.
+    /// The real server whose state changed, if it was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub real_server: Option<String>,
-    /// The state before; `None` when this is the first one that is known.
+    /// The previous state, or `None` for the first known change.
     pub from: Option<String>,
-    /// The state since.
+    /// The new state.
     pub to: String,
-    /// Why, in one word.
+    /// The reason code.
     pub reason: String,
-    /// What there is to say beyond that.
+    /// Details of the reason, for the operator.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }
 
-/// An instance with its last changes, the newest first.
+/// The reply to `vrrpd why` for an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> InstanceExplanation
 pub struct Why {
-    /// [`SCHEMA`].
+    /// Version of the JSON schema.
     pub schema: u8,
-    /// How it is now.
+    /// The current status.
     pub instance: Instance,
-    /// How it came to be so.
+    /// Recent state changes, newest first.
     pub changes: Vec<Change>,
     /// Why BFD sessions that the instance tracks are not up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bfd_problems: Vec<BfdProblem<Timestamp>>,
 }
 
-/// What went wrong with a request.
+/// The JSON body of an error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ErrorBody
 pub struct Refusal {
-    /// What.
     pub error: Fault,
 }
 
-/// The same for people and for programs.
+/// An error returned by the HTTP API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ApiError
 pub struct Fault {
-    /// For programs.
+    /// A stable error code for programs.
     pub code: String,
-    /// For people.
+    /// The explanation for the operator.
     pub message: String,
-    /// A name that may have been meant.
+    /// A similar name, if the request had an unknown one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub did_you_mean: Option<String>,
 }
 
-/// A moment, in the form of RFC 3339 in UTC, to the millisecond.
+/// A wall-clock time, serialized as RFC 3339 in UTC with millisecond precision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Timestamp(pub DateTime<Utc>);
 

@@ -1,4 +1,4 @@
-//! Who is connected at the moment: not too many at a time, and whether anybody is.
+//! Limits concurrent client connections, and detects when the control process is idle.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -10,86 +10,104 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-/// Connections at a time, and of one user who is not root or one host.
+/// Limits on concurrent connections: in total, and for each remote host or user other than root.
+//=> MAX_CONNECTIONS
 const CONNECTIONS: usize = 64;
+//=> MAX_PER_PEER
 const OF_ONE: usize = 16;
-/// So many of them may come from the network, which leaves some for this host.
+/// Limit on connections from the network, which reserves the rest for local clients.
+//=> MAX_REMOTE
 const REMOTE: usize = 32;
-/// So many of them may stay, to watch or to wait, which leaves some for who asks once.
+/// Limit on long-lived `watch` and `wait` connections, which reserves the rest for short requests.
+//=> MAX_LONG_LIVED
 const STAYING: usize = 48;
-/// How often the log says that there are too many.
+/// Minimum time between warnings about too many connections.
+//=> WARNING_INTERVAL
 const TOLD: Duration = Duration::from_secs(3600);
 
-/// Who connects.
+/// The origin of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+//=> Peer
 pub(super) enum Visitor {
-    /// A user of this host.
+    /// A local user on the Unix socket, by UID.
     User(u32),
-    /// Another host, or this one by its network.
+    /// A TCP client, by IP address.
     Host(IpAddr),
 }
 
-/// Those who are connected.
+/// Counts the open connections of each peer.
 #[derive(Debug)]
+//=> ConnectionLimits
 pub(super) struct Visitors {
-    here: RefCell<HashMap<Visitor, usize>>,
-    /// When the last one left.
+    //=> open
+    open: RefCell<HashMap<Visitor, usize>>,
+    /// When the last connection closed.
+    //=> idle_since
     alone_since: Cell<Instant>,
+    //=> became_idle
     left: Notify,
-    told: Cell<Option<Instant>>,
-    /// Each of those who stay has a copy.
+    //=> warned_at
+    warned_at: Cell<Option<Instant>>,
+    /// Each long-lived connection holds a clone, so the reference count is their number plus one.
+    //=> long_lived
     staying: Rc<()>,
 }
 
-/// A connection that is answered, for as long as it is.
+/// Counts as one open connection until it is dropped.
 #[derive(Debug)]
+//=> Permit
 pub(super) struct Visit {
+    //=> peer
     who: Visitor,
+    //=> limits
     visitors: Rc<Visitors>,
 }
 
 impl Default for Visitors {
     fn default() -> Self {
         Self {
-            here: RefCell::default(),
+            open: RefCell::default(),
             alone_since: Cell::new(Instant::now()),
             left: Notify::new(),
-            told: Cell::new(None),
+            warned_at: Cell::new(None),
             staying: Rc::default(),
         }
     }
 }
 
 impl Visitors {
-    /// Lets somebody in unless there are too many.
+    /// Admits a connection, or returns `None` if that would exceed a limit.
     pub(super) fn admit(self: &Rc<Self>, who: Visitor) -> Option<Visit> {
-        let mut here = self.here.borrow_mut();
-        let all: usize = here.values().sum();
+        let mut open = self.here.borrow_mut();
+        let all: usize = open.values().sum();
         let remote =
-            here.iter().filter(|(who, _)| matches!(who, Visitor::Host(_))).map(|(_, count)| count).sum();
-        let own = here.get(&who).copied().unwrap_or(0);
+            open.iter().filter(|(who, _)| matches!(who, Visitor::Host(_))).map(|(_, count)| count).sum();
+        let own = open.get(&who).copied().unwrap_or(0);
         let has_room = match who {
             Visitor::User(0) => true,
             Visitor::User(_) => own < OF_ONE,
             Visitor::Host(_) => own < OF_ONE && REMOTE > remote,
         };
         if all < CONNECTIONS && has_room {
-            here.insert(who, own + 1);
+            open.insert(who, own + 1);
             return Some(Visit { who, visitors: self.clone() });
         }
-        if self.told.get().is_none_or(|told| told.elapsed() > TOLD) {
+        if self.told.get().is_none_or(|warned_at| warned_at.elapsed() > TOLD) {
             self.told.set(Some(Instant::now()));
             warn!("more connections than are answered at a time, the last one of {who:?}");
         }
         None
     }
 
-    /// Lets somebody who is here stay for as long as he has this, unless there are too many of his kind.
+    /// Lets an admitted connection stay open while it holds the returned token. Returns `None` if there are
+    /// too many long-lived connections.
+    //=> admit_long_lived
     pub(super) fn let_stay(&self) -> Option<Rc<()>> {
         (Rc::strong_count(&self.staying) <= STAYING).then(|| self.staying.clone())
     }
 
-    /// Waits until nobody has been here for so long. Cancel-safe.
+    /// Waits until there has been no connection for `span`. Cancel-safe.
+    //=> idle_for
     pub(super) async fn are_away_for(&self, span: Duration) {
         loop {
             if !self.here.borrow().is_empty() {
@@ -107,12 +125,12 @@ impl Visitors {
 
 impl Drop for Visit {
     fn drop(&mut self) {
-        let mut here = self.visitors.here.borrow_mut();
-        match here.get_mut(&self.who) {
+        let mut open = self.visitors.here.borrow_mut();
+        match open.get_mut(&self.who) {
             Some(count) if *count > 1 => *count -= 1,
-            _ => drop(here.remove(&self.who)),
+            _ => drop(open.remove(&self.who)),
         }
-        if here.is_empty() {
+        if open.is_empty() {
             self.visitors.alone_since.set(Instant::now());
             self.visitors.left.notify_one();
         }
@@ -124,20 +142,21 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "current_thread")]
+    //=> idle_time_starts_when_the_last_connection_closes
     async fn the_time_alone_begins_when_the_last_one_leaves() {
         const SPAN: Duration = Duration::from_millis(50);
         let visitors = Rc::new(Visitors::default());
         let began = Instant::now();
         visitors.are_away_for(SPAN).await;
-        assert!(began.elapsed() >= SPAN, "nobody has ever come");
-        let visits = [
+        assert!(began.elapsed() >= SPAN, "there has never been a connection");
+        let permits = [
             visitors.admit(Visitor::User(7)),
             visitors.admit(Visitor::User(7)),
             visitors.admit(Visitor::User(8)),
         ];
-        let away = visitors.are_away_for(SPAN);
-        assert!(tokio::time::timeout(2 * SPAN, away).await.is_err(), "three are here");
-        drop(visits);
+        let idle = visitors.are_away_for(SPAN);
+        assert!(tokio::time::timeout(2 * SPAN, idle).await.is_err(), "three connections are open");
+        drop(permits);
         let left = Instant::now();
         visitors.are_away_for(SPAN).await;
         assert!(left.elapsed() >= SPAN - Duration::from_millis(1));
@@ -146,17 +165,18 @@ mod tests {
     #[tokio::test(flavor = "current_thread")]
     async fn one_user_leaves_room_for_others_and_root_always_finds_some() {
         let visitors = Rc::new(Visitors::default());
-        let mut visits: Vec<Visit> = (0..100).filter_map(|_| visitors.admit(Visitor::User(7))).collect();
-        assert_eq!(visits.len(), OF_ONE);
-        visits.extend((0..100).filter_map(|_| visitors.admit(Visitor::User(0))));
-        assert_eq!(visits.len(), CONNECTIONS);
+        let mut permits: Vec<Visit> = (0..100).filter_map(|_| visitors.admit(Visitor::User(7))).collect();
+        assert_eq!(permits.len(), OF_ONE);
+        permits.extend((0..100).filter_map(|_| visitors.admit(Visitor::User(0))));
+        assert_eq!(permits.len(), CONNECTIONS);
         assert!(visitors.admit(Visitor::User(8)).is_none());
         assert!(visitors.admit(Visitor::Host([192, 0, 2, 1].into())).is_none());
-        visits.pop();
+        permits.pop();
         assert!(visitors.admit(Visitor::User(8)).is_some());
     }
 
     #[tokio::test(flavor = "current_thread")]
+    //=> watchers_leave_room_for_short_requests
     async fn who_watches_leaves_room_for_who_asks_once() {
         let visitors = Rc::new(Visitors::default());
         let mut watchers: Vec<_> =
@@ -171,8 +191,8 @@ mod tests {
     async fn the_network_leaves_room_for_this_host() {
         let visitors = Rc::new(Visitors::default());
         let hosts = (0..=255).flat_map(|host| [Visitor::Host([192, 0, 2, host].into()); 20]);
-        let visits: Vec<Visit> = hosts.filter_map(|host| visitors.admit(host)).collect();
-        assert_eq!(visits.len(), REMOTE);
+        let permits: Vec<Visit> = hosts.filter_map(|host| visitors.admit(host)).collect();
+        assert_eq!(permits.len(), REMOTE);
         assert!(visitors.admit(Visitor::User(7)).is_some());
     }
 }

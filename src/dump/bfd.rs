@@ -1,4 +1,4 @@
-//! `keepalived_bfd.data`: sessions as they are.
+//! `keepalived_bfd.data`: the settings and state of each BFD session.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `Health checkers`: what each check looks at, when, and what it found.
+//! The `Health checkers` section of `keepalived_check.data`: each health check's settings and last result.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use super::Data;
 use super::real_server::seconds;
 use super::values::{on, yes};
 
-/// Who a `SMTP_CHECK` says it is unless the file does.
+/// The HELO name that keepalived's `SMTP_CHECK` uses by default.
 const HELO: &str = "smtpchecker.keepalived.org";
 
 impl Data<'_> {
-    pub(super) fn check(&mut self, checker: &Checker, check: &CheckStanding, rests: bool) {
-        self.page.field("Enabled", yes(!rests));
+    pub(super) fn check(&mut self, checker: &Checker, check: &CheckStanding, is_suspended: bool) {
+        self.page.field("Enabled", yes(!is_suspended));
         self.page.field("Up", yes(check.is_up));
         self.page.field("Has run", yes(check.has_run));
         self.page.field("Current weight", check.adds);
@@ -66,7 +66,7 @@ impl Data<'_> {
         self.page.field("Retries", check.retry);
         if check.retry > 0 {
             self.page.field("Delay before retry", micros(check.delay_before_retry));
-            // keepalived counts a first run and a page that has failed as the last try.
+            // keepalived shows the retries as used up before the first run, and after a failed HTTP check.
             let tries = match (check.has_run, checker) {
                 (false, _) => check.retry,
                 (true, Checker::Http(_)) if !check.is_up => check.retry.saturating_add(1),
@@ -74,12 +74,12 @@ impl Data<'_> {
             };
             self.page.field("Retries iterations", tries);
         }
-        let usual = match checker {
+        let fallback = match checker {
             Checker::Http(_) => 3,
             Checker::Dns(_) => 0,
             _ => 1,
         };
-        self.page.field("Default delay before retry", micros(Duration::from_secs(usual)));
+        self.page.field("Default delay before retry", micros(Duration::from_secs(fallback)));
     }
 
     fn connection(&mut self, target: &Target) {
@@ -117,7 +117,7 @@ impl Data<'_> {
     }
 
     fn http(&mut self, http: &HttpGet, check: &CheckStanding) {
-        let set = |holds: bool| if holds { "set" } else { "unset" };
+        let set = |value: bool| if value { "set" } else { "unset" };
         let version = match http.protocol {
             HttpProtocol::V1_0 => "1.0",
             HttpProtocol::V1_0Close => "1.0C",
@@ -146,8 +146,8 @@ impl Data<'_> {
         }
         self.page.item(format_args!("tls_compliant {tls_compliant}"));
         self.page.item("HTTP Status Code(s)");
-        let usual = [(200, 299)];
-        let codes = if url.status_codes.is_empty() { &usual[..] } else { &url.status_codes };
+        let fallback = [(200, 299)];
+        let codes = if url.status_codes.is_empty() { &fallback[..] } else { &url.status_codes };
         for (first, last) in codes {
             let end = if first == last { String::new() } else { format!("-{last}") };
             self.page.item(format_args!("  {first}{end}"));
@@ -166,8 +166,8 @@ impl Data<'_> {
         }
         let options: String = url.regex_options.iter().map(|option| format!(" {option}")).collect();
         self.page.item(format_args!("Regex options:{options}"));
-        if let Some((start, most)) = url.regex_stack {
-            self.page.item(format_args!("Regex stack start {start}, max {most}"));
+        if let Some((start, maximum)) = url.regex_stack {
+            self.page.item(format_args!("Regex stack start {start}, max {maximum}"));
         }
     }
 
@@ -213,7 +213,8 @@ impl Data<'_> {
     }
 }
 
-/// By what the number in its file is multiplied: what the check says, or else the file's block.
+/// Formats the weight of a `FILE_CHECK`, which multiplies the number in its file. It defaults to the weight
+/// in the `track_file` block.
 pub(super) fn weight_of(check: &FileCheck, files: &[TrackFile]) -> String {
     let file = files.iter().find(|file| file.name == check.track_file);
     let own = check.weight.map(|weight| (weight, check.reverse));
@@ -225,15 +226,17 @@ fn weighted(weight: i32, reverse: bool) -> String {
     format!("{weight}{}", if reverse { " reverse" } else { "" })
 }
 
-/// The exit status; another end in words.
+/// Formats a `MISC_CHECK` result: the exit status, or a description if the script did not exit normally.
+//=> exit_status
 fn status_word(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Passed { weight } => weight.map_or(0, |weight| weight + 2).to_string(),
-        Outcome::Failed(why) => why.strip_prefix("exited with status ").unwrap_or(why).to_owned(),
-        Outcome::Unknown(why) => why.clone(),
+        Outcome::Failed(reason) => reason.strip_prefix("exited with status ").unwrap_or(reason).to_owned(),
+        Outcome::Unknown(reason) => reason.clone(),
     }
 }
 
+//=> dns_type_name
 fn dns_word(kind: DnsType) -> &'static str {
     match kind {
         DnsType::A => "A",

@@ -1,7 +1,8 @@
-//! A file that is there as a whole or not at all, for two kinds of readers.
+//! Replaces a dump file atomically, in a way that suits two kinds of readers.
 //!
-//! One opens it at any moment: it gets the old text or the new one. The other waits with inotify for IN_CLOSE_WRITE of
-//! the name that it knows: that is why the file is closed only when it has this name. Its text is complete by then.
+//! A reader that opens the file at any time gets the complete old or new text. A reader that waits with
+//! inotify for `IN_CLOSE_WRITE` on the final name gets that event, because the file is closed only after the
+//! rename.
 
 use std::fs::{self, File, OpenOptions};
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -9,31 +10,31 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Names that somebody else may have taken before we give up.
+/// Number of temporary names to try if they already exist.
 const ATTEMPTS: usize = 100;
 
-/// Puts a file with `text` in the place of whatever has the name `path`; a link there is replaced, not followed.
+/// Replaces `path` with a file that contains `text`. A symlink at `path` is replaced, not followed.
 ///
 /// # Errors
-/// What the file system says; the old file is still there then.
+/// Any file system error. The old file is then unchanged.
 pub(super) fn replace(path: &Path, text: impl AsRef<[u8]>) -> io::Result<()> {
     let (temporary, mut file) = create_beside(path)?;
     let replaced = file.write_all(text.as_ref()).and_then(|()| fs::rename(&temporary, path));
     if replaced.is_err() {
-        // The first error is the one to tell.
+        // Report the original error, not one from the cleanup.
         let _ = fs::remove_file(&temporary);
     }
     drop(file);
     replaced
 }
 
-/// A new file, under a name that nobody can foresee; its mode is up to the umask.
+/// Creates a temporary file next to `path`, with an unpredictable name. The umask determines its mode.
 fn create_beside(path: &Path) -> io::Result<(PathBuf, File)> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true).mode(0o666);
     for _ in 0..ATTEMPTS {
         let mut name = path.as_os_str().to_owned();
-        // The standard library seeds it from the system's random numbers.
+        // `RandomState` is seeded from the system's random number generator.
         name.push(format!(".{:016x}", RandomState::new().build_hasher().finish()));
         match options.open(&name) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -52,8 +53,8 @@ mod tests {
 
     use super::*;
 
-    fn names(folder: &Path) -> Vec<String> {
-        let entries = fs::read_dir(folder).unwrap();
+    fn names(directory: &Path) -> Vec<String> {
+        let entries = fs::read_dir(directory).unwrap();
         let mut names: Vec<String> =
             entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort_unstable();
@@ -61,11 +62,12 @@ mod tests {
     }
 
     #[test]
+    //=> an_inotify_reader_finds_the_complete_text
     fn who_waits_for_the_close_of_the_name_finds_the_whole_text() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("keepalived.json");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("keepalived.json");
         let inotify = Inotify::init(InitFlags::IN_NONBLOCK).unwrap();
-        inotify.add_watch(folder.path(), AddWatchFlags::IN_CLOSE_WRITE).unwrap();
+        inotify.add_watch(directory.path(), AddWatchFlags::IN_CLOSE_WRITE).unwrap();
         for text in ["first", "second"] {
             replace(&path, text).unwrap();
             let events = inotify.read_events().unwrap();
@@ -76,9 +78,10 @@ mod tests {
     }
 
     #[test]
+    //=> a_concurrent_reader_always_finds_a_complete_text
     fn who_reads_at_any_moment_finds_a_whole_text() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("keepalived.data");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("keepalived.data");
         let texts = ["a", "b"].map(|letter| letter.repeat(300_000));
         replace(&path, &texts[0]).unwrap();
         let done = AtomicBool::new(false);
@@ -96,13 +99,13 @@ mod tests {
             done.store(true, Ordering::Relaxed);
             assert!(reader.join().unwrap() > 0);
         });
-        assert_eq!(names(folder.path()), ["keepalived.data"]);
+        assert_eq!(names(directory.path()), ["keepalived.data"]);
     }
 
     #[test]
     fn a_link_is_replaced_and_its_target_left_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        let (path, target) = (folder.path().join("keepalived.data"), folder.path().join("shadow"));
+        let directory = tempfile::tempdir().unwrap();
+        let (path, target) = (directory.path().join("keepalived.data"), directory.path().join("shadow"));
         fs::write(&target, "secret").unwrap();
         symlink(&target, &path).unwrap();
         replace(&path, "dump").unwrap();
@@ -112,12 +115,13 @@ mod tests {
     }
 
     #[test]
+    //=> a_failed_replacement_leaves_no_temporary_file
     fn what_cannot_be_replaced_stays_and_nothing_is_left_beside_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("keepalived.data");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("keepalived.data");
         fs::create_dir(&path).unwrap();
         replace(&path, "dump").unwrap_err();
-        assert_eq!(names(folder.path()), ["keepalived.data"]);
-        replace(&folder.path().join("no/folder"), "dump").unwrap_err();
+        assert_eq!(names(directory.path()), ["keepalived.data"]);
+        replace(&directory.path().join("no/directory"), "dump").unwrap_err();
     }
 }

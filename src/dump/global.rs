@@ -1,4 +1,5 @@
-//! `Global definitions`: what concerns the whole daemon. Defaults of instances stand with the instances.
+//! The `Global definitions` section of the `.data` files. Defaults for instances are shown with each instance
+//! instead.
 
 use vrrpd_model::config::{DynamicInterfaces, Fifo, GlobalDefs, Mail, ProcessOptions};
 
@@ -97,7 +98,7 @@ impl Data<'_> {
         let dumps = &global.dumps;
         self.page.remark(format_args!("json_version {}", dumps.json_version.number()));
         for (what, path) in [("state", &dumps.state), ("stats", &dumps.stats), ("json", &dumps.json)] {
-            path.iter().for_each(|path| self.page.remark(format_args!("{what} dump file {path}")));
+            if let Some(path) = path { self.page.remark(format_args!("{what} dump file {path}")); }
         }
     }
 }

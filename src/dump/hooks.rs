@@ -1,4 +1,4 @@
-//! What is told when a state changes, of an instance or a group.
+//! The notify scripts of an instance or sync group in `keepalived.data`.
 
 use vrrpd_model::config::NotifyScripts;
 

@@ -1,4 +1,4 @@
-//! `VRRP Instance`: first the state of the moment, then what is configured.
+//! The `VRRP Instance` entries of `keepalived.data`: run-time state first, then configuration.
 
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ impl Data<'_> {
         self.page.field("Notify priority changes", settings.notify.priority_changes);
     }
 
-    /// What a reader of the moment wants to know first.
+    /// Writes the instance's run-time state.
     fn state(&mut self, instance: &InstanceSnapshot) {
         let settings = &*instance.settings;
         self.page.field("State", instance.state);
@@ -91,7 +91,7 @@ impl Data<'_> {
             Transport::Multicast { .. } => self.page.note("Flags: none"),
         }
         self.page.field("Wantstate", instance.state);
-        // One with such a fault is not there at all.
+        // An instance with a configuration error is never created.
         self.page.field("Number of config faults", 0);
         self.faults(&instance.faults);
         let waits = |tracked: &&TrackScript| {
@@ -121,10 +121,10 @@ impl Data<'_> {
         self.page.list("Flags of interface faults:", flags);
     }
 
-    /// Where it speaks.
+    /// Writes the instance's interface and related settings.
     fn place(&mut self, settings: &VrrpInstance) {
         let base = settings.interface.as_ref().map_or("not configured", |name| name.as_str());
-        let speaks_on = settings.own_interface.as_deref().map_or_else(
+        let advert_interface = settings.own_interface.as_deref().map_or_else(
             || base.to_owned(),
             |own| {
                 self.own_interface(own, settings);
@@ -133,7 +133,7 @@ impl Data<'_> {
                 format!("{}, {kind} on {base}{xmit}", own.name)
             },
         );
-        self.page.field("Interface", speaks_on);
+        self.page.field("Interface", advert_interface);
         self.page.fields("VRF", &settings.vrf);
         self.page.note_if(settings.dont_track_primary, "VRRP interface tracking disabled");
         self.page.note_if(settings.skip_check_adv_addr, "Skip checking advert IP addresses");
@@ -165,7 +165,7 @@ impl Data<'_> {
         }
     }
 
-    /// What it sends besides its adverts' contents.
+    /// Writes the source and multicast addresses, and the gratuitous ARP and advert settings.
     fn packets(&mut self, settings: &VrrpInstance, instance: &InstanceSnapshot) {
         let source = match (settings.source, instance.source) {
             (Some(source), _) => format!("{source} (from configuration)"),
@@ -209,7 +209,7 @@ impl Data<'_> {
         self.page.field("Promote_secondaries", enabled(settings.promote_secondaries));
     }
 
-    /// No secret shows.
+    /// Writes the authentication settings, without any secret.
     fn authentication(&mut self, settings: &VrrpInstance) {
         let (name, has_password) = match &settings.authentication {
             Authentication::Pass(_) => ("SIMPLE_PASSWORD", true),
@@ -266,7 +266,7 @@ impl Data<'_> {
         self.page.field("Unicast checksum compatibility", old);
     }
 
-    /// What it tracks by itself; the rest stands with its group.
+    /// Writes the objects that the instance tracks itself. Those of its sync group are listed with the group.
     fn tracked(&mut self, settings: &VrrpInstance, group: Option<&SyncGroup>) {
         let page = &mut self.page;
         let interfaces = own(&settings.track_interfaces, group.map(|group| &*group.track_interfaces));
@@ -282,15 +282,17 @@ impl Data<'_> {
     }
 }
 
-/// keepalived's words for what is wrong, in its order; the log says which interface it is.
+/// keepalived's names for the causes of FAULT, in its order. Only the log names the affected interface.
 const FLAGS: [&str; 5] = [TRACKER, DOWN, NO_SOURCE, NO_PEER, DEAF];
 const TRACKER: &str = "unspecified";
 const DOWN: &str = "i/f down";
 const NO_SOURCE: &str = "no source IP address";
 const NO_PEER: &str = "config error";
+//=> NO_SOCKET
 const DEAF: &str = "no socket";
 
-/// `None` for what another member of its group suffers from.
+/// Returns keepalived's name for a cause of FAULT, or `None` if the cause is another member of the sync
+/// group.
 fn flag(fault: &Fault) -> Option<&'static str> {
     match fault {
         Fault::Script(_)
@@ -306,7 +308,8 @@ fn flag(fault: &Fault) -> Option<&'static str> {
     }
 }
 
-/// What an instance tracks and its group does not.
+/// Iterates over the tracked objects of an instance that its sync group does not track.
+//=> not_inherited
 pub(super) fn own<'a, 'g, T: PartialEq>(
     all: &'a [T],
     of_group: Option<&'g [T]>,

@@ -1,4 +1,5 @@
-//! `Interfaces`: what the kernel says of them, and who looks at them.
+//! The `Interfaces` section of `keepalived.data`: each interface's kernel state, and the instances that track
+//! it.
 
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Family, IfName, Weight};
@@ -42,7 +43,9 @@ fn state(link: &Link) -> String {
     state
 }
 
-/// With which weight; that of its own interface is 0.
+/// Returns the weight and `reverse` flag with which `instance` tracks an interface. Its own interface has
+/// weight 0.
+//=> tracking_weight
 fn looks_at(instance: &VrrpInstance, name: &IfName) -> Option<(Weight, bool)> {
     let tracked = instance.track_interfaces.iter().find(|tracked| tracked.name == *name);
     let own = || instance.interface.as_ref() == Some(name) && !instance.dont_track_primary;

@@ -1,4 +1,5 @@
-//! `keepalived.json`: the instances as programs read them. Keys, their order and their types are keepalived's.
+//! `keepalived.json`: the instances and their counters. The keys, their order and their types are
+//! keepalived's.
 
 use std::time::Duration;
 
@@ -19,15 +20,16 @@ use super::route::route;
 use super::rule::rule;
 use super::values::virtual_address;
 
-/// An instance with its counters.
+/// One instance with its counters.
 #[derive(Serialize)]
 struct Instance<'a> {
     data: Facts<'a>,
     stats: Stats,
 }
 
-/// `json_version 2`.
+/// The top-level object of `json_version 2`.
 #[derive(Serialize)]
+//=> DocumentV2
 struct Everything<'a> {
     vrrp: Vec<Instance<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -35,6 +37,7 @@ struct Everything<'a> {
 }
 
 #[derive(Serialize)]
+//=> InstanceData
 struct Facts<'a> {
     iname: &'a str,
     dont_track_primary: u8,
@@ -151,7 +154,7 @@ struct Process<'a> {
 }
 
 impl Data<'_> {
-    /// The whole file; `None` without instances, of which keepalived writes none.
+    /// Renders the file. Returns `None` if there are no instances, because keepalived writes no file then.
     pub(super) fn json(mut self) -> Option<String> {
         let snapshot = self.snapshot;
         let instances: Vec<Instance<'_>> =
@@ -166,7 +169,7 @@ impl Data<'_> {
                 serde_json::to_string(&Everything { vrrp: instances, track_process })
             }
         };
-        // A slash stands in strings only, where keepalived marks it.
+        // keepalived escapes slashes. They only occur inside strings, so a global replacement is safe.
         text.ok().map(|text| text.replace('/', "\\/") + "\n")
     }
 
@@ -247,7 +250,8 @@ impl Data<'_> {
         self.words(hook.as_ref()?)
     }
 
-    /// The command lines, not the names.
+    /// Returns the command lines of the scripts that the instance tracks itself. keepalived lists these
+    /// instead of their names.
     fn commands_tracked_by(&mut self, settings: &VrrpInstance, group: Option<&SyncGroup>) -> Vec<String> {
         let snapshot = self.snapshot;
         let tracked = own(&settings.track_scripts, group.map(|group| &*group.track_scripts));
@@ -262,12 +266,13 @@ impl Data<'_> {
     }
 }
 
-/// Seconds with six places.
+/// Converts a duration to seconds with microsecond precision.
 fn microseconds(time: Duration) -> f64 {
     time.as_micros() as f64 / 1e6
 }
 
-/// Whole numbers without a point, since readers take them for integers.
+/// Converts a duration to seconds. Whole numbers have no decimal point, because readers parse them as
+/// integers.
 fn number(seconds: Duration) -> Value {
     match seconds.subsec_nanos() {
         0 => seconds.as_secs().into(),

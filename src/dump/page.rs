@@ -1,8 +1,9 @@
-//! Lines at the depths by which readers of `keepalived.data` tell sections, objects, their fields and items apart.
+//! A writer for keepalived's `.data` format, whose readers distinguish sections, objects, fields and items by
+//! indentation.
 
 use std::fmt::{Display, Write};
 
-/// A text that grows by lines.
+/// A `.data` file under construction.
 #[derive(Default)]
 pub(super) struct Page(String);
 
@@ -11,41 +12,42 @@ impl Page {
         self.0
     }
 
-    /// `------< NAME >------`.
+    /// Writes the section heading `------< NAME >------`.
     pub(super) fn section(&mut self, name: &str) {
         self.line("", format_args!("------< {name} >------"));
     }
 
-    /// A line that begins an object, or a field of the global definitions.
+    /// Writes the first line of an object, or a field of the global definitions.
     pub(super) fn object(&mut self, kind: &str, name: impl Display) {
         self.line(" ", format_args!("{kind} = {name}"));
     }
 
-    /// The same where there is a value.
+    /// Writes an object line if there is a value.
+    //=> optional_object
     pub(super) fn objects<T: Display>(&mut self, kind: &str, value: &Option<T>) {
-        value.iter().for_each(|value| self.object(kind, value));
+        if let Some(value) = value { self.object(kind, value); }
     }
 
-    /// A line of the global definitions that has another form.
+    /// Writes a free-form line at the indentation of objects.
     pub(super) fn remark(&mut self, text: impl Display) {
         self.line(" ", text);
     }
 
-    /// The same where it holds.
-    pub(super) fn remark_if(&mut self, holds: bool, text: &str) {
-        if holds {
+    /// Writes a free-form line at the indentation of objects if `condition` is true.
+    pub(super) fn remark_if(&mut self, condition: bool, text: &str) {
+        if condition {
             self.remark(text);
         }
     }
 
-    /// A field that has no value, or another form than `KEY = VALUE`.
+    /// Writes a free-form line at the indentation of fields.
     pub(super) fn note(&mut self, text: impl Display) {
         self.line("   ", text);
     }
 
-    /// The same where it holds.
-    pub(super) fn note_if(&mut self, holds: bool, text: &str) {
-        if holds {
+    /// Writes a free-form line at the indentation of fields if `condition` is true.
+    pub(super) fn note_if(&mut self, condition: bool, text: &str) {
+        if condition {
             self.note(text);
         }
     }
@@ -54,17 +56,18 @@ impl Page {
         self.note(format_args!("{key} = {value}"));
     }
 
-    /// The same where there is a value.
+    /// Writes a field if there is a value.
+    //=> optional_field
     pub(super) fn fields<T: Display>(&mut self, key: &str, value: &Option<T>) {
-        value.iter().for_each(|value| self.field(key, value));
+        if let Some(value) = value { self.field(key, value); }
     }
 
-    /// An item of the field before it.
+    /// Writes a list item below the preceding field.
     pub(super) fn item(&mut self, text: impl Display) {
         self.line("     ", text);
     }
 
-    /// A field with its items, when there are any.
+    /// Writes a heading and its items, or nothing if there are no items.
     pub(super) fn list<T: Display>(&mut self, heading: &str, items: impl IntoIterator<Item = T>) {
         let mut items = items.into_iter().peekable();
         if items.peek().is_some() {
@@ -73,7 +76,7 @@ impl Page {
         }
     }
 
-    /// A section with its items, when there are any.
+    /// Writes a section and its items, or nothing if there are no items.
     pub(super) fn section_of<T: Display>(&mut self, name: &str, items: impl IntoIterator<Item = T>) {
         let mut items = items.into_iter().peekable();
         if items.peek().is_some() {
@@ -82,7 +85,8 @@ impl Page {
         }
     }
 
-    /// Nothing in a value can begin another line: names come from a file, and readers go by lines.
+    /// Writes one line. Newlines in `text` become spaces, so that a name from the configuration cannot forge
+    /// another line.
     fn line(&mut self, indent: &str, text: impl Display) {
         let start = self.0.len();
         // Writing to a string cannot fail.

@@ -1,63 +1,66 @@
-//! Where each dump is written.
+//! The paths of the dump files.
 
 use std::path::{Path, PathBuf};
 
 use vrrpd_model::config::{DumpOptions, GlobalDefs};
 
-/// The files that are written on request.
+/// A file that is written in response to a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DumpFile {
-    /// `keepalived_parent.data`: what the supervisor has to say.
+    /// `keepalived_parent.data`: the global settings, written by the supervisor.
     ParentData,
-    /// `keepalived.data`: configuration and state.
+    /// `keepalived.data`: the configuration and state of VRRP instances.
     Data,
-    /// `keepalived_check.data`: the same of virtual servers.
+    /// `keepalived_check.data`: the configuration and state of virtual servers.
     CheckData,
-    /// `keepalived_bfd.data`: the same of BFD sessions.
+    /// `keepalived_bfd.data`: the configuration and state of BFD sessions.
     BfdData,
-    /// `keepalived.stats`: counters.
+    /// `keepalived.stats`: the counters of VRRP instances.
     Stats,
-    /// `keepalived.json`: both, for programs.
+    /// `keepalived.json`: the configuration, state and counters of VRRP instances.
     Json,
 }
 
 impl DumpFile {
-    /// Every path at which readers may look for it. `folder` is the default one.
-    pub(super) fn paths(self, folder: &Path, global: &GlobalDefs) -> Vec<PathBuf> {
+    /// Returns every path to which this dump is written. `directory` is the default directory.
+    pub(super) fn paths(self, directory: &Path, global: &GlobalDefs) -> Vec<PathBuf> {
         let DumpOptions { state, stats, json, .. } = &global.dumps;
         let beside = |name: &str, other: &Option<String>| {
-            let other = other.iter().map(|path| named(folder, path, name));
-            std::iter::once(folder.join(name)).chain(other).collect()
+            let other = other.iter().map(|path| named(directory, path, name));
+            std::iter::once(directory.join(name)).chain(other).collect()
         };
         match self {
-            Self::Data => vec![data(folder, state, "", global)],
-            Self::CheckData => vec![data(folder, state, "_check", global)],
-            Self::BfdData => vec![data(folder, state, "_bfd", global)],
-            Self::ParentData => vec![data(folder, state, "_parent", global)],
+            Self::Data => vec![data(directory, state, "", global)],
+            Self::CheckData => vec![data(directory, state, "_check", global)],
+            Self::BfdData => vec![data(directory, state, "_bfd", global)],
+            Self::ParentData => vec![data(directory, state, "_parent", global)],
             Self::Stats => beside("keepalived.stats", stats),
             Self::Json => beside("keepalived.json", json),
         }
     }
 }
 
-/// `$TMPDIR` if that is absolute, as keepalived has it.
+/// Returns `$TMPDIR` if it is an absolute path, else `/tmp`, as keepalived does.
+//=> default_directory
 pub(super) fn default_folder() -> PathBuf {
     let set = std::env::var_os("TMPDIR").map(PathBuf::from);
-    set.filter(|folder| folder.is_absolute()).unwrap_or_else(|| "/tmp".into())
+    set.filter(|directory| directory.is_absolute()).unwrap_or_else(|| "/tmp".into())
 }
 
-/// A path of the configuration; one that ends with `/` is a folder.
-fn named(folder: &Path, path: &str, default: &str) -> PathBuf {
-    let path = folder.join(path).into_os_string();
-    let is_folder = path.as_encoded_bytes().ends_with(b"/");
+/// Resolves a configured path against `directory`. If it ends with `/`, the file name `default` is appended.
+//=> resolve
+fn named(directory: &Path, path: &str, default: &str) -> PathBuf {
+    let path = directory.join(path).into_os_string();
+    let is_directory = path.as_encoded_bytes().ends_with(b"/");
     let path = PathBuf::from(path);
-    if is_folder { path.join(default) } else { path }
+    if is_directory { path.join(default) } else { path }
 }
 
-/// With what tells it from others, before the last dot of the name.
-fn data(folder: &Path, state: &Option<String>, suffix: &str, global: &GlobalDefs) -> PathBuf {
+/// Returns the path of a `.data` file. `suffix`, and the namespace and instance name if configured, go before
+/// the extension.
+fn data(directory: &Path, state: &Option<String>, suffix: &str, global: &GlobalDefs) -> PathBuf {
     let default = "keepalived.data";
-    let path = state.as_ref().map_or_else(|| folder.join(default), |path| named(folder, path, default));
+    let path = state.as_ref().map_or_else(|| directory.join(default), |path| named(directory, path, default));
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let (stem, extension) = name.rfind('.').map_or((&*name, ""), |dot| name.split_at(dot));
     let place = global.dumps.use_instance.then(|| global.place.suffix().replacen('_', ".", 1));
@@ -101,12 +104,13 @@ mod tests {
             (Data, named(default()), None, None, "/tmp/keepalived.data"),
         ];
         for (file, options, namespace, instance, want) in cases {
-            let said = format!("{file:?} {options:?} {namespace:?} {instance:?}");
-            assert_eq!(paths(file, options, namespace, instance), want, "{said}");
+            let case = format!("{file:?} {options:?} {namespace:?} {instance:?}");
+            assert_eq!(paths(file, options, namespace, instance), want, "{case}");
         }
     }
 
     #[test]
+    //=> configured_stats_and_json_paths_are_written_in_addition_to_the_defaults
     fn named_files_of_counters_stand_beside_the_default_ones() {
         let options = DumpOptions {
             stats: Some("/run/s".to_owned()),

@@ -1,4 +1,4 @@
-//! `Real server`: how it is reached, what it gets, and how it fares.
+//! The `Real server` entries of `keepalived_check.data`.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::values::{on, yes};
 
 impl Data<'_> {
     pub(super) fn real_server(&mut self, real: &RealServer, server: &VirtualServer, standing: &RealStanding) {
-        let (own, above) = (&real.defaults, &server.defaults);
+        let (own, inherited) = (&real.defaults, &server.defaults);
         let port = match server.service {
             Service::Address { port, .. } if real.port == 0 => port,
             Service::Address { .. } | Service::Fwmark(_) | Service::Group(_) => real.port,
@@ -25,15 +25,15 @@ impl Data<'_> {
         self.page.field("RIP", place);
         let method = real.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat);
         self.page.field("forwarding method", forwarding(method));
-        self.page.note(format_args!("Alpha is {}", on(own.alpha.or(above.alpha) == Some(true))));
-        let timeout = own.connect_timeout.or(above.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
+        self.page.note(format_args!("Alpha is {}", on(own.alpha.or(inherited.alpha) == Some(true))));
+        let timeout = own.connect_timeout.or(inherited.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
         self.page.field("connection timeout", seconds(timeout));
         let limits = format_args!("{} -> {}", real.lower_threshold, real.upper_threshold);
         self.page.field("connection limit range", limits);
-        self.page.field("Delay loop", seconds(own.delay_loop.or(above.delay_loop).unwrap_or(DELAY_LOOP)));
-        let delay = own.delay_before_retry.or(above.delay_before_retry);
-        self.retries(own.retry.or(above.retry), delay, own.warmup.or(above.warmup));
-        let inhibits = own.inhibit.or(above.inhibit) == Some(true);
+        self.page.field("Delay loop", seconds(own.delay_loop.or(inherited.delay_loop).unwrap_or(DELAY_LOOP)));
+        let delay = own.delay_before_retry.or(inherited.delay_before_retry);
+        self.retries(own.retry.or(inherited.retry), delay, own.warmup.or(inherited.warmup));
+        let inhibits = own.inhibit.or(inherited.inhibit) == Some(true);
         self.page.note(format_args!("Inhibit on failure is {}", on(inhibits)));
         for (key, script) in
             [("RS up notify script", &real.notify_up), ("RS down notify script", &real.notify_down)]
@@ -75,7 +75,7 @@ impl Data<'_> {
     }
 }
 
-/// With as many places as keepalived writes.
+/// Formats seconds with six decimal places, as keepalived does.
 pub(super) fn seconds(time: Duration) -> String {
     format!("{:.6}", time.as_secs_f64())
 }

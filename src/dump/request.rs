@@ -1,26 +1,26 @@
-//! Which signal asks for which dump, and what the log says of it. The numbers and the words are keepalived's.
+//! Maps signals to dumps. The signal numbers and log lines are keepalived's.
 
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::DumpFile;
 
-/// What somebody wants to have written.
+/// A dump requested by a signal or over D-Bus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Dump {
-    /// Configuration and state.
+    /// Write the configuration and state.
     Data,
-    /// Counters.
+    /// Write the counters.
     Stats,
-    /// Counters, which begin at 0 afterwards.
+    /// Write the counters and then reset them.
     StatsThenClear,
-    /// Both, for programs.
+    /// Write the configuration, state and counters as JSON.
     Json,
 }
 
 impl Dump {
-    /// The signal that asks for it. Those in real time are counted as glibc does, for scripts send the number; other
-    /// C libraries begin later.
+    /// Returns the signal that requests this dump. Real-time signals have glibc's numbers, because scripts
+    /// hard-code them; `SIGRTMIN` is higher in other C libraries.
     pub const fn signal(self) -> i32 {
         match self {
             Self::Data => libc::SIGUSR1,
@@ -30,7 +30,7 @@ impl Dump {
         }
     }
 
-    /// The file that the worker writes.
+    /// Returns the file that the VRRP process writes for this dump.
     pub const fn file(self) -> DumpFile {
         match self {
             Self::Data => DumpFile::Data,
@@ -39,7 +39,7 @@ impl Dump {
         }
     }
 
-    /// Says what the worker writes.
+    /// Logs keepalived's line for this dump.
     pub fn log(self) {
         let what = match self {
             Self::Data => "Printing VRRP data",

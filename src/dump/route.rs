@@ -1,11 +1,11 @@
-//! Routes as keepalived writes them.
+//! Formats routes as keepalived's dumps do.
 
 use vrrpd_model::config::{Encap, NextHop, Placing, Prefix, Realms, Route, RouteMetric, RouteTable, Tunnel};
 use vrrpd_model::units::Family;
 
 use super::values::prefix;
 
-/// Kernel numbers of route types with keepalived's words.
+/// The kernel's route type numbers, with keepalived's names.
 const KINDS: &[(u8, &str)] = &[
     (2, "local"),
     (3, "broadcast"),
@@ -18,7 +18,7 @@ const KINDS: &[(u8, &str)] = &[
     (10, "nat"),
     (11, "xresolve"),
 ];
-/// Metrics in the order in which keepalived writes them.
+/// The route metrics in the order in which keepalived prints them.
 const METRICS: &[(RouteMetric, &str)] = &[
     (RouteMetric::Rtt, "rtt"),
     (RouteMetric::RttVar, "rttvar"),
@@ -36,10 +36,10 @@ const METRICS: &[(RouteMetric, &str)] = &[
     (RouteMetric::QuickAck, "quickack"),
     (RouteMetric::FastOpenNoCookie, "fastopen_no_cookie"),
 ];
-/// Bottom of a stack of MPLS labels, as it stands on the wire (RFC 3032).
+/// The bottom-of-stack bit of an MPLS label stack entry (RFC 3032).
 const BOTTOM: u32 = 0x100;
 
-/// The line for a route.
+/// Formats a route as one line.
 pub(super) fn route(route: &Route) -> String {
     let mut words = vec![placing(route.placing).to_owned()];
     words.extend(KINDS.iter().find(|(kind, _)| *kind == route.kind.0).map(|(_, word)| (*word).to_owned()));
@@ -51,7 +51,7 @@ pub(super) fn route(route: &Route) -> String {
     words.extend(route.gateway.map(via));
     words.extend(route.dev.as_ref().map(|dev| format!("dev {dev}")));
     words.extend(table(route));
-    // The number of what is not tracked shows only when it was given.
+    // For a `no_track` route, keepalived prints the protocol only if it was configured.
     words.extend(
         (!route.no_track || route.protocol != Route::KEEPALIVED).then(|| format!("proto {}", route.protocol)),
     );
@@ -60,7 +60,7 @@ pub(super) fn route(route: &Route) -> String {
     words.extend(route.onlink.then(|| "onlink".to_owned()));
     words.extend(route.realms.map(realms));
     words.extend(route.expires.map(|seconds| format!("expires {seconds}sec")));
-    // Without a blank before `lock` and with one after it.
+    // keepalived prints no space before `lock`, and one after it.
     words.extend(
         route
             .congestion_control
@@ -100,7 +100,7 @@ fn table(route: &Route) -> Option<String> {
     }
 }
 
-/// `realms A/B`, or `realm B` alone.
+/// Formats `realms FROM/TO`, or `realm TO` if there is no source realm.
 pub(super) fn realms(realms: Realms) -> String {
     if realms.from == 0 {
         format!("realm {}", realms.to)
@@ -139,7 +139,7 @@ fn next_hop(hop: &NextHop) -> String {
     words.extend(hop.dev.as_ref().map(|dev| format!("dev {dev}")));
     words.extend((hop.weight > 0).then(|| format!("weight {}", u16::from(hop.weight) + 1)));
     words.extend(hop.onlink.then(|| "onlink".to_owned()));
-    // Of a hop it shows the destination realm only.
+    // For a next hop, keepalived prints only the destination realm.
     words.extend(hop.realms.map(|realms| format!("realm {}", realms.to)));
     words.extend(hop.encap.as_ref().map(encap));
     words.join(" ")
@@ -150,7 +150,7 @@ fn encap(encap: &Encap) -> String {
         Encap::Ip(to) => format!("encap ip{}", tunnel(to, "tos", "ttl")),
         Encap::Ip6(to) => format!("encap ip6{}", tunnel(to, "tc", "hoplimit")),
         Encap::Mpls(labels) => format!("encap mpls {}", stack(labels)),
-        // It shows the bytes of the wire as a number of this machine.
+        // keepalived prints the big-endian locator without converting it to host byte order.
         Encap::Ila(locator) => format!("encap ila {}", u64::from_ne_bytes(locator.to_be_bytes())),
     }
 }
@@ -166,14 +166,14 @@ fn tunnel(tunnel: &Tunnel, tos: &str, ttl: &str) -> String {
     words.concat()
 }
 
-/// Labels as they stand on the wire.
+/// Formats MPLS labels as hexadecimal label stack entries.
 fn stack(labels: &[u32]) -> String {
     let last = labels.len().saturating_sub(1);
     let entry = |(index, label): (usize, &u32)| (label << 12) | if index == last { BOTTOM } else { 0 };
     labels.iter().enumerate().map(entry).map(|entry| format!("{entry:x}")).collect::<Vec<_>>().join("/")
 }
 
-/// A selector of a rule: `all` without one.
+/// Formats the `from` prefix of a rule, or `all` if it has none.
 pub(super) fn selector(selected: Option<Prefix>) -> String {
     selected.map_or("all".to_owned(), prefix)
 }

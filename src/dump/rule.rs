@@ -1,11 +1,11 @@
-//! Rules as keepalived writes them.
+//! Formats routing rules as keepalived's dumps do.
 
 use vrrpd_model::config::{Route, Rule, RuleAction};
 
 use super::route::{realms, selector};
 use super::values::prefix;
 
-/// The line for a rule.
+/// Formats a rule as one line.
 pub(super) fn rule(rule: &Rule) -> String {
     let mut words = Vec::new();
     words.extend(rule.invert.then(|| "not".to_owned()));
@@ -20,7 +20,7 @@ pub(super) fn rule(rule: &Rule) -> String {
     words.extend(rule.tunnel_id.map(|id| format!("tunnel-id {id}")));
     words.extend(rule.users.map(|(first, last)| format!("uidrange {first}-{last}")));
     words.extend((rule.action == RuleAction::L3mdev).then(|| "l3mdev".to_owned()));
-    // The number of what is not tracked shows only when it was given.
+    // For a `no_track` rule, keepalived prints the protocol only if it was configured.
     words.extend(
         (!rule.no_track || rule.protocol != Route::KEEPALIVED).then(|| format!("protocol {}", rule.protocol)),
     );

@@ -1,17 +1,17 @@
-//! `keepalived.stats`: what each instance has counted.
+//! `keepalived.stats`: the counters of each VRRP instance.
 
 use std::fmt::Write;
 
 use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
 
-/// The text for all instances in file order.
+/// Renders the counters of all instances, in configuration order.
 pub(super) fn stats(snapshot: &Snapshot) -> String {
     let mut text = String::new();
     snapshot.instances.iter().for_each(|instance| write_instance(&mut text, instance));
     text
 }
 
-/// One section after the other; a name without a value begins one, one without a section stands outside.
+/// Appends the counters of one instance, in keepalived's layout.
 fn write_instance(text: &mut String, instance: &InstanceSnapshot) {
     let c = &instance.counters;
     let name = instance.settings.name.replace('\n', " ");

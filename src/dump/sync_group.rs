@@ -1,4 +1,4 @@
-//! `VRRP Sync Group`.
+//! The `VRRP Sync Group` entries of `keepalived.data`.
 
 use vrrpd_model::config::SyncGroup;
 use vrrpd_proto::engine::InstanceSnapshot;
@@ -12,7 +12,7 @@ impl Data<'_> {
         if self.moment {
             let members: Vec<&InstanceSnapshot> = self.snapshot.members(group).collect();
             let first = members.first().map(|first| first.state);
-            // They change one after the other; in between the group has no state.
+            // Members change state one after another. While they differ, the group is shown as INIT.
             let common = first.filter(|first| members.iter().all(|member| member.state == *first));
             let state = common.unwrap_or(State::Init);
             self.page.object("VRRP Sync Group", format_args!("{}, {state}", group.name));

@@ -1,4 +1,4 @@
-//! Dumps of an engine that has not begun.
+//! Tests of the dumps of an engine that has not been started.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +44,7 @@ fn without_instances_there_is_no_json() {
 }
 
 #[test]
+//=> a_name_cannot_forge_another_line
 fn a_name_cannot_pretend_to_be_another_line() {
     let data = text(DumpFile::Data, &snapshot(vec![instance("A\n VRRP Instance = B")]).into()).unwrap();
     assert!(data.contains("\n VRRP Instance = A  VRRP Instance = B\n"), "{data}");

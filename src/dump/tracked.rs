@@ -1,4 +1,5 @@
-//! `VRRP Script`, `Track file`, `VRRP Track process` and `VRRP Track BFD`: what it is, how it fares, and who tracks it.
+//! The tracked scripts, files, processes and BFD sessions in `keepalived.data`: their settings, their state,
+//! and the instances that track them.
 
 use std::sync::Arc;
 
@@ -78,8 +79,8 @@ impl Data<'_> {
             Some(ParameterMatch::Initial) => self.page.field("Param match", "initial"),
         }
         self.page.field("Min processes", process.quorum);
-        if let Some(most) = process.quorum_max {
-            self.page.field("Max processes", most);
+        if let Some(maximum) = process.quorum_max {
+            self.page.field("Max processes", maximum);
         }
         if self.moment {
             self.page.field("Current processes", quorum.processes());
@@ -117,7 +118,7 @@ impl Data<'_> {
         self.tracking(tracks);
     }
 
-    /// The instances that `tracks` has a weight for.
+    /// Lists the instances for which `tracks` returns a weight.
     fn tracking(&mut self, tracks: impl Fn(&VrrpInstance) -> Option<(Weight, bool)>) {
         let instances = self.snapshot.model.instances.iter();
         let of = |instance: &Arc<VrrpInstance>| {
@@ -132,11 +133,12 @@ fn weight(weight: Weight, reverse: bool) -> String {
     format!("{}{}", weight.get(), if reverse { " reverse" } else { "" })
 }
 
-/// Climbs with each success and falls with each failure; from `rise` on the script counts as good.
+/// Returns keepalived's `Result` counter, which rises with each success and falls with each failure. The
+/// script is good from `rise` upwards.
 fn result(check: &Check) -> u32 {
-    let most = (check.settings().rise.get() - 1).saturating_add(check.settings().fall.get());
+    let maximum = (check.settings().rise.get() - 1).saturating_add(check.settings().fall.get());
     match check.verdict() {
-        Verdict::Up => most.saturating_sub(check.against()),
+        Verdict::Up => maximum.saturating_sub(check.against()),
         Verdict::Down | Verdict::Unknown | Verdict::Unproven => check.against(),
     }
 }

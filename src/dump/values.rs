@@ -1,4 +1,4 @@
-//! Addresses, times and tracked things as keepalived writes them.
+//! Formats addresses, times and tracked objects as keepalived's dumps do.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use vrrpd_sys::script::Identity;
 
 use super::Data;
 
-/// `ADDRESS/N`, or the address alone.
+/// Formats `ADDRESS/LENGTH`, omitting the length for a host address.
 pub(super) fn prefix(prefix: Prefix) -> String {
     let host = matches!((prefix.family(), prefix.length()), (Family::V4, 32) | (Family::V6, 128));
     if host { prefix.address().to_string() } else { prefix.to_string() }
 }
 
-/// An address of `instance`, or a static one.
+/// Formats a VIP of `instance`, or a static address if `instance` is `None`.
 pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>) -> String {
     let mut words = vec![prefix(address.prefix)];
     words.extend(address.broadcast.map(|broadcast| format!("brd {broadcast}")));
@@ -40,7 +40,7 @@ pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>)
     words.join(" ")
 }
 
-/// An address of an instance, and what of it the kernel has now.
+/// Formats a VIP, followed by `set` if it is installed and `nftable_set` if it is filtered too.
 pub(super) fn virtual_address(address: &VirtualAddress, instance: &VrrpInstance, is_held: bool) -> String {
     let set = match (is_held, instance.blocks_packets()) {
         (false, _) => "",
@@ -50,7 +50,7 @@ pub(super) fn virtual_address(address: &VirtualAddress, instance: &VrrpInstance,
     format!("{}{set}", self::address(address, Some(instance)))
 }
 
-/// The interface of an address; with the one below when it is ours.
+/// Formats the interface of an address, as `NAME@PARENT` if the daemon created that interface.
 fn device(address: &VirtualAddress, instance: Option<&VrrpInstance>) -> String {
     let own = instance.and_then(|instance| instance.device_of(address)).or(address.dev.as_ref());
     let Some(name) = own else { return String::new() };
@@ -77,7 +77,7 @@ fn scope(number: u8) -> String {
     }
 }
 
-/// `N sec`, with three places when they are needed.
+/// Formats `N sec`, with three decimal places unless the number is whole.
 pub(super) fn seconds(time: Duration) -> String {
     if time.subsec_nanos() == 0 {
         format!("{} sec", time.as_secs())
@@ -86,19 +86,16 @@ pub(super) fn seconds(time: Duration) -> String {
     }
 }
 
-/// `true` or `false` in other words.
-pub(super) fn yes(holds: bool) -> &'static str {
-    if holds { "yes" } else { "no" }
+pub(super) fn yes(value: bool) -> &'static str {
+    if value { "yes" } else { "no" }
 }
 
-/// The same.
-pub(super) fn on(holds: bool) -> &'static str {
-    if holds { "ON" } else { "OFF" }
+pub(super) fn on(value: bool) -> &'static str {
+    if value { "ON" } else { "OFF" }
 }
 
-/// The same.
-pub(super) fn enabled(holds: bool) -> &'static str {
-    if holds { "enabled" } else { "disabled" }
+pub(super) fn enabled(value: bool) -> &'static str {
+    if value { "enabled" } else { "disabled" }
 }
 
 pub(super) fn tracked_script(tracked: &TrackScript) -> String {
@@ -122,7 +119,8 @@ pub(super) fn weighted(name: &str, weight: Weight, reverse: bool) -> String {
 }
 
 impl Data<'_> {
-    /// Words in quotes and the account: `'/bin/x' 'y', uid:gid 0:0`; `None` for a command that is disabled.
+    /// Formats a command and its account, such as `'/bin/x' 'y', uid:gid 0:0`. Returns `None` if the command
+    /// is disabled.
     pub(super) fn command(&mut self, command: &Command) -> Option<String> {
         let words = self.words(command)?;
         let file = self.executed(command).map(|file| format!("{file}, params = ")).unwrap_or_default();
@@ -130,13 +128,13 @@ impl Data<'_> {
         Some(format!("{file}{words}, uid:gid {}", ids(identity)))
     }
 
-    /// The file that is executed, when the program goes by another name.
+    /// Returns the file that is executed, if it differs from the path by which the program is called.
     pub(super) fn executed(&mut self, command: &Command) -> Option<String> {
         let permission = self.permissions.get(command).ok()?;
         (permission.program != permission.called).then(|| permission.program.display().to_string())
     }
 
-    /// Each word in quotes; the program with the path at which it is found.
+    /// Formats the command line with each argument in quotes, and the program as its full path.
     pub(super) fn words(&mut self, command: &Command) -> Option<String> {
         let program = self.permissions.get(command).ok()?.called.display().to_string();
         let rest = command.argv.iter().skip(1).map(String::as_str);
@@ -144,19 +142,19 @@ impl Data<'_> {
         Some(words.collect::<Vec<_>>().join(" "))
     }
 
-    /// `uid:gid` of scripts that run as `account`, or of those without one.
+    /// Formats the `uid:gid` of `account`, or of the default script user if it is `None`.
     pub(super) fn account(&self, account: Option<&Account>) -> String {
         let identity = self.permissions.owner(account);
         identity.map_or_else(|error| error.to_string(), |identity| ids(&identity))
     }
 
-    /// Seconds and microseconds since the Unix epoch.
+    /// Formats a time as seconds and microseconds since the Unix epoch.
     pub(super) fn unix(&self, at: Instant) -> String {
         let unix = self.snapshot.unix(at);
         format!("{}.{:06}", unix.as_secs(), unix.subsec_micros())
     }
 
-    /// The same with the date.
+    /// Formats a time as seconds since the Unix epoch, followed by the local date in parentheses.
     pub(super) fn date(&self, at: Instant) -> String {
         let date: DateTime<Local> = (std::time::UNIX_EPOCH + self.snapshot.unix(at)).into();
         format!("{} ({})", self.unix(at), date.format("%a %b %e %H:%M:%S%.6f %Y"))

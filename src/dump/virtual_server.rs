@@ -1,4 +1,4 @@
-//! `keepalived_check.data`: virtual servers, each with its pool, and what decides who is in it.
+//! `keepalived_check.data`: the virtual servers, their real servers and their health checks.
 
 use vrrpd_model::config::virtual_server::{
     CONNECT_TIMEOUT, Checker, DELAY_LOOP, Forwarding, GroupEntry, Protocol, Service, SorryServer, Tunnel,
@@ -12,7 +12,7 @@ use super::real_server::{forwarding, seconds};
 use super::values::{enabled, on, yes};
 
 impl Data<'_> {
-    /// What the process that balances has to say.
+    /// Renders the file from the state that the checker process reports.
     pub(super) fn balancing(mut self, standing: &Standing) -> String {
         let model: &Model = &self.snapshot.model;
         self.global();
@@ -75,7 +75,7 @@ impl Data<'_> {
         }
     }
 
-    /// There only while something uses it.
+    /// Writes the `SSL definitions` section if any `SSL_GET` check exists.
     fn tls(&mut self) {
         let model = &self.snapshot.model;
         let mut checkers = model
@@ -88,7 +88,7 @@ impl Data<'_> {
         }
         let tls = &model.global.balancing.tls;
         self.page.section("SSL definitions");
-        // Dumps hold no secrets.
+        // Dumps must not contain secrets.
         let password = tls.password.as_ref().map(|_| "********".to_owned());
         let all = [
             ("Password", &password),
@@ -98,7 +98,7 @@ impl Data<'_> {
         ];
         self.page.remark_if(all.iter().all(|(_, value)| value.is_none()), "Using autogen SSL context");
         for (key, value) in all {
-            value.iter().for_each(|value| self.page.remark(format_args!("{key} : {value}")));
+            if let Some(value) = value { self.page.remark(format_args!("{key} : {value}")); }
         }
     }
 
@@ -122,7 +122,7 @@ impl Data<'_> {
         self.page.remark("------< Virtual server group >------");
         let families = format_args!("{}, IPv4 = {four}, IPv6 = {six}", group.name);
         self.page.object("Virtual Server Group", families);
-        // Real servers that stand in the table of those that are chosen.
+        // Counts the real servers in the IPVS table, over the group's virtual servers that `chosen` selects.
         let listed = |chosen: &dyn Fn(&VirtualServer) -> bool| -> usize {
             let chosen = users.iter().filter(|(server, _)| chosen(server));
             chosen.flat_map(|(_, standing)| &standing.reals).filter(|real| real.is_listed).count()
@@ -191,7 +191,7 @@ impl Data<'_> {
         self.page.note_if(server.ha_suspend, "Using HA suspend");
         self.page.field("Using smtp notification", yes(standing.mails));
         let method = server.forwarding.unwrap_or(Forwarding::Nat);
-        // keepalived's word for some of them.
+        // keepalived uses a different key for GUE and GRE tunnels.
         let with_more = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
         let key = if with_more { "forwarding method" } else { "default forwarding method" };
         self.page.field(key, forwarding(method));
@@ -247,6 +247,7 @@ impl Data<'_> {
     }
 }
 
+//=> protocol_name
 fn protocol_word(protocol: Protocol) -> &'static str {
     match protocol {
         Protocol::Tcp => "TCP",

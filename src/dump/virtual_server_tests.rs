@@ -1,4 +1,5 @@
-//! Virtual servers beside what keepalived 2.4.3 dumped of the same files, right after its start.
+//! Compares `keepalived_check.data` with dumps that keepalived 2.4.3 wrote for the same files, right after
+//! startup.
 
 use std::path::Path;
 
@@ -9,19 +10,20 @@ use vrrpd_proto::engine::Snapshot;
 
 use super::*;
 
-/// Dumps, each behind the name of its file.
+/// keepalived's dumps, each preceded by the name of its configuration file.
 const RECORDED: &str = include_str!("../../tests/differential/recorded/virtual_servers.data");
 
-/// Lines that differ on purpose, or that depend on what programs a host has.
+/// Prefixes of lines that differ on purpose, or that depend on the programs installed on the host.
+//=> IGNORED_PREFIXES
 const ELSEWHERE: &[&str] = &[
-    // keepalived shows the secret.
+    // keepalived prints the password.
     " Password : ",
-    // It lists every option that there is.
+    // keepalived lists every regex option that exists.
     "     Regex options:",
-    // Numbers that say nothing to anybody outside.
+    // keepalived's internal counters.
     "     Regex ref count = ",
     "     ICMP seq no = ",
-    // Of a program that has not run.
+    // These lines depend on scripts, which the test does not run.
     "   Last ran = ",
     "   Last status = ",
     "   script = ",

@@ -1,4 +1,4 @@
-//! The thread on which dumps are made and written: a disk may take its time, and the caller has none.
+//! Renders and writes dumps on a separate thread, so that a slow disk cannot delay the caller.
 
 use std::borrow::Cow;
 use std::mem;
@@ -14,26 +14,27 @@ use super::file::replace;
 use super::place::default_folder;
 use super::{DumpFile, Subject, text};
 
-/// Writes dumps, one after the other. The thread lives as long as there is something to write.
+/// Writes dumps one at a time. Its thread exists only while dumps are queued.
 #[derive(Clone, Default)]
 pub struct DumpWriter(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
     queue: Mutex<Queue>,
-    /// Told when the thread ends.
+    /// Notified when the thread exits.
     idle: Condvar,
 }
 
 #[derive(Default)]
 struct Queue {
-    /// At most one for each file: of two that wait the later one counts.
+    /// The queued dumps, at most one for each file. A newer request replaces an older one.
     waiting: Vec<(DumpFile, Subject)>,
+    //=> is_running
     runs: bool,
 }
 
 impl DumpWriter {
-    /// Has `file` written as `subject` has it, soon. What goes wrong is logged.
+    /// Queues a dump of `subject` to `file`. Write errors are logged.
     pub fn write(&self, file: DumpFile, subject: impl Into<Subject>) {
         let mut queue = self.0.queue();
         queue.waiting.retain(|(other, _)| *other != file);
@@ -51,16 +52,16 @@ impl DumpWriter {
         }
     }
 
-    /// Waits until everything is written, but no longer than `patience`.
-    pub fn finish(&self, patience: Duration) {
+    /// Waits until all queued dumps are written, for at most `timeout`.
+    pub fn finish(&self, timeout: Duration) {
         let queue = self.0.queue();
-        // Nobody could do anything about a poisoned lock or a slow disk.
-        drop(self.0.idle.wait_timeout_while(queue, patience, |queue| queue.runs));
+        // The caller can do nothing about a poisoned lock or a timeout.
+        drop(self.0.idle.wait_timeout_while(queue, timeout, |queue| queue.runs));
     }
 }
 
 impl Shared {
-    /// A panic while it was held left a list that is whole.
+    /// Locks the queue. Poisoning is ignored, because no panic can leave the queue inconsistent.
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,7 +85,7 @@ impl Shared {
 
 fn write(file: DumpFile, subject: &Subject) {
     let Some(text) = text(file, subject) else { return };
-    // JSON is UTF-8 whatever a configuration is.
+    // JSON must be valid UTF-8, even if the configuration is not.
     let bytes = match file {
         DumpFile::Json => Cow::Owned(readable(&text).into_owned().into_bytes()),
         DumpFile::ParentData | DumpFile::Data | DumpFile::CheckData | DumpFile::BfdData | DumpFile::Stats => {

@@ -1,4 +1,4 @@
-//! Completions of the shells, from the table of options.
+//! Generates the shell completions from the clap definitions.
 
 use std::ffi::OsString;
 
@@ -9,14 +9,17 @@ use vrrpd::cli::{ProgramName, parse};
 
 use crate::fresh;
 
-/// Options that take one of a few words. Their list leaves it to the program to judge them, so it does not know these.
+/// Options that accept one of a few values. The program validates them itself, so clap does not know the
+/// values.
+//=> OPTION_VALUES
 const WORDS: &[(&str, &[&str])] = &[
     ("signum", &["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON"]),
     ("list_keywords", &["json"]),
     ("message_format", &["human", "short", "json", "log"]),
 ];
 
-/// The options, each with what a shell can offer for it: words, files where files are meant, else nothing.
+/// Returns the command line definition with completion hints: fixed values, file names where a file is
+/// expected, and otherwise none.
 fn command() -> Command {
     let with_words = WORDS.iter().fold(vrrpd::cli::command(), |command, (id, words)| {
         command.mut_arg(id, |arg| arg.value_parser(PossibleValuesParser::new(*words)))
@@ -28,6 +31,7 @@ fn command() -> Command {
 }
 
 #[test]
+//=> completed_values_are_accepted
 fn the_words_that_shells_offer_are_taken() {
     for (id, words) in WORDS {
         for word in *words {

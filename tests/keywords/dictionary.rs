@@ -1,4 +1,4 @@
-//! The words that the fuzz targets try: every keyword, and what the file layer takes for more than a word.
+//! Generates the fuzzing dictionary: every keyword, and the special syntax of the preprocessor.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use vrrpd::config::keywords;
 
 use crate::fresh;
 
-/// Written without the keywords of the tables.
+/// Dictionary entries that are not keywords.
 const OTHERS: &[&str] = &[
     "~SEQ(i,1,3) ",
     "~SEQx(",

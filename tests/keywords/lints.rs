@@ -1,4 +1,4 @@
-//! `docs/lints.md` from the catalogue of lints.
+//! Generates `docs/lints.md` from the lint catalogue.
 
 use std::fmt::Write;
 
@@ -16,11 +16,10 @@ the comment `# vrrpd: allow CODE` at the line or above it. `vrrpd --explain CODE
 const READ: &str = "
 ## Found while the file is read
 
-Faults as keepalived reports them, and what it passes over in silence. Each message says what is wrong in its line and what
+Faults as keepalived reports them, and what it silently ignores. Each message says what is wrong in its line and what
 follows; the exit status is keepalived's. Here is what the codes have in common.
 ";
 
-/// The page.
 pub(crate) fn page() -> String {
     let habits = "\n## Valid, and yet it will not fail over\n";
     [HEAD, habits, &entries(ALL), READ, &entries(READING)].concat()

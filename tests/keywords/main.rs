@@ -1,4 +1,5 @@
-//! The keyword tables beside the list of keepalived's keywords, and beside the page that people read.
+//! Compares the keyword tables with keepalived's keywords, and checks that the generated documentation is up
+//! to date.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "the whole crate is a test")]
 
@@ -14,13 +15,15 @@ use std::path::Path;
 
 use vrrpd::config::keywords;
 
-/// keepalived 2.4.3's keywords: block, keyword, and what is known of each.
+/// keepalived 2.4.3's keywords, one on each line, with block, syntax, default and meaning.
 const KEEPALIVED: &str = include_str!("keywords.tsv");
 
-/// Blocks without a table of their own: an old name of `track_file`, whose table it shares.
+/// Blocks without their own keyword table. `vrrp_track_file` is an old name of `track_file` and shares its
+/// table.
 const WITHOUT_TABLE: &[&str] = &["vrrp_track_file"];
 
-/// Keywords that keepalived does not know, for lines that begin with `@vrrpd`, each with its block and what it means.
+/// vrrpd's own keywords as (block, keyword, description). Configurations prefix them with `@vrrpd`.
+//=> OWN_KEYWORDS
 const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "virtual_server/real_server/SSL_GET",
@@ -35,37 +38,37 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "global_defs",
         "control",
-        "With off nobody answers vrrpd status and its kin. Default: on. Write @vrrpd before it, and keepalived passes over it.",
+        "With off, the control socket is disabled, so vrrpd status and the other subcommands do not work. Default: on. Write @vrrpd before it, so that keepalived ignores the line.",
     ),
     (
         "global_defs",
         "metrics",
-        "Up to four addresses at which Prometheus finds /metrics. Default: none. Write @vrrpd before it, and keepalived passes over it.",
+        "Up to four addresses at which Prometheus finds /metrics. Default: none. Write @vrrpd before it, so that keepalived ignores the line.",
     ),
     (
         "global_defs",
         "metrics_names",
-        "Whose names the series have: ours, or those of an exporter for keepalived. Default: vrrpd mehdy. Write @vrrpd before it, and keepalived passes over it.",
+        "Whose names the series have: ours, or those of an exporter for keepalived. Default: vrrpd mehdy. Write @vrrpd before it, so that keepalived ignores the line.",
     ),
     (
         "global_defs",
         "control_group",
-        "Members of this group may steer the daemon as root may: vrrpd reload, announce and their kin. Write @vrrpd before it.",
+        "Members of this group may send commands to the daemon, such as vrrpd reload and vrrpd announce. Write @vrrpd before it.",
     ),
     (
         "global_defs",
         "notify_alert",
-        "For instances without one of their own: a script that hears of conflicts. Default: none. Write @vrrpd before it, and keepalived passes over it.",
+        "For instances without one of their own: a script that hears of conflicts. Default: none. Write @vrrpd before it, so that keepalived ignores the line.",
     ),
     (
         "vrrp_instance",
         "notify_alert",
-        "A script that hears of conflicts: another master beside us, another host with our address, nodes that disagree. Write @vrrpd before it, and keepalived passes over it.",
+        "A script that hears of conflicts: another master beside us, another host with our address, nodes that disagree. Write @vrrpd before it, so that keepalived ignores the line.",
     ),
     (
         "/",
         "vrrp_service",
-        "A service that goes with an address; see docs/takeover.md. In a file of its own, which @vrrpd includea names, keepalived passes over it.",
+        "A service that goes with an address; see docs/takeover.md. Put it in a separate file that is included with @vrrpd includea, so that keepalived ignores it.",
     ),
     (
         "/",
@@ -75,7 +78,7 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "vrrp_service",
         "agent",
-        "Who starts, stops and watches it: an OCF agent, a unit of systemd, or a program that is called like an OCF agent.",
+        "The program that starts, stops and monitors the service: an OCF agent, a unit of systemd, or a program that is called like an OCF agent.",
     ),
     ("vrrp_service", "params", "Parameters of the agent, which are checked against its meta-data."),
     (
@@ -126,8 +129,8 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "vrrp_takeover/lease",
         "on_store_loss",
-        "Who serves while the store is away: release: nobody; keep: who does already; vrrp: whom VRRP elects. Must be \
-         said.",
+        "Which node holds the VIPs while etcd is unreachable. release: none; keep: the current master; vrrp: the elected master. Must be \
+         set.",
     ),
     (
         "vrrp_takeover/lease",
@@ -137,7 +140,7 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     (
         "vrrp_takeover/lease",
         "ca_file",
-        "Who vouches for the servers of https. Default: whom this host trusts.",
+        "The CA certificates used to verify https endpoints. Default: the system's trust store.",
     ),
     (
         "vrrp_takeover/lease",
@@ -170,7 +173,7 @@ const OURS_ALONE: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Blocks that keepalived does not know.
+/// Blocks that only vrrpd has.
 const OUR_BLOCKS: &[&str] = &["vrrp_service", "vrrp_takeover", "vrrp_takeover/lease", "vrrp_takeover/fence"];
 
 type Blocks = BTreeMap<String, BTreeSet<String>>;
@@ -232,7 +235,9 @@ fn the_page_of_keywords_is_fresh() {
     fresh("docs/keywords.md", &page::page(&keywords()));
 }
 
-/// What is made from the tables must stand in `file` as it is made; `UPDATE=1` in the environment writes it.
+/// Asserts that the generated `file` contains `text`. With `UPDATE=1` in the environment, writes the file
+/// first.
+//=> assert_up_to_date
 fn fresh(file: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
     if std::env::var_os("UPDATE").is_some() {

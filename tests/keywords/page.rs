@@ -1,10 +1,9 @@
-//! `docs/keywords.md` from the tables.
+//! Generates `docs/keywords.md` from the keyword tables.
 
 use std::fmt::Write;
 
 use vrrpd::config::{Listed, Status};
 
-/// The page.
 pub(crate) fn page(rows: &[Listed]) -> String {
     let mut text = String::from(HEAD);
     writeln!(text, "{}\n", count(rows)).unwrap();
@@ -47,19 +46,19 @@ itself is only checked for its braces and quotes.
 
 ";
 
-/// Why all keywords of `block` are refused, if they all are, and for one reason.
+/// Returns the reason why the keywords of `block` are rejected, if all are rejected for the same reason.
 fn common_reason(rows: &[Listed], block: &str) -> Option<&'static str> {
     let mut reasons = rows.iter().filter(|row| row.block == block).map(|row| row.refusal);
     let first = reasons.next()??;
     reasons.all(|reason| reason == Some(first)).then_some(first)
 }
 
-/// What becomes of a keyword; `said` stands above its table.
-fn status(row: &Listed, said: Option<&str>) -> String {
+/// Formats a keyword's status. `block_reason` is a reason already printed above its table.
+fn status(row: &Listed, block_reason: Option<&str>) -> String {
     match row.status {
         Status::Effective => "works".to_owned(),
         Status::NoEffectYet => "no effect yet".to_owned(),
-        Status::Refused if said.is_some() => "refused".to_owned(),
+        Status::Refused if block_reason.is_some() => "refused".to_owned(),
         Status::Refused => format!("refused: {}", row.refusal.unwrap_or_default()),
     }
 }

@@ -1,14 +1,15 @@
-//! With the line of the file, the faulty word underlined, and further places that have to do with it.
+//! The `human` format: shows the source line with the error underlined, and any related location.
 
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Origin, Renderer, Snippet};
 use vrrpd_config::{Excerpt, Problem, Severity};
 use vrrpd_model::text::visible_path;
 
-/// Wider lines are cut around what is meant.
+/// Longer source lines are truncated around the underlined part.
 const WIDTH: usize = 120;
 
-/// All problems, an empty line between two of them.
+/// Renders all problems, separated by empty lines.
+//=> render
 pub(super) fn told(problems: &[Problem], colours: bool) -> String {
     let renderer = if colours { Renderer::styled() } else { Renderer::plain() };
     let renderer = renderer.decor_style(DecorStyle::Ascii).term_width(WIDTH);
@@ -55,10 +56,10 @@ mod tests {
 
     use super::*;
 
-    /// What a person reads about one file.
+    /// Returns the `human` output for a configuration.
     fn shown(text: &str, colours: bool) -> String {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("keepalived.conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("keepalived.conf");
         std::fs::write(&file, text).unwrap();
         let reading = read(&Request {
             file: &file,
@@ -68,10 +69,11 @@ mod tests {
             vrrp_only: false,
             namespace: None,
         });
-        told(&reading.problems, colours).replace(&format!("{}/", folder.path().display()), "")
+        told(&reading.problems, colours).replace(&format!("{}/", directory.path().display()), "")
     }
 
     #[test]
+    //=> two_misspelt_keywords_are_underlined_with_suggestions
     fn two_misspelt_keywords_are_underlined_with_what_was_meant() {
         let text = shown(
             "vrrp_instance VI_1 {
@@ -102,6 +104,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_missing_brace_shows_the_open_block_and_the_misplaced_keyword
     fn a_missing_brace_shows_the_open_block_and_what_cannot_stand_in_it() {
         let text = shown(
             "vrrp_instance VI_1 {
@@ -183,6 +186,7 @@ vrrp_instance VI_2 {
     }
 
     #[test]
+    //=> control_characters_from_the_file_never_reach_the_terminal
     fn colours_and_bytes_of_the_file_do_not_reach_a_terminal_that_did_not_ask() {
         let text = "bogus \u{1b}[31m\u{7}\u{202e}é\tx\n\"\u{1b}\n";
         let plain = shown(text, false);

@@ -1,4 +1,4 @@
-//! One object a line, for programs. Names and meaning of the fields stay; fields may be added.
+//! The `json` format: one object on each line. Fields may be added, but existing ones must not change.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use vrrpd_model::text::visible;
 #[derive(Serialize)]
 struct Message<'p> {
     file: String,
-    /// 0 when the whole file is meant, as `column`.
+    /// `line` and `column` are 0 for a problem with the whole file.
     line: u32,
     column: u32,
     severity: String,
@@ -20,6 +20,7 @@ struct Message<'p> {
 }
 
 #[derive(Serialize)]
+//=> RelatedLocation
 struct Elsewhere<'p> {
     file: String,
     line: u32,
@@ -27,7 +28,8 @@ struct Elsewhere<'p> {
     message: &'p str,
 }
 
-/// One line.
+/// Renders one problem as a line of JSON.
+//=> render
 pub(super) fn told(problem: &Problem) -> String {
     let message = Message {
         file: problem.file.display().to_string(),
@@ -39,12 +41,13 @@ pub(super) fn told(problem: &Problem) -> String {
         suggestion: problem.suggestion.as_deref(),
         related: problem.related.as_ref().map(elsewhere),
     };
-    // Strings and numbers always have a JSON form.
+    // Strings and numbers always serialize.
     let text = serde_json::to_string(&message).unwrap_or_default();
     escaped(&text) + "\n"
 }
 
-/// What JSON allows and a terminal obeys can only stand in strings, where it has another form.
+/// Replaces characters that a terminal would interpret with `\uXXXX` escapes. They can only occur inside JSON
+/// strings, so the value is unchanged.
 fn escaped(text: &str) -> String {
     let mut units = [0; 2];
     let mut shown = String::with_capacity(text.len());
@@ -59,6 +62,7 @@ fn escaped(text: &str) -> String {
     shown
 }
 
+//=> related_location
 fn elsewhere(related: &Related) -> Elsewhere<'_> {
     Elsewhere {
         file: related.file.display().to_string(),
@@ -75,9 +79,10 @@ mod tests {
     use crate::cli::message::{MessageFormat, told};
 
     #[test]
+    //=> each_problem_is_one_object_with_its_location_and_code
     fn each_problem_is_one_object_with_its_place_and_code() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("a \"b\".conf");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("a \"b\".conf");
         std::fs::write(&file, "global_defs {\n  router_od r1\n}\n  vrrp_instnce \"\u{1b}[0m\" {\n}\n")
             .unwrap();
         let reading = read(&Request {
@@ -89,7 +94,7 @@ mod tests {
             namespace: None,
         });
         let text = told(&reading.problems, MessageFormat::Json, true);
-        assert!(text.chars().all(|letter| letter == '\n' || !letter.is_control()), "{text}");
+        assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text}");
         let objects: Vec<serde_json::Value> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let want = serde_json::json!({

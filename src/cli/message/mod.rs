@@ -1,7 +1,4 @@
-//! How the problems of a configuration are told: for people at a terminal, a line each, or for programs.
-//!
-//! In: problems. Out: text.
-//! Never here: where the text goes, and what the problems come to.
+//! Renders configuration problems in the formats of `--message-format`.
 
 mod human;
 mod json;
@@ -15,32 +12,33 @@ use std::ffi::OsStr;
 
 use vrrpd_config::Problem;
 
-/// `--message-format`.
+/// The output format for configuration problems, selected with `--message-format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageFormat {
-    /// With the line of the file, the faulty word underlined.
+    /// The source line, with the error underlined.
     Human,
-    /// `file:line:column: error|warning: what`.
+    /// `file:line:column: error|warning: message`.
     Short,
-    /// One object a line.
+    /// One JSON object on each line.
     Json,
-    /// `(file: Line n) what`, as keepalived's `-t` logs it.
+    /// `(file: Line n) message`, as keepalived's `-t` prints it.
     Log,
     /// SARIF 2.1.0.
     Sarif,
-    /// Annotations in a workflow of GitHub.
+    /// GitHub Actions annotations.
     GitHub,
-    /// A report of code quality for GitLab.
+    /// A GitLab Code Quality report.
     GitLab,
 }
 
 impl MessageFormat {
-    /// Whether it is for a file or a runner rather than for somebody who looks on.
+    /// Whether the format is for a CI system, and so goes to stdout.
+    //=> is_for_ci
     pub(super) fn is_document(self) -> bool {
         matches!(self, Self::Sarif | Self::GitHub | Self::GitLab)
     }
 
-    /// The format of this name.
+    //=> from_name
     pub(super) fn named(name: &OsStr) -> Option<Self> {
         match name.to_str() {
             Some("human") => Some(Self::Human),
@@ -55,7 +53,8 @@ impl MessageFormat {
     }
 }
 
-/// The text for all of `problems`; colours only concern [`MessageFormat::Human`].
+/// Renders `problems`. `colours` only affects [`MessageFormat::Human`].
+//=> render_problems
 pub fn told(problems: &[Problem], format: MessageFormat, colours: bool) -> String {
     match format {
         MessageFormat::Human => human::told(problems, colours),

@@ -1,4 +1,4 @@
-//! What pipelines read: SARIF 2.1.0, annotations of GitHub, reports of GitLab. Paths are as short as in the repository.
+//! The formats for CI systems: SARIF 2.1.0, GitHub annotations and GitLab Code Quality reports.
 
 use std::collections::HashMap;
 use std::env;
@@ -10,7 +10,8 @@ use vrrpd_config::lint;
 use vrrpd_config::{Problem, Severity};
 use vrrpd_model::text::visible_path;
 
-/// From the folder in which the check runs; never from the root, so that every machine says the same.
+/// Returns the problem's path relative to the working directory. It is never absolute, so that reports do not
+/// depend on the machine.
 fn path(problem: &Problem) -> String {
     let file = &*problem.file;
     let here = env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok());
@@ -31,7 +32,7 @@ fn text(problem: &Problem) -> String {
     }
 }
 
-/// One document.
+/// Renders a SARIF log.
 pub(super) fn sarif(problems: &[Problem]) -> String {
     let mut codes: Vec<&str> = problems.iter().map(|problem| problem.code).collect();
     codes.sort_unstable();
@@ -44,13 +45,13 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
         None => json!({"id": code}),
     };
     let result = |problem: &Problem| {
-        let mut place = json!({"artifactLocation": {"uri": uri(&path(problem))}});
+        let mut location = json!({"artifactLocation": {"uri": uri(&path(problem))}});
         if problem.line > 0 {
-            place["region"] = json!({"startLine": problem.line, "startColumn": problem.column});
+            location["region"] = json!({"startLine": problem.line, "startColumn": problem.column});
         }
         json!({
             "ruleId": problem.code, "level": level(problem), "message": {"text": text(problem)},
-            "locations": [{"physicalLocation": place}],
+            "locations": [{"physicalLocation": location}],
         })
     };
     let document = json!({
@@ -67,7 +68,7 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
     pretty(&document)
 }
 
-/// A path as RFC 3986 has it.
+/// Percent-encodes a path as a URI reference (RFC 3986).
 fn uri(path: &str) -> String {
     let mut uri = String::new();
     for byte in path.bytes() {
@@ -81,26 +82,26 @@ fn uri(path: &str) -> String {
     uri
 }
 
-/// A command of a workflow for each problem.
+/// Renders one GitHub Actions workflow command for each problem.
 pub(super) fn github(problems: &[Problem]) -> String {
     let escaped = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
     let property = |text: &str| escaped(text).replace(':', "%3A").replace(',', "%2C");
     let line = |problem: &Problem| {
-        let place = match problem.line {
+        let location = match problem.line {
             0 => String::new(),
             line => format!(",line={line},col={}", problem.column),
         };
         let (file, text) = (property(&path(problem)), escaped(&text(problem)));
-        format!("::{} file={file}{place},title={}::{text}\n", level(problem), problem.code)
+        format!("::{} file={file}{location},title={}::{text}\n", level(problem), problem.code)
     };
     problems.iter().map(line).collect()
 }
 
-/// A report of code quality.
+/// Renders a GitLab Code Quality report.
 pub(super) fn gitlab(problems: &[Problem]) -> String {
     let mut times: HashMap<String, u32> = HashMap::new();
     let entry = |problem: &Problem| {
-        // The same problem is known again when lines were added before it.
+        // The fingerprint omits the line number, so that it stays the same when lines are inserted above.
         let what = format!("{}\n{}\n{}", path(problem), problem.code, problem.text);
         let time = times.entry(what.clone()).or_default();
         *time += 1;
@@ -116,7 +117,7 @@ pub(super) fn gitlab(problems: &[Problem]) -> String {
 }
 
 fn pretty(document: &Value) -> String {
-    // Strings and numbers always have a JSON form.
+    // Strings and numbers always serialize.
     serde_json::to_string_pretty(document).unwrap_or_default() + "\n"
 }
 
@@ -127,13 +128,14 @@ mod tests {
     use super::*;
 
     fn problems() -> Vec<Problem> {
-        let folder = tempfile::tempdir_in(".").unwrap();
-        let file = folder.path().join("a b,c.conf");
+        let directory = tempfile::tempdir_in(".").unwrap();
+        let file = directory.path().join("a b,c.conf");
         std::fs::write(&file, "global_defs {\n  router_od 100%\n  router_od 5\n}\n").unwrap();
         read(&Request::offline(&file)).problems
     }
 
     #[test]
+    //=> each_ci_format_has_the_location_and_no_absolute_path
     fn each_pipeline_finds_the_place_and_no_path_of_this_machine() {
         let problems = problems();
         let sarif: Value = serde_json::from_str(&sarif(&problems)).unwrap();

@@ -1,8 +1,9 @@
-//! `file:line:column: error|warning: what`: for logs, and for editors that jump to such lines.
+//! The `short` format, `file:line:column: error|warning: message`, for logs and editors.
 
 use vrrpd_config::Problem;
 
-/// One line.
+/// Renders one problem as a line.
+//=> render
 pub(super) fn told(problem: &Problem) -> String {
     format!("{problem}\n")
 }

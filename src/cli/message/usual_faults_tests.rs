@@ -1,13 +1,13 @@
-//! The three faults that people make most, as each format tells them; `human` has its own tests.
+//! Snapshots of the three most common configuration errors in the `short`, `log` and `json` formats.
 
 use vrrpd_config::{Level, Request, read};
 
 use super::{MessageFormat, told};
 
-/// What each format but `human` says of one file.
+/// Returns the output for a configuration in those three formats.
 fn shown(text: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("k.conf");
     std::fs::write(&file, text).unwrap();
     let reading = read(&Request {
         file: &file,
@@ -18,8 +18,8 @@ fn shown(text: &str) -> String {
         namespace: None,
     });
     let formats = [MessageFormat::Short, MessageFormat::Log, MessageFormat::Json];
-    let told: String = formats.iter().map(|format| told(&reading.problems, *format, false)).collect();
-    told.replace(&format!("{}/", folder.path().display()), "")
+    let output: String = formats.iter().map(|format| told(&reading.problems, *format, false)).collect();
+    output.replace(&format!("{}/", directory.path().display()), "")
 }
 
 const GOOD: &str = "vrrp_instance VI_1 {
@@ -34,6 +34,7 @@ const GOOD: &str = "vrrp_instance VI_1 {
 ";
 
 #[test]
+//=> two_misspelt_keywords_are_reported_with_suggestions
 fn two_misspelt_keywords_are_told_with_what_was_meant() {
     insta::assert_snapshot!(shown(&GOOD.replace("priority", "prioritiy").replace("advert_int", "advert_inr")), @r#"
     k.conf:4:5: error: unknown keyword `prioritiy` in vrrp_instance; did you mean `priority`?
@@ -46,6 +47,7 @@ fn two_misspelt_keywords_are_told_with_what_was_meant() {
 }
 
 #[test]
+//=> a_missing_brace_is_reported_once_at_the_open_block
 fn a_missing_brace_is_told_once_with_the_block_that_it_leaves_open() {
     let text = GOOD.replace("    }\n}", "    }\n") + &GOOD.replace("VI_1", "VI_2").replace("51", "52");
     insta::assert_snapshot!(shown(&text), @r#"
@@ -56,6 +58,7 @@ fn a_missing_brace_is_told_once_with_the_block_that_it_leaves_open() {
 }
 
 #[test]
+//=> a_non_numeric_value_is_reported_with_the_valid_range
 fn a_word_where_a_number_belongs_is_told_with_what_fits() {
     insta::assert_snapshot!(shown(&GOOD.replace("priority 100", "priority high")), @r#"
     k.conf:4:14: error: expected 1 to 255, found `high`

@@ -1,4 +1,4 @@
-//! What a call gets. The words of refusals are those of GLib, by which keepalived answers.
+//! Dispatches D-Bus method calls. Error messages have the wording of GLib, which keepalived uses.
 
 use std::fs;
 
@@ -16,16 +16,18 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 const INTROSPECTABLE: &str = "org.freedesktop.DBus.Introspectable";
 const PEER: &str = "org.freedesktop.DBus.Peer";
 
-/// What follows from a call.
+/// The result of dispatching a method call.
 #[derive(Debug, PartialEq, Eq)]
+//=> Dispatch
 pub(super) enum Answer {
-    /// This is said.
+    /// Send this reply to the caller.
     Reply(Message),
-    /// The supervisor executes this command.
+    /// Forward this command to the supervisor.
+    //=> Command
     Order(BusOrder),
 }
 
-/// keepalived's number and word for a state.
+/// Returns keepalived's D-Bus number and name for a VRRP state.
 pub(super) fn state(state: State) -> (u32, &'static str) {
     match state {
         State::Init => (0, "Init"),
@@ -38,14 +40,15 @@ pub(super) fn state(state: State) -> (u32, &'static str) {
 /// Writes a property as a variant.
 type Property<'p> = Box<dyn Fn(&mut Writer) -> &mut Writer + 'p>;
 
-/// A call together with what it is about.
+/// A method call and the object that it addresses.
+//=> ObjectCall
 struct Asked<'c> {
     call: &'c Message,
     object: &'c Object,
     state_of: &'c dyn Fn(&str) -> State,
 }
 
-/// Answers a call; `state_of` knows the state of each instance.
+/// Dispatches a method call. `state_of` returns the VRRP state of an instance by name.
 pub(super) fn answer(call: &Message, objects: &Objects, state_of: &dyn Fn(&str) -> State) -> Answer {
     let object = objects.at(&call.path);
     let reply = match (call.interface.as_str(), call.member.as_str()) {
@@ -66,7 +69,7 @@ pub(super) fn answer(call: &Message, objects: &Objects, state_of: &dyn Fn(&str) 
 impl Asked<'_> {
     fn answer(&self) -> Answer {
         let call = self.call;
-        let order = match (self.object, call.interface.as_str(), call.member.as_str()) {
+        let command = match (self.object, call.interface.as_str(), call.member.as_str()) {
             (Object::Daemon, DAEMON, "PrintData") => BusOrder::PrintData,
             (Object::Daemon, DAEMON, "PrintStats") => BusOrder::PrintStats,
             (Object::Daemon, DAEMON, "PrintStatsClear") => BusOrder::PrintStatsClear,
@@ -82,7 +85,7 @@ impl Asked<'_> {
                 return Answer::Reply(unknown(call, &text));
             }
         };
-        if call.signature.is_empty() { Answer::Order(order) } else { Answer::Reply(mismatch(call, "")) }
+        if call.signature.is_empty() { Answer::Order(command) } else { Answer::Reply(mismatch(call, "")) }
     }
 
     fn interface(&self) -> &'static str {
@@ -132,6 +135,7 @@ impl Asked<'_> {
         }
     }
 
+    //=> check_interface
     fn is_known(&self, interface: &str) -> Result<(), String> {
         let is_known = interface == self.interface();
         if is_known { Ok(()) } else { Err(format!("No such interface “{interface}”")) }
@@ -150,7 +154,9 @@ impl Asked<'_> {
     }
 }
 
-/// Reads the values of a call that must have these, and answers it; an `Err` is what is wrong with them.
+/// Runs `answer` on the arguments of a call if they have `signature`. A wrong signature or an `Err` becomes
+/// an `InvalidArgs` reply.
+//=> with_arguments
 fn expecting(
     call: &Message,
     signature: &str,
@@ -175,8 +181,8 @@ fn unknown(call: &Message, text: &str) -> Message {
 }
 
 fn machine_id(call: &Message) -> Message {
-    let places = ["/etc/machine-id", "/var/lib/dbus/machine-id"];
-    match places.into_iter().find_map(|place| fs::read_to_string(place).ok()) {
+    let paths = ["/etc/machine-id", "/var/lib/dbus/machine-id"];
+    match paths.into_iter().find_map(|file| fs::read_to_string(file).ok()) {
         Some(id) => Message::reply(call).with("s", |body| body.string(id.trim())),
         None => Message::error(call, "Failed", "this machine has no id"),
     }
@@ -193,7 +199,8 @@ mod tests {
     const VRRP: &str = "/org/keepalived/Vrrp1/Vrrp";
     const WEB: &str = "/org/keepalived/Vrrp1/Instance/none/7/IPv4";
 
-    /// What comes of a call whose values are strings.
+    /// Dispatches a method call whose arguments are all strings.
+    //=> dispatch
     fn say(path: &str, interface: &str, member: &str, values: &[&str]) -> Answer {
         let mut model = Model::default();
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
@@ -207,8 +214,9 @@ mod tests {
         answer(&call, &objects, &|_| State::Master)
     }
 
-    /// keepalived 2.4.3 says the same.
+    /// The expected messages were recorded from keepalived 2.4.3.
     #[test]
+    //=> invalid_calls_get_keepalived_s_error_messages
     fn what_cannot_be_answered_is_refused_in_the_words_of_keepalived() {
         for (path, interface, member, values, error, text) in [
             (VRRP, DAEMON, "Nope", &[][..], "UnknownMethod", "No such method “Nope”"),
@@ -233,7 +241,7 @@ mod tests {
             ),
         ] {
             let Answer::Reply(reply) = say(path, interface, member, values) else {
-                panic!("{member} is an order")
+                panic!("{member} is a command")
             };
             assert_eq!(reply.error, format!("org.freedesktop.DBus.Error.{error}"), "{member}");
             assert_eq!(reply.values().string(), Some(text));
@@ -253,11 +261,12 @@ mod tests {
     }
 
     #[test]
+    //=> methods_map_to_commands_and_state_has_a_number_and_a_name
     fn an_order_is_what_its_name_says_and_a_state_has_number_and_word() {
         assert_eq!(say(VRRP, DAEMON, "ReloadConfig", &[]), Answer::Order(BusOrder::Reload));
         assert_eq!(say(WEB, INSTANCE, "SendGarp", &[]), Answer::Order(BusOrder::Announce("web".to_owned())));
         let Answer::Reply(reply) = say(WEB, PROPERTIES, "Get", &[INSTANCE, "State"]) else {
-            panic!("a property is no order")
+            panic!("a property is not a command")
         };
         assert_eq!(reply.signature, "v");
         assert_eq!(reply.body, b"\x04(us)\0\0\0\x02\0\0\0\x06\0\0\0Master\0");

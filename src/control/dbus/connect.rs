@@ -1,8 +1,8 @@
-//! A connection to the system bus, and what of it a process without privileges gets.
+//! Connects to the system bus and relays messages between it and the unprivileged control process.
 //!
-//! The bus lets root alone own keepalived's name, and whoever holds a connection of root may order anything of every service
-//! there. So the connection stays with the supervisor, which passes on what comes, unread, and of what the process says only
-//! what belongs to this interface.
+//! Only root may own keepalived's bus name, and a root connection may call any method of any service. The
+//! supervisor therefore keeps the connection. It forwards incoming bytes without parsing them, and lets only
+//! replies and keepalived's signals out.
 
 use std::io;
 use std::pin::pin;
@@ -16,23 +16,26 @@ use tokio::time::timeout;
 use super::answers::{DAEMON, INSTANCE};
 use super::message::{self, HEAD, Kind, LONGEST, Message};
 
-/// Where the bus is when `DBUS_SYSTEM_BUS_ADDRESS` does not say it.
+/// Address of the system bus if `DBUS_SYSTEM_BUS_ADDRESS` is not set.
+//=> DEFAULT_ADDRESS
 const ADDRESS: &str = "unix:path=/run/dbus/system_bus_socket";
-/// For what a process has said before it ended.
+/// Time limit for forwarding the remaining messages of a control process that has exited.
+//=> DRAIN_TIMEOUT
 const LAST_WORDS: Duration = Duration::from_secs(1);
-/// Serials that [`connect`] uses.
+/// The highest message serial that [`connect`] uses.
+//=> LAST_SETUP_SERIAL
 pub(super) const USED: u32 = 2;
 
-/// Connects to the system bus and asks for a name; answers whether it is ours. It can belong to another program, after
-/// which it is.
+/// Connects to the system bus and requests `name`. The flag is false if another program owns the name; the
+/// request then stays queued.
 ///
 /// # Errors
-/// There is no bus, or it refuses us or the name.
+/// The bus is unreachable, or it rejects the connection or the name.
 pub async fn connect(name: &str) -> io::Result<(UnixStream, bool)> {
     let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_else(|_| ADDRESS.to_owned());
     let mut failed = io::Error::new(io::ErrorKind::Unsupported, format!("no socket of this host: {address}"));
-    for place in address.split(';').filter_map(socket) {
-        match UnixStream::connect(place).await {
+    for path in address.split(';').filter_map(socket) {
+        match UnixStream::connect(path).await {
             Ok(stream) => return begin(stream, name).await,
             Err(error) => failed = error,
         }
@@ -40,7 +43,8 @@ pub async fn connect(name: &str) -> io::Result<(UnixStream, bool)> {
     Err(failed)
 }
 
-/// The path of a unix socket in an address; one in the abstract namespace begins with a zero byte.
+/// Extracts the Unix socket path from a D-Bus address. An abstract socket's path starts with a zero byte.
+//=> socket_path
 fn socket(address: &str) -> Option<String> {
     let parts = address.strip_prefix("unix:")?.split(',');
     parts.filter_map(|part| part.split_once('=')).find_map(|(key, value)| match key {
@@ -50,11 +54,12 @@ fn socket(address: &str) -> Option<String> {
     })
 }
 
+//=> handshake
 async fn begin(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bool)> {
     let id: String = geteuid().to_string().bytes().map(|byte| format!("{byte:02x}")).collect();
     stream.write_all(format!("\0AUTH EXTERNAL {id}\r\n").as_bytes()).await?;
     let mut answer = Vec::new();
-    // It says no more before we do.
+    // The bus sends nothing after this line until it receives BEGIN.
     while !answer.ends_with(b"\n") {
         if stream.read_buf(&mut answer).await? == 0 || answer.len() > LONGEST {
             return Err(io::ErrorKind::ConnectionAborted.into());
@@ -70,10 +75,11 @@ async fn begin(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bo
     Ok((stream, owner != Some(2)))
 }
 
+//=> call_bus
 async fn ask(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
     stream.write_all(&call.encode()).await?;
     loop {
-        // It tells other things meanwhile, which say no more than the answer.
+        // Skip signals such as `NameAcquired`, which add nothing to the reply.
         match next(stream).await? {
             Some(answer) if answer.answers != call.serial => {}
             Some(answer) if answer.kind == Kind::Error => {
@@ -85,7 +91,8 @@ async fn ask(stream: &mut UnixStream, call: Message) -> io::Result<Message> {
     }
 }
 
-/// Reads one message and nothing of what follows; `None` when it is too long or not understood.
+/// Reads exactly one message. Returns `None` if the message is too long or cannot be decoded.
+//=> read_message
 pub(super) async fn next(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Message>> {
     let mut head = [0; HEAD];
     stream.read_exact(&mut head).await?;
@@ -103,29 +110,30 @@ pub(super) async fn next(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Op
     Ok(Message::decode(&bytes))
 }
 
-/// Lets a process without privileges, at the other end of `service`, be on the bus, until either is gone.
+/// Relays messages between the bus and the control process, which is connected to `service`, until either
+/// side closes.
 pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
     let (mut from_bus, mut to_bus) = bus.split();
     let (from_service, mut to_service) = service.split();
-    let admit = async {
+    let forward = async {
         let mut from_service = BufReader::new(from_service);
         while has_more(&mut from_service).await {
-            let Some(said) = next(&mut from_service).await? else { continue };
-            if may_be_said(&said) {
-                // Written anew, so that the bus understands it as we do.
-                to_bus.write_all(&said.encode()).await?;
+            let Some(outgoing) = next(&mut from_service).await? else { continue };
+            if may_be_said(&outgoing) {
+                // Re-encode the message, so that the bus cannot parse it differently than the filter did.
+                to_bus.write_all(&outgoing.encode()).await?;
             }
         }
         io::Result::Ok(())
     };
-    let mut admit = pin!(admit);
-    // Whatever ends it, the process sees the end and asks for another one.
+    let mut forward = pin!(forward);
+    // However the relay ends, the control process sees EOF and requests a new connection.
     tokio::select! {
         copied = copy(&mut from_bus, &mut to_service) => if copied.is_err() {
-            // The process is gone; what it said last is still to be said.
-            let _ = timeout(LAST_WORDS, admit).await;
+            // The control process has exited. Its last signals must still reach the bus.
+            let _ = timeout(LAST_WORDS, forward).await;
         },
-        _ = &mut admit => {}
+        _ = &mut forward => {}
     }
 }
 
@@ -134,6 +142,7 @@ async fn has_more(from: &mut (impl AsyncBufRead + Unpin)) -> bool {
 }
 
 /// Whether the control process may send this message: replies and keepalived's signals, but no method calls.
+//=> is_allowed
 fn may_be_said(message: &Message) -> bool {
     match message.kind {
         Kind::Return | Kind::Error => true,
@@ -147,11 +156,12 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> a_compromised_control_process_cannot_call_other_services
     fn who_has_taken_over_the_process_can_order_nothing_of_others() {
         let ours = Message::signal("/a", DAEMON, "VrrpStarted");
         let asks = Message::to_bus("GetConnectionUnixUser");
         let systemd = "org.freedesktop.systemd1";
-        for (message, may) in [
+        for (message, allowed) in [
             (ours.clone(), true),
             (asks.clone(), false),
             (Message::reply(&asks), true),
@@ -162,7 +172,7 @@ mod tests {
             (Message::to_bus("RequestName"), false),
             (Message::to_bus("BecomeMonitor"), false),
         ] {
-            assert_eq!(may_be_said(&message), may, "{message:?}");
+            assert_eq!(may_be_said(&message), allowed, "{message:?}");
         }
     }
 
@@ -174,6 +184,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "current_thread")]
+    //=> oversized_messages_are_skipped
     async fn what_is_too_long_is_passed_over() {
         let (mut ours, mut theirs) = UnixStream::pair().unwrap();
         let long = Message::signal("/a", DAEMON, "A").with("s", |body| body.string(&"x".repeat(100_000)));

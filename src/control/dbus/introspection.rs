@@ -1,4 +1,4 @@
-//! What clients are told that they can ask of an object.
+//! The XML that D-Bus clients get from `Introspect`.
 
 use super::objects::Object;
 
@@ -7,7 +7,7 @@ const HEAD: &str = r#"<!DOCTYPE node PUBLIC "-//freedesktop//DTD D-BUS Object In
 <node>
 "#;
 
-/// What every object has.
+/// The standard interfaces, which every object implements.
 const COMMON: &str = r#" <interface name="org.freedesktop.DBus.Properties">
   <method name="Get">
    <arg type="s" name="interface_name" direction="in"/>
@@ -64,7 +64,7 @@ const INSTANCE: &str = r#" <interface name="org.keepalived.Vrrp1.Instance">
  </interface>
 "#;
 
-/// The text for a path at which this stands, with these elements below.
+/// Returns the introspection XML for a path that holds `object` and has the child nodes `below`.
 pub(super) fn document(object: Option<&Object>, below: &[&str]) -> String {
     let own = match object {
         None => [""; 2],

@@ -1,17 +1,21 @@
-//! Messages of D-Bus, as far as a service needs them. What strangers send is bounded and may be anything.
+//! Encodes and decodes the subset of D-Bus messages that a service needs. Incoming messages are untrusted and
+//! limited in size.
 
 use super::wire::{Reader, Writer};
 
-/// Longest message that is understood: what people ask of this daemon takes some hundred bytes.
+/// Size limit for a message to be decoded. Calls to this daemon take a few hundred bytes.
+//=> MAX_DECODED_LEN
 pub(super) const LONGEST: usize = 16 * 1024;
-/// What the protocol allows.
+/// Maximum message size in the D-Bus specification.
+//=> MAX_PROTOCOL_LEN
 const LONGEST_OF_ALL: usize = 128 << 20;
-/// Bytes from which on the length of a message is known.
+/// Size of the fixed header, from which the length of a message can be computed.
+//=> HEADER_LEN
 pub(super) const HEAD: usize = 16;
-/// Nobody waits for an answer.
+/// The `NO_REPLY_EXPECTED` header flag.
 const NO_REPLY: u8 = 1;
 
-/// Of which kind a message is.
+/// The D-Bus message type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Call,
@@ -24,7 +28,7 @@ impl Kind {
     const ALL: [Self; 4] = [Self::Call, Self::Return, Self::Error, Self::Signal];
 }
 
-/// A message. Fields that it does not have are empty.
+/// A D-Bus message. Absent header fields are empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Message {
     pub(super) kind: Kind,
@@ -33,9 +37,10 @@ pub(super) struct Message {
     pub(super) path: String,
     pub(super) interface: String,
     pub(super) member: String,
-    /// Name of an error.
+    /// The error name, in an error reply.
     pub(super) error: String,
-    /// The serial of the call that this answers; 0 for none.
+    /// Serial of the call that this message replies to, or 0.
+    //=> reply_serial
     pub(super) answers: u32,
     pub(super) destination: String,
     pub(super) sender: String,
@@ -63,7 +68,7 @@ impl Message {
         }
     }
 
-    /// A call of the bus itself.
+    /// Creates a method call to the bus daemon itself.
     pub(super) fn to_bus(member: &str) -> Self {
         let named = Self::signal("/org/freedesktop/DBus", "org.freedesktop.DBus", member);
         Self { kind: Kind::Call, wants_reply: true, destination: "org.freedesktop.DBus".to_owned(), ..named }
@@ -74,19 +79,20 @@ impl Message {
         Self { path, interface, member, ..Self::new(Kind::Signal) }
     }
 
-    /// The answer to a call.
+    /// Creates an empty reply to `call`.
     pub(super) fn reply(call: &Self) -> Self {
         Self { answers: call.serial, destination: call.sender.clone(), ..Self::new(Kind::Return) }
     }
 
-    /// The answer to one that cannot be answered.
+    /// Creates an error reply to `call`.
     pub(super) fn error(call: &Self, name: &str, text: &str) -> Self {
         let reply = Self { kind: Kind::Error, ..Self::reply(call) };
         Self { error: format!("org.freedesktop.DBus.Error.{name}"), ..reply }
             .with("s", |body| body.string(text))
     }
 
-    /// The same with these values.
+    /// Sets the message body to what `write` produces, which must match `signature`.
+    //=> with_body
     pub(super) fn with(mut self, signature: &str, write: impl FnOnce(&mut Writer) -> &mut Writer) -> Self {
         let mut body = Writer::default();
         write(&mut body);
@@ -95,12 +101,13 @@ impl Message {
         self
     }
 
-    /// Its values.
+    /// Returns a reader for the message body.
+    //=> body_reader
     pub(super) fn values(&self) -> Reader<'_> {
         Reader::new(&self.body, self.is_big_endian)
     }
 
-    /// The bytes of one that was not big-endian.
+    /// Encodes the message as little-endian. The body is copied unchanged, so it must be little-endian too.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Writer::default();
         let kind = match self.kind {
@@ -134,7 +141,7 @@ impl Message {
         bytes.finish()
     }
 
-    /// Reads a whole one; `None` when it is not understood.
+    /// Decodes one complete message. Returns `None` if it is malformed.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let is_big_endian = bytes.first()? == &b'B';
         let mut reader = Reader::new(bytes, is_big_endian);
@@ -163,7 +170,7 @@ impl Message {
                 (4, "s") => &mut message.error,
                 (6, "s") => &mut message.destination,
                 (7, "s") => &mut message.sender,
-                // Of no use here; there are only those of the protocol.
+                // Skip the other header fields of the specification, which this service does not need.
                 (_, "u") => {
                     reader.number()?;
                     continue;
@@ -182,7 +189,7 @@ impl Message {
     }
 }
 
-/// The length of the message that begins with these bytes; `None` when none does.
+/// Returns the total length of the message with this fixed header, or `None` if the header is invalid.
 pub(super) fn length(head: &[u8; HEAD]) -> Option<usize> {
     let is_big_endian = match head[0] {
         b'l' => false,
@@ -200,7 +207,7 @@ pub(super) fn length(head: &[u8; HEAD]) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// As the bus passes on what somebody asks.
+    /// Returns a method call as the bus would deliver it.
     fn call() -> Message {
         Message {
             wants_reply: true,
@@ -213,6 +220,7 @@ mod tests {
     }
 
     #[test]
+    //=> messages_round_trip
     fn what_is_written_can_be_read() {
         let sent = Message { sender: String::new(), ..call() };
         for message in [sent.clone(), Message::to_bus("Hello"), Message::error(&sent, "Failed", "no")] {
@@ -248,15 +256,16 @@ mod tests {
     }
 
     #[test]
+    //=> truncated_or_corrupt_messages_do_not_panic
     fn no_bytes_of_a_stranger_do_harm() {
         let whole = call().encode();
         for end in 0..whole.len() {
             assert_eq!(Message::decode(&whole[..end]), None, "{end}");
         }
-        for place in 0..whole.len() {
+        for index in 0..whole.len() {
             for value in [0, 1, b'B', 0x7f, 0xff] {
                 let mut damaged = whole.clone();
-                damaged[place] = value;
+                damaged[index] = value;
                 drop(Message::decode(&damaged));
                 let _ = length(damaged.first_chunk().unwrap());
             }

@@ -1,4 +1,5 @@
-//! The objects on the bus: `/org/keepalived/Vrrp1/Vrrp`, and `/org/keepalived/Vrrp1/Instance/eth0/51/IPv4` and its like.
+//! The D-Bus object tree: `/org/keepalived/Vrrp1/Vrrp` for the daemon, and paths like
+//! `/org/keepalived/Vrrp1/Instance/eth0/51/IPv4` for instances.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,16 +9,15 @@ use vrrpd_model::units::Family;
 use crate::Identity;
 use crate::description::DescribedInstance;
 
-/// What stands at a path.
+/// What a D-Bus object path refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Object {
-    /// The daemon.
     Daemon,
-    /// The instance of this name.
+    /// The VRRP instance with this name.
     Instance(String),
 }
 
-/// All of them by their paths.
+/// All D-Bus objects of the daemon, indexed by path.
 #[derive(Debug, Default)]
 pub(super) struct Objects {
     root: String,
@@ -25,19 +25,21 @@ pub(super) struct Objects {
     instance_paths: HashMap<Identity, String>,
 }
 
-/// Where the objects of a daemon are; the names tell it from others on this bus.
+/// Returns the path prefix of a daemon's objects. The network namespace and `instance` name distinguish
+/// several daemons on one bus.
 pub(crate) fn root(place: &Place) -> String {
     let names = place.net_namespace.iter().chain(&place.instance);
     names.fold("/org/keepalived/Vrrp1".to_owned(), |path, name| format!("{path}/{}", element(name)))
 }
 
-/// A name as a path may have it.
+/// Converts a name to an object path element by replacing illegal characters with `_`.
 fn element(name: &str) -> String {
-    name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' }).collect()
+    name.chars().map(|character| if character.is_ascii_alphanumeric() { character } else { '_' }).collect()
 }
 
 impl Objects {
-    /// `no_interface` stands for the interface of an instance that has none.
+    /// Builds the object tree. `no_interface` is the path element used for instances without an interface.
+    //=> new
     pub(super) fn of<'i>(
         root: &str,
         no_interface: &str,
@@ -47,7 +49,7 @@ impl Objects {
         objects.by_path.insert(objects.daemon(), Object::Daemon);
         for instance in instances {
             let path = objects.path_of(no_interface, instance);
-            // `eth0.1` and `eth0-1` look the same: the first one counts, as in keepalived.
+            // `eth0.1` and `eth0-1` map to the same path. The first instance gets it, as in keepalived.
             if !objects.by_path.contains_key(&path) {
                 objects.instance_paths.insert(instance.identity, path.clone());
                 objects.by_path.insert(path, Object::Instance(instance.name.clone()));
@@ -65,7 +67,7 @@ impl Objects {
         format!("{}/Instance/{}/{}/{family}", self.root, element(interface), instance.vrid)
     }
 
-    /// The path of the daemon itself.
+    /// Returns the object path of the daemon.
     pub(super) fn daemon(&self) -> String {
         format!("{}/Vrrp", self.root)
     }
@@ -79,7 +81,8 @@ impl Objects {
         self.instance_paths.get(&identity).map(String::as_str)
     }
 
-    /// The next elements of all paths below this one.
+    /// Returns the names of the direct children of `path`.
+    //=> children
     pub(super) fn below(&self, path: &str) -> Vec<&str> {
         let above = format!("{}/", path.trim_end_matches('/'));
         let paths = self.by_path.range(above.clone()..).map(|(path, _)| path);
@@ -98,7 +101,7 @@ mod tests {
     use super::*;
     use crate::Description;
 
-    /// keepalived 2.4.3 shows the same tree.
+    /// The expected paths were recorded from keepalived 2.4.3.
     #[test]
     fn paths_are_those_of_keepalived() {
         let mut model = Model::default();

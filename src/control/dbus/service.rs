@@ -1,4 +1,4 @@
-//! The service on the bus, for as long as the configuration wants it, over as many connections as it takes.
+//! Runs the D-Bus service while the configuration enables it, and reconnects when the connection is lost.
 
 use std::io;
 use std::pin::pin;
@@ -23,11 +23,12 @@ use super::objects::Objects;
 use crate::description::{DescribedInstance, OnBus};
 use crate::{Identity, Service};
 
-/// A connection that was lost after this long is no reason to wait long for the next one.
+/// A connection that lasted at least this long resets the reconnect backoff.
+//=> STABLE_CONNECTION
 const LASTING: Duration = Duration::from_secs(60);
 /// Timeout for one write to the bus.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// keepalived's number for an instance of a daemon that ends.
+/// keepalived's status for every instance when the daemon stops.
 const STOPPED: u32 = 98;
 /// keepalived's status for an instance with `notify_deleted` that a reload removed.
 const DELETED: u32 = 97;
@@ -48,78 +49,85 @@ impl InstanceEvent {
     }
 }
 
-/// What the service wants of the supervisor.
+/// A request from the D-Bus service to the supervisor.
 #[derive(Debug)]
+//=> BusRequest
 pub enum BusAsks {
-    /// A connection; what comes of it is said to the service.
+    /// Connect to the bus, and pass the connection or the error back to the service.
     Connect,
-    /// This is to be done.
+    /// Execute a command that a D-Bus client sent.
+    //=> Command
     Order(BusOrder),
 }
 
-/// Why a connection is no longer used.
+/// Why the service closed a working bus connection.
+//=> CloseReason
 enum Left {
-    /// The configuration wants another one, or none.
+    /// A reload changed or disabled the D-Bus settings.
+    //=> Reconfigured
     Unwanted,
-    /// The daemon ends.
+    /// The daemon is stopping.
+    //=> Shutdown
     Ended,
 }
 
-/// Is on the bus while the configuration wants it, until the daemon ends. Each connection that is asked for comes by `made`, or
-/// why there is none.
+/// Serves D-Bus whenever the configuration enables it, until the daemon stops. Each connection requested
+/// through `requests` arrives on `connections`, or the reason why it failed.
 pub async fn serve_bus(
     service: Rc<Service>,
-    asks: mpsc::Sender<BusAsks>,
-    mut made: mpsc::Receiver<Result<UnixStream, String>>,
+    requests: mpsc::Sender<BusAsks>,
+    mut connections: mpsc::Receiver<Result<UnixStream, String>>,
 ) {
-    let (mut runs, mut backoff, mut complaint) = (service.runs(), Backoff::RETRY, String::new());
+    let (mut generation, mut backoff, mut last_error) = (service.runs(), Backoff::RETRY, String::new());
     loop {
-        if runs.borrow_and_update().is_none() {
+        if generation.borrow_and_update().is_none() {
             return;
         }
         let wanted = service.known().description().message_bus.clone();
         let Some(on_bus) = wanted else {
-            if runs.changed().await.is_err() {
+            if generation.changed().await.is_err() {
                 return;
             }
             continue;
         };
-        if asks.send(BusAsks::Connect).await.is_err() {
+        if requests.send(BusAsks::Connect).await.is_err() {
             return;
         }
-        let problem = match made.recv().await {
+        let problem = match connections.recv().await {
             None => return,
             Some(Err(problem)) => problem,
             Some(Ok(stream)) => {
-                let began = Instant::now();
-                match Connection::new(&service, on_bus, stream, &asks).serve().await {
+                let started = Instant::now();
+                match Connection::new(&service, on_bus, stream, &requests).serve().await {
                     Ok(Left::Unwanted) => continue,
                     Ok(Left::Ended) => return,
-                    Err(_) if began.elapsed() > LASTING => backoff.reset(),
+                    Err(_) if started.elapsed() > LASTING => backoff.reset(),
                     Err(_) => {}
                 }
-                // If that lasts, the next attempt says why.
+                // If the failure persists, the next connection attempt logs the reason.
                 String::new()
             }
         };
-        if problem != complaint && !problem.is_empty() {
+        if problem != last_error && !problem.is_empty() {
             warn!("not on D-Bus, trying again: {problem}");
         }
-        complaint = problem;
+        last_error = problem;
         tokio::select! {
             () = sleep(backoff.next_pause()) => {}
-            _ = runs.changed() => backoff.reset(),
+            _ = generation.changed() => backoff.reset(),
         }
     }
 }
 
 struct Connection<'s> {
     service: &'s Service,
+    //=> settings
     on_bus: OnBus,
     objects: Objects,
     reader: Option<BufReader<OwnedReadHalf>>,
     writer: OwnedWriteHalf,
     serial: u32,
+    //=> requests
     asks: &'s mpsc::Sender<BusAsks>,
 }
 
@@ -131,9 +139,9 @@ impl<'s> Connection<'s> {
     }
 
     async fn serve(mut self) -> io::Result<Left> {
-        let mut runs = self.service.runs();
+        let mut generation = self.service.runs();
         if !self.is_wanted() {
-            // A reload was faster than the bus.
+            // A reload changed the settings while the connection was being opened.
             return Ok(Left::Unwanted);
         }
         self.service.look().await;
@@ -142,7 +150,7 @@ impl<'s> Connection<'s> {
         self.tell_of_daemon("VrrpStarted").await?;
         self.tell_all(None).await?;
         let Some(reader) = self.reader.take() else { return Ok(Left::Unwanted) };
-        let mut heard = pin!(hear(reader));
+        let mut received = pin!(hear(reader));
         loop {
             tokio::select! {
                 // Events of removed instances need the old objects, and calls need the new ones.
@@ -152,13 +160,13 @@ impl<'s> Connection<'s> {
                     Err(RecvError::Lagged(_)) => self.tell_all(None).await?,
                     Err(RecvError::Closed) => return Ok(Left::Ended),
                 },
-                _ = runs.changed() => {
-                    if let Some(left) = self.follow(runs.borrow_and_update().is_some()).await? {
-                        return Ok(left);
+                _ = generation.changed() => {
+                    if let Some(reason) = self.follow(generation.borrow_and_update().is_some()).await? {
+                        return Ok(reason);
                     }
                 }
-                (message, reader) = &mut heard => {
-                    heard.set(hear(reader));
+                (message, reader) = &mut received => {
+                    received.set(hear(reader));
                     if let Some(message) = message? {
                         self.take(message).await?;
                     }
@@ -167,40 +175,44 @@ impl<'s> Connection<'s> {
         }
     }
 
-    /// Another configuration runs, or the daemon ends.
-    async fn follow(&mut self, runs: bool) -> io::Result<Option<Left>> {
-        if runs && self.is_wanted() {
+    /// Signals a reload, or the shutdown if `running` is false. Returns a reason if the connection must be
+    /// closed.
+    //=> handle_config_change
+    async fn follow(&mut self, running: bool) -> io::Result<Option<Left>> {
+        if running && self.is_wanted() {
             self.describe();
             self.tell_of_daemon("VrrpReloaded").await?;
             return Ok(None);
         }
-        if !runs {
+        if !running {
             self.tell_all(Some(STOPPED)).await?;
         }
         self.tell_of_daemon("VrrpStopped").await?;
         info!("Released DBus");
-        Ok(Some(if runs { Left::Unwanted } else { Left::Ended }))
+        Ok(Some(if running { Left::Unwanted } else { Left::Ended }))
     }
 
-    /// The configuration has not changed what this connection is for.
+    /// Whether the D-Bus settings are still those for which this connection was opened.
     fn is_wanted(&self) -> bool {
         self.service.known().description().message_bus.as_ref() == Some(&self.on_bus)
     }
 
+    //=> rebuild_objects
     fn describe(&mut self) {
-        let known = self.service.known();
-        let instances = known.description().instances.iter();
+        let cache = self.service.known();
+        let instances = cache.description().instances.iter();
         self.objects = Objects::of(&self.on_bus.root, &self.on_bus.no_interface, instances);
     }
 
     /// Handles one message from the bus.
+    //=> handle_message
     async fn take(&mut self, message: Message) -> io::Result<()> {
         match message.kind {
             Kind::Call => {
                 let answer = answer(&message, &self.objects, &|name| self.service.known().state(name));
                 match answer {
                     Answer::Reply(reply) => self.reply(&message, reply).await,
-                    Answer::Order(order) => self.execute(&message, order).await,
+                    Answer::Order(command) => self.execute(&message, command).await,
                 }
             }
             // This service makes no calls.
@@ -221,8 +233,8 @@ impl<'s> Connection<'s> {
     ///
     /// The bus has already applied its policy to the call. A second check of the sender would override that policy, and
     /// would fail for callers that disconnect without waiting for the reply.
-    async fn execute(&mut self, call: &Message, order: BusOrder) -> io::Result<()> {
-        if self.asks.send(BusAsks::Order(order)).await.is_err() {
+    async fn execute(&mut self, call: &Message, command: BusOrder) -> io::Result<()> {
+        if self.asks.send(BusAsks::Order(command)).await.is_err() {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
         self.reply(call, Message::reply(call)).await
@@ -235,6 +247,7 @@ impl<'s> Connection<'s> {
         Ok(())
     }
 
+    //=> signal_daemon
     async fn tell_of_daemon(&mut self, member: &str) -> io::Result<()> {
         let signal = Message::signal(&self.objects.daemon(), DAEMON, member);
         self.say([signal]).await
@@ -256,23 +269,25 @@ impl<'s> Connection<'s> {
     }
 
     /// Signals the current state of every instance, or the status `number` for all of them.
+    //=> signal_all_instances
     async fn tell_all(&mut self, number: Option<u32>) -> io::Result<()> {
         let signals: Vec<Message> = {
-            let known = self.service.known();
+            let cache = self.service.known();
             let signal = |one: &DescribedInstance| {
-                let number = number.unwrap_or_else(|| state(known.state(&one.name)).0);
+                let number = number.unwrap_or_else(|| state(cache.state(&one.name)).0);
                 Some(status(self.objects.instance(one.identity)?, number))
             };
-            known.description().instances.iter().filter_map(signal).collect()
+            cache.description().instances.iter().filter_map(signal).collect()
         };
         self.say(signals).await
     }
 
-    /// Numbers the messages and sends them.
+    /// Assigns serials to the messages and sends them.
+    //=> send
     async fn say(&mut self, messages: impl IntoIterator<Item = Message>) -> io::Result<()> {
         let mut bytes = Vec::new();
         for mut message in messages {
-            // 0 is none.
+            // 0 is not a valid serial.
             self.serial = self.serial.checked_add(1).unwrap_or(1);
             message.serial = self.serial;
             bytes.extend(message.encode());
@@ -285,7 +300,9 @@ fn status(path: &str, number: u32) -> Message {
     Message::signal(path, INSTANCE, "VrrpStatusChange").with("u", |body| body.number(number))
 }
 
-/// The next message, and who reads the one after it.
+/// Reads one message. Takes and returns the reader, so that the future can be kept across `select!`
+/// iterations.
+//=> receive
 async fn hear(
     mut reader: BufReader<OwnedReadHalf>,
 ) -> (io::Result<Option<Message>>, BufReader<OwnedReadHalf>) {

@@ -1,6 +1,6 @@
-//! Values as they travel on D-Bus: aligned to their size, counted from the start of the message.
+//! D-Bus marshalling. Each value is aligned to its size, relative to the start of the message.
 
-/// Puts values one after the other, in little-endian order. Begins where 8 bytes are aligned.
+/// Appends little-endian D-Bus values to a buffer, which must start at an 8-byte boundary of the message.
 #[derive(Debug, Default)]
 pub(super) struct Writer(Vec<u8>);
 
@@ -20,7 +20,7 @@ impl Writer {
         self
     }
 
-    /// Also the path of an object.
+    /// Writes a string or an object path.
     pub(super) fn string(&mut self, value: &str) -> &mut Self {
         self.number(u32::try_from(value.len()).unwrap_or(u32::MAX));
         self.0.extend(value.as_bytes());
@@ -33,7 +33,8 @@ impl Writer {
         self.byte(0)
     }
 
-    /// An array of structures or dictionary entries, which `fill` writes, each after an `align(8)`.
+    /// Writes an array of structs or dictionary entries. `fill` writes the elements, calling `align(8)`
+    /// before each.
     pub(super) fn array(&mut self, fill: impl FnOnce(&mut Self)) -> &mut Self {
         self.number(0);
         let length = self.0.len();
@@ -55,21 +56,23 @@ impl Writer {
     }
 }
 
-/// Takes values off, as far as there are any.
+/// Reads D-Bus values from a buffer. Every method returns `None` if the data is truncated or malformed.
 #[derive(Clone, Debug)]
 pub(super) struct Reader<'b> {
     bytes: &'b [u8],
+    //=> position
     at: usize,
     is_big_endian: bool,
 }
 
 impl<'b> Reader<'b> {
-    /// Begins where 8 bytes are aligned.
+    /// Creates a reader. `bytes` must start at an 8-byte boundary of the message.
     pub(super) fn new(bytes: &'b [u8], is_big_endian: bool) -> Self {
         Self { bytes, at: 0, is_big_endian }
     }
 
-    /// Bytes that have been taken.
+    /// Returns the number of bytes consumed.
+    //=> position
     pub(super) fn at(&self) -> usize {
         self.at
     }

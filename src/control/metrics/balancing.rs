@@ -1,4 +1,4 @@
-//! Virtual servers and their real servers, by our own names.
+//! The `vrrpd_*` metrics of virtual servers and real servers.
 
 use std::collections::HashSet;
 
@@ -6,15 +6,16 @@ use super::OF_ALL;
 use super::exposition::{Exposition, Kind};
 use crate::pool_view::{RealServer, VirtualServer};
 
-/// All of them; answers how many real servers have no series, since there are too many.
-pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], fault: Option<&str>) -> usize {
-    if servers.is_empty() && fault.is_none() {
+/// Writes the metrics of all virtual servers. Returns the number of real servers omitted because of the
+/// series limit.
+pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Option<&str>) -> usize {
+    if servers.is_empty() && error.is_none() {
         return 0;
     }
     let help = "Whether virtual servers are served; without it nothing else is told of them.";
-    out.single("vrrpd_balancing_up", Kind::Gauge, help, u8::from(fault.is_none()));
-    type Of = fn(&VirtualServer) -> u64;
-    let families: [(_, _, Of); 4] = [
+    out.single("vrrpd_balancing_up", Kind::Gauge, help, u8::from(error.is_none()));
+    type Getter = fn(&VirtualServer) -> u64;
+    let families: [(_, _, Getter); 4] = [
         ("vrrpd_virtual_server_up", "Whether it has quorum and is in the IPVS table.", |one| {
             (one.state == "up").into()
         }),
@@ -40,7 +41,7 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], fault: Opti
         let mut family = out.family(name, Kind::Gauge, help);
         for (server, real) in shown {
             let labels = [("virtual_server", server.name.as_str()), ("real_server", &real.address)];
-            value(real).into_iter().for_each(|value| family.sample(&labels, value));
+            if let Some(value) = value(real) { family.sample(&labels, value); }
         }
     };
     write("vrrpd_real_server_up", "Whether a real server passes its checks and is not drained.", &up);
@@ -59,6 +60,7 @@ mod tests {
     use crate::view::Timestamp;
 
     #[test]
+    //=> lost_quorum_and_a_failed_real_server_are_exported
     fn a_pool_without_quorum_and_a_real_server_that_is_down_are_told() {
         let since = Timestamp(chrono::DateTime::default());
         let real = |address: &str, state: &str, weight| RealServer {

@@ -1,11 +1,12 @@
-//! Prometheus's text format 0.0.4: families of samples with their labels.
+//! A writer for the Prometheus text exposition format, version 0.0.4.
 
 use std::fmt::{Display, Write};
 
-/// By which Prometheus knows it.
+/// The HTTP content type of the Prometheus text format.
+//=> CONTENT_TYPE
 pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// What a family measures.
+/// The Prometheus metric type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Gauge,
@@ -13,13 +14,14 @@ pub(super) enum Kind {
     Histogram,
 }
 
-/// The text as it grows.
+/// A metrics page under construction.
 #[derive(Debug, Default)]
 pub(super) struct Exposition {
+    //=> into_text
     text: String,
 }
 
-/// A family of samples: those of one name, which stand together.
+/// A writer for one metric family. The format requires all samples of a family to be adjacent.
 pub(super) struct Family<'e> {
     text: &'e mut String,
     name: &'static str,
@@ -28,21 +30,21 @@ pub(super) struct Family<'e> {
     has_begun: bool,
 }
 
-/// Names and values.
+/// Label names and values of one sample.
 pub(super) type Labels<'l> = &'l [(&'static str, &'l str)];
 
 impl Exposition {
-    /// Begins a family, which is named only when it has a sample.
+    /// Starts a metric family. Its `HELP` and `TYPE` lines are only written if it gets a sample.
     pub(super) fn family(&mut self, name: &'static str, kind: Kind, help: &'static str) -> Family<'_> {
         Family { text: &mut self.text, name, kind, help, has_begun: false }
     }
 
-    /// A family of one sample without labels.
+    /// Writes a metric family that has one sample and no labels.
     pub(super) fn single(&mut self, name: &'static str, kind: Kind, help: &'static str, value: impl Display) {
         self.family(name, kind, help).sample(&[], value);
     }
 
-    /// The whole text.
+    //=> into_text
     pub(super) fn text(self) -> String {
         self.text
     }
@@ -53,8 +55,9 @@ impl Family<'_> {
         self.part("", labels, value);
     }
 
-    /// One of a histogram, whose names have ends.
-    pub(super) fn part(&mut self, end: &str, labels: Labels<'_>, value: impl Display) {
+    /// Writes a sample whose name has a suffix, such as a histogram's `_bucket`.
+    //=> sample_with_suffix
+    pub(super) fn part(&mut self, suffix: &str, labels: Labels<'_>, value: impl Display) {
         let (name, text) = (self.name, &mut *self.text);
         if !std::mem::replace(&mut self.has_begun, true) {
             let kind = match self.kind {
@@ -66,7 +69,7 @@ impl Family<'_> {
             let _ = writeln!(text, "# HELP {name} {}\n# TYPE {name} {kind}", self.help);
         }
         text.push_str(name);
-        text.push_str(end);
+        text.push_str(suffix);
         for (index, (label, value)) in labels.iter().enumerate() {
             text.push(if index == 0 { '{' } else { ',' });
             text.push_str(label);
@@ -79,12 +82,12 @@ impl Family<'_> {
 }
 
 fn escape(value: &str, text: &mut String) {
-    for letter in value.chars() {
-        match letter {
+    for character in value.chars() {
+        match character {
             '\\' => text.push_str("\\\\"),
             '"' => text.push_str("\\\""),
             '\n' => text.push_str("\\n"),
-            _ => text.push(letter),
+            _ => text.push(character),
         }
     }
 }
@@ -94,6 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> label_values_are_escaped
     fn values_of_labels_stay_in_their_quotes() {
         let mut page = Exposition::default();
         let mut family = page.family("x_info", Kind::Gauge, "What it is.");

@@ -1,14 +1,14 @@
-//! The names of github.com/gen2brain/keepalived_exporter, for dashboards that know them.
+//! Metrics under the names of github.com/gen2brain/keepalived_exporter, for existing dashboards.
 
 use vrrpd_proto::vrrp::Counters;
 
 use super::Known;
 use super::exposition::{Exposition, Kind};
 
-/// Everything but `keepalived_up`.
+/// Writes all metrics of that exporter except `keepalived_up`.
 pub(super) fn write(out: &mut Exposition, instances: &[Known<'_>]) {
-    type Of = fn(&Counters) -> u64;
-    let families: [(_, _, Of); 14] = [
+    type Getter = fn(&Counters) -> u64;
+    let families: [(_, _, Getter); 14] = [
         ("keepalived_vrrp_advert_rcvd", "Adverts received.", |c| c.received),
         ("keepalived_vrrp_advert_sent", "Adverts sent.", |c| c.sent),
         ("keepalived_vrrp_become_master", "How often it became master.", |c| c.became_master),

@@ -1,4 +1,4 @@
-//! The names of github.com/mehdy/keepalived-exporter, for dashboards that know them.
+//! Metrics under the names of github.com/mehdy/keepalived-exporter, for existing dashboards.
 
 use vrrpd_proto::vrrp::{Counters, State};
 
@@ -6,11 +6,11 @@ use super::exposition::{Exposition, Kind};
 use super::{Held, Known};
 use crate::board::Board;
 
-/// Everything but `keepalived_up`.
-pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
+/// Writes all metrics of that exporter except `keepalived_up`.
+pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
     states(out, instances, addresses);
-    type Of = fn(&Counters) -> u64;
-    let families: [(_, _, Of); 14] = [
+    type Getter = fn(&Counters) -> u64;
+    let families: [(_, _, Getter); 14] = [
         ("keepalived_advertisements_received_total", "Adverts received.", |c| c.received),
         ("keepalived_advertisements_sent_total", "Adverts sent.", |c| c.sent),
         ("keepalived_become_master_total", "How often it became master.", |c| c.became_master),
@@ -39,7 +39,7 @@ pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>]
     }
     let delay = ("keepalived_gratuitous_arp_delay_total", "Configured delay of gratuitous ARP, in seconds.");
     each(out, delay, instances, |(described, _)| described.garp_delay);
-    let checks = &board.overall().checks;
+    let checks = &cache.overall().checks;
     let mut family =
         out.family("keepalived_script_status", Kind::Gauge, "Whether a check is good (1) or bad (0).");
     checks
@@ -59,22 +59,22 @@ fn each(
     value: impl Fn(&Known<'_>) -> u64,
 ) {
     let mut family = out.family(name, Kind::Counter, help);
-    for known in instances {
-        let (described, vrid) = (known.0, known.0.vrid.to_string());
+    for instance in instances {
+        let (described, vrid) = (instance.0, instance.0.vrid.to_string());
         family.sample(
             &[("iname", &described.name), ("intf", described.speaks_on()), ("vrid", &vrid)],
-            value(known),
+            value(instance),
         );
     }
 }
 
-/// As `keepalived.data` has it: without the length of a single address.
+/// Formats an address as in `keepalived.data`, which omits the prefix lengths /32 and /128.
 fn as_dumped(address: &str) -> &str {
     let host = if address.contains(':') { "/128" } else { "/32" };
     address.strip_suffix(host).unwrap_or(address)
 }
 
-/// One for each address; an instance without any has one all the same.
+/// Writes one state sample for each VIP. An instance without VIPs gets one sample with an empty address.
 fn states(out: &mut Exposition, instances: &[Known<'_>], addresses: &[Held<'_>]) {
     let number = |state| match state {
         State::Init => 0,
@@ -98,8 +98,8 @@ fn states(out: &mut Exposition, instances: &[Known<'_>], addresses: &[Held<'_>])
         for held in addresses.iter().filter(|held| held.is_excluded == excluded) {
             sample(held.instance, &held.instance.0.device(held.interface), as_dumped(held.address));
         }
-        for known in instances.iter().filter(|(described, _)| !excluded && described.plain_addresses == 0) {
-            sample(*known, known.0.speaks_on(), "");
+        for instance in instances.iter().filter(|(described, _)| !excluded && described.plain_addresses == 0) {
+            sample(*instance, instance.0.speaks_on(), "");
         }
     }
 }

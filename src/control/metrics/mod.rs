@@ -1,7 +1,6 @@
-//! The node as Prometheus reads it, under our names and under those of exporters for keepalived.
+//! Renders the Prometheus metrics, under vrrpd's own names and under those of two keepalived exporters.
 //!
-//! In: all that is known of the node. Out: Prometheus's text format.
-//! Never here: sockets, secrets, names that change: dashboards and alerts of others build on them.
+//! Metric names and labels must not change, because users' dashboards and alerts depend on them.
 
 mod balancing;
 mod exposition;
@@ -20,14 +19,18 @@ use vrrpd_proto::engine::InstanceStatus;
 use super::board::Board;
 use super::description::DescribedInstance;
 
-/// Addresses of one instance that have series of their own, and of all together: beyond that they are counted.
+/// Limits on the VIPs that get their own series, per instance and in total. The rest are only counted.
+//=> MAX_SERIES_PER_INSTANCE
 const OF_ONE: usize = 32;
+//=> MAX_SERIES
 const OF_ALL: usize = 16_384;
 
-/// An instance as the file has it and as it is.
+/// The configuration and current status of one instance.
+//=> InstanceView
 type Known<'k> = (&'k DescribedInstance, &'k InstanceStatus);
 
-/// An address with its interface, of the instance that has it.
+/// A VIP with its interface and its instance.
+//=> Vip
 struct Held<'k> {
     instance: Known<'k>,
     address: &'k str,
@@ -35,16 +38,17 @@ struct Held<'k> {
     is_excluded: bool,
 }
 
-/// What is said under these names.
-pub(super) fn text(board: &Board, names: &[MetricNames]) -> String {
+/// Renders all metrics in the given naming schemes.
+//=> render
+pub(super) fn text(cache: &Board, names: &[MetricNames]) -> String {
     let mut out = Exposition::default();
-    let instances: Vec<Known<'_>> = board.instances().collect();
+    let instances: Vec<Known<'_>> = cache.instances().collect();
     let (addresses, mut left_out) = addresses(&instances);
     if names.contains(&MetricNames::Vrrpd) {
-        vrrpd::write(&mut out, board, &instances, &addresses);
-        services::write(&mut out, board, &instances);
-        let (servers, fault) = board.virtual_servers();
-        left_out += balancing::write(&mut out, &servers, fault.as_deref());
+        vrrpd::write(&mut out, cache, &instances, &addresses);
+        services::write(&mut out, cache, &instances);
+        let (servers, error) = cache.virtual_servers();
+        left_out += balancing::write(&mut out, &servers, error.as_deref());
         if left_out > 0 {
             let help = "Addresses and real servers that are too many to have series of their own.";
             out.single("vrrpd_metrics_left_out", Kind::Gauge, help, left_out);
@@ -54,7 +58,7 @@ pub(super) fn text(board: &Board, names: &[MetricNames]) -> String {
         out.single("keepalived_up", Kind::Gauge, "Whether the daemon runs.", 1);
     }
     if names.contains(&MetricNames::Mehdy) {
-        mehdy::write(&mut out, board, &instances, &addresses);
+        mehdy::write(&mut out, cache, &instances, &addresses);
     }
     if names.contains(&MetricNames::Gen2brain) {
         gen2brain::write(&mut out, &instances);
@@ -62,7 +66,9 @@ pub(super) fn text(board: &Board, names: &[MetricNames]) -> String {
     out.text()
 }
 
-/// The same when nobody knows how the node is: no old state may stay.
+/// Renders the metrics for a daemon that does not respond: only the `up` gauges, set to 0, so that no stale
+/// state is exported.
+//=> render_down
 pub(super) fn silence(names: &[MetricNames]) -> String {
     let mut out = Exposition::default();
     if names.contains(&MetricNames::Vrrpd) {
@@ -74,7 +80,7 @@ pub(super) fn silence(names: &[MetricNames]) -> String {
     out.text()
 }
 
-/// Those that have series, each once, and how many have none.
+/// Returns the distinct VIPs that get their own series, and the number of VIPs beyond the limits.
 fn addresses<'k>(instances: &[Known<'k>]) -> (Vec<Held<'k>>, usize) {
     let (mut found, mut left_out) = (Vec::new(), 0);
     for instance in instances {

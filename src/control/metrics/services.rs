@@ -1,4 +1,4 @@
-//! The series of takeovers and their services.
+//! The metrics of takeovers and their services.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -10,12 +10,12 @@ use super::exposition::{Exposition, Kind};
 use crate::board::Board;
 use crate::service_view::{STATES, Service, Takeover, word};
 
-/// Writes nothing for a node without services.
-pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>]) {
+/// Writes the service and takeover metrics. Writes nothing on a node without services.
+pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
     let mut seen = HashSet::new();
     let statuses = instances.iter().filter_map(|(_, status)| status.takeover.as_deref());
     let takeovers: Vec<Takeover> =
-        statuses.filter(|one| seen.insert(&one.name)).map(|one| board.takeover(one)).collect();
+        statuses.filter(|one| seen.insert(&one.name)).map(|one| cache.takeover(one)).collect();
 
     let help = "1 for the state of a service on this node, 0 for the other states.";
     let mut family = out.family("vrrpd_service_state", Kind::Gauge, help);
@@ -69,7 +69,7 @@ pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>]
     }
 }
 
-/// Every service with the labels that identify it.
+/// Iterates over all services, each with the labels that identify it.
 fn services(takeovers: &[Takeover]) -> impl Iterator<Item = ([(&'static str, &str); 2], &Service)> {
     takeovers.iter().flat_map(|takeover| {
         let services = takeover.services.iter();
@@ -77,7 +77,7 @@ fn services(takeovers: &[Takeover]) -> impl Iterator<Item = ([(&'static str, &st
     })
 }
 
-/// A sample for each service that has a value.
+/// Writes a gauge with one sample for each service that has a value.
 fn gauge<T: Display>(
     out: &mut Exposition,
     name: &'static str,

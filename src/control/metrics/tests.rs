@@ -1,4 +1,5 @@
-//! Names, labels and values for a known situation: dashboards and alerts of others build on them.
+//! Compares metric names, labels and values with a recorded page, because users' dashboards and alerts depend
+//! on them.
 
 use std::time::Duration;
 
@@ -51,8 +52,8 @@ fn status(state: State) -> InstanceStatus {
 }
 
 fn board() -> Board {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("k.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("k.conf");
     std::fs::write(&file, FILE).unwrap();
     let request = Request::offline(&file);
     let mut board = Board::default();

@@ -1,4 +1,5 @@
-//! Our own names, by Prometheus's rules: base units, `_total` for what only grows, `_info` for what is 1.
+//! The `vrrpd_*` metrics of the daemon and its instances. They follow Prometheus's naming conventions: base
+//! units, `_total` and `_info`.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -16,45 +17,46 @@ use crate::view::Timestamp;
 
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 
-/// What `vrrpd_up` means.
+/// Help text of `vrrpd_up`.
+//=> UP_HELP
 pub(super) const UP: &str = "Whether the daemon answers; without it nothing else is told.";
 
-/// The whole daemon, its instances, what they share.
-pub(super) fn write(out: &mut Exposition, board: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
-    daemon(out, board);
-    states(out, board, instances);
+/// Writes the metrics of the daemon, its instances, sync groups and track scripts.
+pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
+    daemon(out, cache);
+    states(out, cache, instances);
     served(out, addresses);
-    transitions(out, board);
+    transitions(out, cache);
     packets(out, instances);
     groups(out, instances);
     let mut passes = out.family("vrrpd_script_ok", Kind::Gauge, "Whether a check passes.");
-    for check in &board.overall().checks {
-        check.passes.into_iter().for_each(|ok| passes.sample(&[("script", &check.name)], u8::from(ok)));
+    for check in &cache.overall().checks {
+        if let Some(ok) = check.passes { passes.sample(&[("script", &check.name)], u8::from(ok)); }
     }
-    delays(out, &board.overall().delays);
+    delays(out, &cache.overall().delays);
 }
 
-fn daemon(out: &mut Exposition, board: &Board) {
+fn daemon(out: &mut Exposition, cache: &Board) {
     out.single("vrrpd_up", Kind::Gauge, UP, 1);
     let version = env!("CARGO_PKG_VERSION");
     out.family("vrrpd_build_info", Kind::Gauge, "Which daemon runs.").sample(&[("version", version)], 1);
-    let daemon = board.daemon();
+    let daemon = cache.daemon();
     let help = "Workers that were started; 1 if none has died.";
     out.single("vrrpd_worker_starts_total", Kind::Counter, help, daemon.workers);
     let runs = daemon.reload.is_none_or(|(_, applied)| applied);
     let help = "Whether the configuration of the last reload runs; if not, the one before it does.";
     out.single("vrrpd_config_last_reload_successful", Kind::Gauge, help, u8::from(runs));
     let help = "Since when the configuration runs.";
-    let since = seconds(board.unix(daemon.configured));
+    let since = seconds(cache.unix(daemon.configured));
     out.single("vrrpd_config_last_reload_success_timestamp_seconds", Kind::Gauge, help, since);
 }
 
-/// To the millisecond, as far as it means anything.
+/// Formats a duration as seconds with millisecond precision.
 fn seconds(time: Duration) -> String {
     format!("{}.{:03}", time.as_secs(), time.subsec_millis())
 }
 
-/// A sample for each instance that has a value.
+/// Writes a metric family with one sample for each instance that has a value.
 fn each<T: Display>(
     out: &mut Exposition,
     (name, kind, help): (&'static str, Kind, &'static str),
@@ -62,12 +64,12 @@ fn each<T: Display>(
     value: impl Fn(&Known<'_>) -> Option<T>,
 ) {
     let mut family = out.family(name, kind, help);
-    for known in instances {
-        value(known).into_iter().for_each(|value| family.sample(&[("name", &known.0.name)], value));
+    for instance_view in instances {
+        if let Some(value) = value(instance_view) { family.sample(&[("name", &instance_view.0.name)], value); }
     }
 }
 
-fn states(out: &mut Exposition, board: &Board, instances: &[Known<'_>]) {
+fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
     let mut info = out.family("vrrpd_instance_info", Kind::Gauge, "What an instance is.");
     for (described, _) in instances {
         let labels = [
@@ -84,13 +86,13 @@ fn states(out: &mut Exposition, board: &Board, instances: &[Known<'_>]) {
         out.family("vrrpd_instance_state", Kind::Gauge, "1 for the state of an instance, 0 for others.");
     for (described, status) in instances {
         for one in STATES {
-            let is_so = u8::from(one == status.state);
-            state.sample(&[("name", &described.name), ("state", word(one))], is_so);
+            let is_set = u8::from(one == status.state);
+            state.sample(&[("name", &described.name), ("state", word(one))], is_set);
         }
     }
     let since = ("vrrpd_instance_state_timestamp_seconds", Kind::Gauge, "When it entered that state.");
     each(out, since, instances, |(described, status)| {
-        let Timestamp(at) = board.entered(&described.name, status).0;
+        let Timestamp(at) = cache.entered(&described.name, status).0;
         Some(format!("{}.{:03}", at.timestamp(), at.timestamp_subsec_millis()))
     });
     let priority = ("vrrpd_instance_priority", Kind::Gauge, "The priority that counts.");
@@ -124,6 +126,7 @@ fn states(out: &mut Exposition, board: &Board, instances: &[Known<'_>]) {
     }
 }
 
+//=> has_admin_state
 fn has(status: &InstanceStatus, duty: Duty) -> bool {
     status.ordered.as_ref().is_some_and(|ordered| ordered.duty == duty)
 }
@@ -143,27 +146,28 @@ fn served(out: &mut Exposition, addresses: &[Held<'_>]) {
         for held in addresses {
             let (described, status) = held.instance;
             let address = held.address.split('/').next().unwrap_or_default();
-            // It may stand on two interfaces.
+            // The same VIP may be configured on two interfaces.
             if seen.insert((&described.name, address)) {
                 // An instance in maintenance, or kept out of the election by its services, takes nothing over.
                 let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
-                let is_so = states.contains(&status.state) && !has(status, Duty::Maintenance) && !abstains;
-                let is_so = u8::from(is_so);
-                family.sample(&[("address", address), ("name", &described.name)], is_so);
+                let is_set = states.contains(&status.state) && !has(status, Duty::Maintenance) && !abstains;
+                let is_set = u8::from(is_set);
+                family.sample(&[("address", address), ("name", &described.name)], is_set);
             }
         }
     }
 }
 
-fn transitions(out: &mut Exposition, board: &Board) {
+fn transitions(out: &mut Exposition, cache: &Board) {
     let mut family =
         out.family("vrrpd_transitions_total", Kind::Counter, "Changes of state, by what led to them.");
-    for (name, to, reason, count) in board.transitions() {
+    for (name, to, reason, count) in cache.transitions() {
         family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
     }
 }
 
-/// What a packet was refused for.
+/// Returns the counters of rejected packets, each with its `reason` label.
+//=> rejections
 fn refused(counters: &Counters) -> [(&'static str, u64); 15] {
     [
         ("length", counters.length_errors),
@@ -185,8 +189,8 @@ fn refused(counters: &Counters) -> [(&'static str, u64); 15] {
 }
 
 fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
-    type Of = fn(&Counters) -> u64;
-    let families: [(_, _, Of); 6] = [
+    type Getter = fn(&Counters) -> u64;
+    let families: [(_, _, Getter); 6] = [
         ("vrrpd_adverts_sent_total", "Adverts sent; those for several peers count once.", |c| c.sent),
         ("vrrpd_adverts_received_total", "Adverts that were believed.", |c| c.received),
         ("vrrpd_releases_sent_total", "Adverts of priority 0 sent: the addresses were given up.", |c| {
@@ -214,7 +218,8 @@ fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
     }
 }
 
-/// The members are in one state.
+/// Writes the state of each sync group. All members have the same state, so the first one represents the
+/// group.
 fn groups(out: &mut Exposition, instances: &[Known<'_>]) {
     let help = "1 for the state of a sync group, 0 for others.";
     let mut family = out.family("vrrpd_group_state", Kind::Gauge, help);

@@ -1,4 +1,4 @@
-//! Virtual servers on the page: which real server gets traffic, and what its checks found.
+//! The virtual server table of the status page, with each real server's state and health check results.
 
 use chrono::{DateTime, Utc};
 
@@ -9,17 +9,18 @@ use crate::pool_view::{RealServer, VirtualServer};
 use crate::text;
 use crate::view::Node;
 
-/// Real servers that are shown.
+/// Limit on the real servers listed on the page.
+//=> MAX_REAL_SERVERS
 const REAL_SERVERS: usize = 1000;
 
-/// All virtual servers, each followed by its real servers.
+/// Writes the table of virtual servers, each followed by its real servers.
 pub(super) fn virtual_servers(out: &mut Html, node: &Node, now: DateTime<Utc>) {
     if node.virtual_servers.is_empty() && node.balancing_fault.is_none() {
         return;
     }
     out.markup("<h2>Virtual servers</h2>\n");
-    if let Some(fault) = &node.balancing_fault {
-        out.element("<p class=\"alarm\">Nobody knows how they are: ", fault, "</p>\n");
+    if let Some(error) = &node.balancing_fault {
+        out.element("<p class=\"alarm\">Nobody knows how they are: ", error, "</p>\n");
     }
     if node.virtual_servers.is_empty() {
         return;
@@ -27,11 +28,11 @@ pub(super) fn virtual_servers(out: &mut Html, node: &Node, now: DateTime<Utc>) {
     out.markup(
         "<table class=\"pools\">\n<thead><tr><th>Server<th>State<th>For<th>Weight<th>What is known</tr></thead>\n<tbody>\n",
     );
-    let mut room = REAL_SERVERS;
+    let mut rows_left = REAL_SERVERS;
     for server in &node.virtual_servers {
         row(out, server, now);
-        server.real_servers.iter().take(room).for_each(|real| real_row(out, real, now));
-        room = room.saturating_sub(server.real_servers.len());
+        server.real_servers.iter().take(rows_left).for_each(|real| real_row(out, real, now));
+        rows_left = rows_left.saturating_sub(server.real_servers.len());
     }
     out.markup("</tbody>\n</table>\n");
     let all: usize = node.virtual_servers.iter().map(|server| server.real_servers.len()).sum();
@@ -60,18 +61,18 @@ fn real_row(out: &mut Html, real: &RealServer, now: DateTime<Utc>) {
         .iter()
         .for_each(|order| out.element("<span class=\"odd\">", pool_text::order(order), "</span> "));
     for check in &real.checks {
-        let begin = if check.up { "<span class=\"check\">" } else { "<span class=\"check odd\">" };
-        out.element(begin, pool_text::result(check, now), "</span>");
+        let open_tag = if check.up { "<span class=\"check\">" } else { "<span class=\"check odd\">" };
+        out.element(open_tag, pool_text::result(check, now), "</span>");
     }
     out.markup("</td></tr>\n");
 }
 
 fn state(out: &mut Html, state: &str) {
-    let begin = match state {
+    let open_tag = match state {
         "up" => "<td><span class=\"state master\">",
         "down" | "missing" => "<td><span class=\"state fault\">",
         "inhibited" | "drained" => "<td><span class=\"state backup\">",
         _ => "<td><span class=\"state init\">",
     };
-    out.element(begin, state.to_ascii_uppercase(), "</span></td>");
+    out.element(open_tag, state.to_ascii_uppercase(), "</span></td>");
 }

@@ -1,33 +1,34 @@
-//! A document in which only the program itself writes markup.
+//! An HTML builder that escapes all dynamic text. Markup can only come from string literals.
 
 use std::borrow::Cow;
 
-/// The text as it grows.
+/// An HTML document under construction.
 #[derive(Debug, Default)]
 pub(super) struct Html(String);
 
 impl Html {
-    /// Markup, which can only stand in the program.
+    /// Appends markup. The `'static` bound keeps runtime data out of it.
     pub(super) fn markup(&mut self, markup: &'static str) {
         self.0.push_str(markup);
     }
 
-    /// Text of a configuration, of this host or of others: it stays text.
+    /// Appends untrusted text, escaping markup and invisible characters.
+    //=> text
     pub(super) fn text_of(&mut self, text: &str) {
-        for letter in text.chars() {
-            match letter {
+        for character in text.chars() {
+            match character {
                 '&' => self.0.push_str("&amp;"),
                 '<' => self.0.push_str("&lt;"),
                 '>' => self.0.push_str("&gt;"),
                 '"' => self.0.push_str("&quot;"),
                 '\'' => self.0.push_str("&#39;"),
-                letter if is_invisible(letter) => self.0.extend(letter.escape_default()),
-                letter => self.0.push(letter),
+                character if is_invisible(character) => self.0.extend(character.escape_default()),
+                character => self.0.push(character),
             }
         }
     }
 
-    /// An element with nothing but text in it; `begin` and `end` are its tags.
+    /// Appends escaped text between the tags `begin` and `end`.
     pub(super) fn element<'t>(
         &mut self,
         begin: &'static str,
@@ -39,14 +40,14 @@ impl Html {
         self.markup(end);
     }
 
-    /// The whole document.
+    //=> into_string
     pub(super) fn text(self) -> String {
         self.0
     }
 }
 
-/// Controls, and marks that turn the direction of what follows.
-fn is_invisible(letter: char) -> bool {
-    letter.is_control()
-        || matches!(letter, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+/// Whether a character is a control character or a bidirectional override.
+fn is_invisible(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

@@ -1,8 +1,7 @@
-//! The page for a browser: who serves which address since when and why, which real server gets traffic, what the checks say,
-//! what changed last.
+//! The read-only status page for browsers: instances, services, health checks, virtual servers and recent
+//! state changes.
 //!
-//! In: all that is known of the node. Out: one HTML document that loads nothing and changes nothing.
-//! Never here: sockets, secrets, text of others that a browser could take for markup.
+//! The page is a single HTML document that loads no other resources. All dynamic text is escaped.
 
 mod balancing;
 mod html;
@@ -21,10 +20,13 @@ use super::board::Board;
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
-/// By which a browser knows it.
+/// The HTTP content type of the status page.
+//=> CONTENT_TYPE
 pub(super) const KIND: &str = "text/html; charset=utf-8";
 
-/// Further lines of the head of an answer: the browser runs and loads nothing but what stands in the document.
+/// Security headers for the status page. They allow only its inline style and script, identified by their
+/// hashes.
+//=> SECURITY_HEADERS
 pub(super) static POLICY: LazyLock<String> = LazyLock::new(|| {
     format!(
         "Content-Security-Policy: default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; \
@@ -35,18 +37,19 @@ pub(super) static POLICY: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-/// The whole document at this time; unless `answers` with nothing but a word that the worker is silent.
-pub(super) fn document(board: &Board, answers: bool, now: DateTime<Utc>) -> String {
+/// Renders the status page at time `now`. If `is_responding` is false, the page only reports that the VRRP
+/// process does not respond.
+pub(super) fn document(cache: &Board, is_responding: bool, now: DateTime<Utc>) -> String {
     let mut out = Html::default();
-    begin(&mut out, board.name());
-    match board.node(None) {
-        Ok(node) if answers => {
+    begin(&mut out, cache.name());
+    match cache.node(None) {
+        Ok(node) if is_responding => {
             sections::summary(&mut out, &node, now);
-            sections::instances(&mut out, board, &node.instances, now);
+            sections::instances(&mut out, cache, &node.instances, now);
             services::services(&mut out, &node.instances);
-            sections::checks(&mut out, &board.overall().checks);
+            sections::checks(&mut out, &cache.overall().checks);
             balancing::virtual_servers(&mut out, &node, now);
-            sections::changes(&mut out, &board.last_changes(sections::CHANGES));
+            sections::changes(&mut out, &cache.last_changes(sections::CHANGES));
         }
         _ => out.markup(
             "</header>\n<p class=\"alarm\">The process that speaks VRRP does not answer. The log of this node says why.</p>",
@@ -80,7 +83,7 @@ fn end(out: &mut Html, version: &str, now: DateTime<Utc>) {
     out.markup("</script>\n</body>\n</html>\n");
 }
 
-/// By the clock of the node, which its log has too.
+/// Formats a time in the node's time zone, to match its log.
 fn clock(at: &DateTime<Utc>) -> String {
     at.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S %:z").to_string()
 }

@@ -1,4 +1,4 @@
-//! The parts of the page, in the order in which somebody who was woken up reads them.
+//! The sections of the status page, most urgent first.
 
 use chrono::{DateTime, Utc};
 
@@ -9,15 +9,17 @@ use crate::text;
 use crate::told::CheckStatus;
 use crate::view::{Change, Instance, Node};
 
-/// Instances that are shown; a browser has no use for thousands of rows.
+/// Limit on the instances listed on the page.
+//=> MAX_INSTANCES
 const INSTANCES: usize = 1000;
-/// Changes that are shown.
+/// Limit on the state changes listed on the page.
+//=> MAX_CHANGES
 pub(super) const CHANGES: usize = 50;
 
-/// How many are in each state, and what is wrong with the node as a whole. Ends the header.
+/// Writes the number of instances in each state, closes the page header, and warns if the last reload failed.
 pub(super) fn summary(out: &mut Html, node: &Node, now: DateTime<Utc>) {
     out.markup("<p class=\"counts\">");
-    for (state, begin) in [
+    for (state, open_tag) in [
         ("master", "<span class=\"state master\">"),
         ("backup", "<span class=\"state backup\">"),
         ("fault", "<span class=\"state fault\">"),
@@ -25,7 +27,7 @@ pub(super) fn summary(out: &mut Html, node: &Node, now: DateTime<Utc>) {
     ] {
         let count = node.instances.iter().filter(|instance| instance.state == state).count();
         if count > 0 {
-            out.element(begin, format!("{count} {}", state.to_ascii_uppercase()), "</span> ");
+            out.element(open_tag, format!("{count} {}", state.to_ascii_uppercase()), "</span> ");
         }
     }
     out.markup("</p></header>\n");
@@ -36,8 +38,8 @@ pub(super) fn summary(out: &mut Html, node: &Node, now: DateTime<Utc>) {
     }
 }
 
-/// Who serves which address.
-pub(super) fn instances(out: &mut Html, board: &Board, instances: &[Instance], now: DateTime<Utc>) {
+/// Writes the table of instances, with their VIPs and current masters.
+pub(super) fn instances(out: &mut Html, cache: &Board, instances: &[Instance], now: DateTime<Utc>) {
     if instances.is_empty() {
         return out.markup("<p>No virtual router is configured here.</p>\n");
     }
@@ -46,7 +48,7 @@ pub(super) fn instances(out: &mut Html, board: &Board, instances: &[Instance], n
          <th>Why</tr></thead>\n<tbody>\n",
     );
     instances.iter().take(INSTANCES).for_each(|instance| {
-        let last = board.last_change(&instance.name).filter(|last| last.to == instance.state);
+        let last = cache.last_change(&instance.name).filter(|last| last.to == instance.state);
         row(out, instance, last, now);
     });
     out.markup("</tbody>\n</table>\n");
@@ -59,15 +61,15 @@ fn row(out: &mut Html, instance: &Instance, last: Option<&Change>, now: DateTime
     out.element("<tr><th scope=\"row\">", &instance.name, "<small>");
     let interface = instance.interface.as_deref().unwrap_or("no interface");
     out.text_of(&format!("{interface}, VRID {}", instance.vrid));
-    instance.group.iter().for_each(|group| out.text_of(&format!(", group {group}")));
+    if let Some(group) = &instance.group { out.text_of(&format!(", group {group}")); }
     out.markup("</small></th>");
-    let begin = match instance.state.as_str() {
+    let open_tag = match instance.state.as_str() {
         "master" => "<td><span class=\"state master\">",
         "backup" => "<td><span class=\"state backup\">",
         "fault" => "<td><span class=\"state fault\">",
         _ => "<td><span class=\"state init\">",
     };
-    out.element(begin, instance.state.to_ascii_uppercase(), "</span></td>");
+    out.element(open_tag, instance.state.to_ascii_uppercase(), "</span></td>");
     out.element("<td class=\"brief\" data-label=\"For\" title=\"since ", clock(&instance.since.0), "\">");
     out.element("", text::span(now - instance.since.0), "</td><td data-label=\"Addresses\">");
     for address in &instance.addresses {
@@ -100,25 +102,25 @@ fn row(out: &mut Html, instance: &Instance, last: Option<&Change>, now: DateTime
     out.markup("</td></tr>\n");
 }
 
-/// What each check says.
+/// Writes the result of each `vrrp_script`.
 pub(super) fn checks(out: &mut Html, checks: &[CheckStatus]) {
     if checks.is_empty() {
         return;
     }
     out.markup("<h2>Checks</h2>\n<ul class=\"checks\">\n");
     for check in checks {
-        let (begin, end) = match check.passes {
+        let (open_tag, end) = match check.passes {
             Some(true) => ("<li class=\"passes\">", " <b>passes</b></li>\n"),
             Some(false) if check.counts => ("<li class=\"fails\">", " <b>fails</b></li>\n"),
             Some(false) => ("<li>", " <b>fails</b>, and does not count until it succeeds</li>\n"),
             None => ("<li>", " <b>no result yet</b></li>\n"),
         };
-        out.element(begin, &check.name, end);
+        out.element(open_tag, &check.name, end);
     }
     out.markup("</ul>\n");
 }
 
-/// The last changes, the newest first.
+/// Writes the table of recent state changes, newest first.
 pub(super) fn changes(out: &mut Html, changes: &[Change]) {
     if changes.is_empty() {
         return;
@@ -130,7 +132,7 @@ pub(super) fn changes(out: &mut Html, changes: &[Change]) {
     for change in changes {
         out.element("<tr><td>", text::clock(&change.at.0), "</td>");
         out.element("<th scope=\"row\">", &change.name, "</th><td>");
-        change.from.iter().for_each(|from| out.element("", from.to_ascii_uppercase(), " &rarr; "));
+        if let Some(from) = &change.from { out.element("", from.to_ascii_uppercase(), " &rarr; "); }
         out.element("<b>", change.to.to_ascii_uppercase(), "</b></td><td>");
         out.text_of(text::sentence(&change.reason, &change.detail).trim_start_matches([':', ' ']));
         out.markup("</td></tr>\n");

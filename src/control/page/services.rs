@@ -7,7 +7,7 @@ use crate::service_text;
 use crate::service_view::{Service, Takeover};
 use crate::view::Instance;
 
-/// A table of all services, or nothing if there are none.
+/// Writes a table of all services, or nothing if there are none.
 pub(super) fn services(out: &mut Html, instances: &[Instance]) {
     if Takeover::all(instances).all(|takeover| takeover.services.is_empty()) {
         return;

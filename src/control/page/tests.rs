@@ -1,10 +1,11 @@
-//! What a browser gets.
+//! Tests of the status page.
 
 use chrono::TimeZone;
 
 use super::*;
 
 #[test]
+//=> dynamic_text_is_escaped
 fn text_stays_text() {
     let mut out = Html::default();
     out.element("<td title=\"", "\"><script>alert('1')</script>&\n\u{202e}x", "\">");
@@ -14,6 +15,7 @@ fn text_stays_text() {
 }
 
 #[test]
+//=> the_page_is_self_contained_and_its_policy_allows_its_style_and_script
 fn the_page_loads_nothing_and_its_policy_allows_what_stands_in_it() {
     let now = Utc.with_ymd_and_hms(2026, 12, 18, 12, 0, 0).unwrap();
     let page = document(&Board::default(), true, now);

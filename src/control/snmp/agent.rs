@@ -1,4 +1,5 @@
-//! The conversation with the agent of this host: opens a session, registers what there is, answers, and tells of changes.
+//! The AgentX session with the host's SNMP master agent: registers the MIBs, answers requests and sends
+//! traps.
 
 use std::io;
 use std::rc::Rc;
@@ -16,64 +17,76 @@ use super::value::Oid;
 use crate::board::Board;
 use crate::server::Service;
 
-/// How old a look at the instances may be before there is another one. States are always those of the moment.
+/// Cached status older than this triggers a background poll. VRRP states are pushed, so they are always
+/// current.
+//=> POLL_INTERVAL
 const FRESH: Duration = Duration::from_secs(1);
-/// How long an agent waits at least.
+/// Time limit for a poll that delays a response. It is below the master agent's usual timeout of one second.
+//=> POLL_TIMEOUT
 const SOON: Duration = Duration::from_millis(700);
-/// How old a look may be while the next one takes its time.
+/// Oldest cached status that is served while the next poll is in progress.
+//=> MAX_STATUS_AGE
 const OLD: Duration = Duration::from_secs(10);
-/// How often there is a new look for those who are told of changes.
+/// Minimum time between polls that are made to fill in traps.
+//=> TRAP_POLL_INTERVAL
 const LOOK: Duration = Duration::from_secs(1);
-/// An agent that does not read for so long, or leaves a message of ours without an answer, is left.
+/// The session is closed if the master agent does not read or respond for this long.
+//=> IO_TIMEOUT
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How often it is asked whether it still knows us.
+/// Interval between pings, which verify that the master agent still has the session.
+//=> PING_INTERVAL
 const PING: Duration = Duration::from_secs(15);
-/// Changes that wait for an agent that is slow or away: each instance of a large node may have some.
+/// Number of trap events queued while the master agent is slow or unreachable: a few for each instance of a
+/// large node.
+//=> TRAP_QUEUE_LEN
 const WAITING: usize = 16 * 1024;
-/// RFC 2741, section 6.2.3: the usual priority of a registration.
+/// The default registration priority (RFC 2741, section 6.2.3).
 const PRIORITY: u8 = 127;
 /// Buffer space for one read. Over UDP, the part of a datagram that does not fit would be lost.
 const MAX_DATAGRAM: usize = 64 * 1024;
 
-/// Our side, which outlives connections.
+/// The AgentX subagent. It keeps its queue of trap events across sessions.
 pub struct Agent {
     service: Rc<Service>,
     changes: mpsc::Receiver<Told>,
-    /// When there was a look for the last notification.
-    looked: Option<Instant>,
+    /// When the status was last polled to fill in a trap.
+    //=> polled_at
+    time: Option<Instant>,
 }
 
 impl Agent {
-    /// From now on changes wait to be told.
+    /// Creates the subagent and starts queueing trap events.
     pub fn new(service: Rc<Service>) -> Self {
         let (sender, changes) = mpsc::channel(WAITING);
         service.tell_of_changes(sender);
-        Self { service, changes, looked: None }
+        Self { service, changes, time: None }
     }
 
-    /// Makes ourselves known to an agent.
+    /// Opens an AgentX session on `stream` and registers the enabled MIBs.
     ///
     /// # Errors
-    /// It does not want us, or is gone.
+    /// The master agent rejects the session or a registration, or the connection fails.
     pub async fn open(&self, stream: UnixStream) -> io::Result<Session> {
-        let subtrees = self.service.update(|board| board.subtrees());
+        let subtrees = self.service.update(|cache| cache.subtrees());
         let mut session = Session { stream, received: Vec::new(), label: Label::default(), subtrees };
-        // From then on there are questions.
+        // Poll first, because requests can arrive as soon as a MIB is registered.
         self.service.knows(Instant::now() - FRESH).await;
         session.open().await?;
         Ok(session)
     }
 
-    /// Serves the session until a reload changes the set of MIBs, or until the daemon stops and every trap has been sent.
+    /// Serves the session until a reload changes the set of MIBs, or until the daemon stops and every trap
+    /// has been sent.
     ///
     /// # Errors
-    /// Why there is no conversation any more.
+    /// The connection fails, or the master agent closes the session or stops responding.
+    //=> serve
     pub async fn converse(&mut self, session: &mut Session) -> io::Result<()> {
         let mut ping = interval(PING);
         ping.reset();
         let mut pinged = None;
-        let mut runs = self.service.runs();
-        while self.service.update(|board| board.subtrees()) == session.subtrees {
+        let mut generation = self.service.runs();
+        while self.service.update(|cache| cache.subtrees()) == session.subtrees {
             tokio::select! {
                 received = session.receive() => {
                     let (header, request) = received?;
@@ -85,12 +98,12 @@ impl Agent {
                         request => self.answer(session, header.label, &request).await?,
                     }
                 }
-                told = self.changes.recv() => {
-                    let Some(told) = told else { break };
-                    self.send_traps(session, &told).await?;
+                event = self.changes.recv() => {
+                    let Some(event) = event else { break };
+                    self.send_traps(session, &event).await?;
                 }
                 // A reload may enable or disable a MIB.
-                _ = runs.changed() => {}
+                _ = generation.changed() => {}
                 _ = ping.tick() => {
                     if pinged.is_some() {
                         return Err(io::ErrorKind::TimedOut.into());
@@ -107,10 +120,10 @@ impl Agent {
         session.asked(close, label).await.map(drop)
     }
 
-    async fn send_traps(&mut self, session: &mut Session, told: &Told) -> io::Result<()> {
-        self.look_for(told).await;
-        let is_bulk = matches!(told, Told::InstancesStopped | Told::ServersStopped);
-        for notification in self.service.update(|board| notifications(board, told)) {
+    async fn send_traps(&mut self, session: &mut Session, event: &Told) -> io::Result<()> {
+        self.look_for(event).await;
+        let is_bulk = matches!(event, Told::InstancesStopped | Told::ServersStopped);
+        for notification in self.service.update(|cache| notifications(cache, event)) {
             let label = session.next();
             let message = notification.written(Message::new(Kind::Notify, label));
             if is_bulk {
@@ -123,23 +136,27 @@ impl Agent {
         Ok(())
     }
 
-    /// What is told beside the change itself must be known. Thousands may change at once, so there is not a look for each.
-    async fn look_for(&mut self, told: &Told) {
-        let needs_look = match told {
-            Told::Changed(changed, _) => self.service.update(|board| lacks_address(board, changed)),
+    /// Polls the status if the trap for this event needs it. Polls are rate-limited, because thousands of
+    /// instances can change at once.
+    //=> refresh_for_trap
+    async fn look_for(&mut self, event: &Told) {
+        let needs_poll = match event {
+            Told::Changed(changed, _) => self.service.update(|cache| lacks_address(cache, changed)),
             Told::Turned(_) => true,
             Told::Rejected(_) | Told::Removed(_) | Told::InstancesStopped | Told::ServersStopped => false,
         };
-        if needs_look && self.looked.is_none_or(|looked| looked.elapsed() > LOOK) {
+        if needs_poll && self.looked.is_none_or(|time| time.elapsed() > LOOK) {
             self.service.knows(Instant::now()).await;
             self.looked = Some(Instant::now());
         }
         self.service.update(Board::settle);
     }
 
-    /// Who walks through thousands of instances waits for no look: the next one is on its way while the last one is told. An
-    /// agent that gets no answer within a second leaves us.
-    async fn knows(&self) -> bool {
+    /// Returns whether usable status is cached. Polls in the background where possible, so that a walk over
+    /// thousands of instances is not delayed: the master agent drops a subagent that takes more than a
+    /// second.
+    //=> ensure_status
+    async fn has_status(&self) -> bool {
         if self.service.has_known_for(OLD) {
             self.service.look_unless_known_for(FRESH);
             return true;
@@ -148,10 +165,10 @@ impl Agent {
     }
 
     async fn answer(&self, session: &mut Session, label: Label, request: &Request) -> io::Result<()> {
-        let knows = !request.asks() || self.knows().await;
+        let has_status = !request.asks() || self.knows().await;
         self.service.update(Board::settle);
-        let answer = self.service.update(|board| match board.objects() {
-            Some(objects) if knows => answer(label, request, objects, &|fact| board.fact(fact)),
+        let answer = self.service.update(|cache| match cache.objects() {
+            Some(objects) if has_status => answer(label, request, objects, &|fact| cache.fact(fact)),
             _ => Some(unknown(label)),
         });
         match answer {
@@ -164,20 +181,20 @@ impl Agent {
 /// Reason of a Close message: `reasonShutdown`.
 const SHUTDOWN: u8 = 5;
 
-/// A conversation with an agent that knows us.
+/// An open AgentX session.
 pub struct Session {
     stream: UnixStream,
-    /// Bytes that are no whole message yet.
+    /// Received bytes that do not form a complete message yet.
     received: Vec<u8>,
     label: Label,
-    /// What is registered.
+    /// The registered OID subtrees.
     subtrees: Vec<Oid>,
 }
 
 impl Session {
     async fn open(&mut self) -> io::Result<()> {
         let label = self.next();
-        // No timeout of our own, no name, and what we are.
+        // The payload has the default timeout, a null OID and a description.
         let open = Message::new(Kind::Open, label).bytes([0; 4]).name(&[]).octets(b"vrrpd");
         self.label.session = self.asked(open, label).await?;
         for subtree in self.subtrees.clone() {
@@ -188,7 +205,8 @@ impl Session {
         Ok(())
     }
 
-    /// Sends a message and waits for its answer, which names the session.
+    /// Sends a message and waits for its response. Returns the session ID in the response.
+    //=> call
     async fn asked(&mut self, message: Message, label: Label) -> io::Result<u32> {
         self.send(message).await?;
         timeout(PATIENCE, async {
@@ -199,7 +217,7 @@ impl Session {
                         return Ok(header.label.session);
                     }
                     Request::Response { error } if error != 0 => return Err(refused(error)),
-                    // Somebody asks already for what is registered: he asks again.
+                    // Ignore requests for subtrees that are already registered. The manager retries them.
                     _ => {}
                 }
             }
@@ -207,7 +225,8 @@ impl Session {
         .await?
     }
 
-    /// The label of a new message.
+    /// Returns the IDs for the next outgoing message.
+    //=> next_ids
     fn next(&mut self) -> Label {
         self.label.packet = self.label.packet.wrapping_add(1);
         Label { transaction: self.label.packet, ..self.label }
@@ -217,7 +236,7 @@ impl Session {
         timeout(PATIENCE, self.stream.write_all(&message.done())).await?
     }
 
-    /// The next message. Cancel-safe.
+    /// Receives the next message. Cancel-safe.
     async fn receive(&mut self) -> io::Result<(Header, Request)> {
         loop {
             if let Some(header) = self.received.first_chunk::<HEADER>() {
@@ -241,11 +260,12 @@ impl Session {
     }
 }
 
+//=> agentx_error
 fn refused(error: u16) -> io::Error {
-    let why = match error {
+    let reason = match error {
         257 => "it does not know us any more".to_owned(),
         263 => "somebody else has registered the same".to_owned(),
         other => format!("AgentX error {other}"),
     };
-    io::Error::other(why)
+    io::Error::other(reason)
 }

@@ -1,20 +1,22 @@
-//! What a subagent answers to a master: values, or that there are none. Nothing can be set.
+//! Builds the responses to AgentX requests. All objects are read-only.
 
 use super::message::{Label, Message, Nothing, Range, Request};
 use super::objects::{Facts, Objects};
 use super::value::{Oid, Value};
 
-/// Errors of RFC 3416 and RFC 2741.
+/// Error codes from RFC 3416 and RFC 2741.
 const GENERAL_ERROR: u16 = 5;
 const NOT_WRITABLE: u16 = 17;
 const COMMIT_FAILED: u16 = 14;
 const UNSUPPORTED_CONTEXT: u16 = 262;
 const PARSE_ERROR: u16 = 266;
 
-/// An answer ends when it has so many bytes: a master sends no more than 64 KiB on.
+/// A GetBulk response is cut off at this size, because the master agent forwards at most 64 KiB.
+//=> MAX_BULK_LEN
 const ENOUGH: usize = 64 * 1024;
 
-/// The answer to a request; `None` where none is expected.
+/// Returns the response to a request, or `None` for PDUs that get no response.
+//=> respond
 pub(super) fn answer(
     label: Label,
     request: &Request,
@@ -26,7 +28,7 @@ pub(super) fn answer(
         Request::Get(ranges) => {
             ranges.iter().fold(answer, |answer, range| match objects.get(&range.start, facts) {
                 Ok(value) => answer.value(&range.start, &value),
-                Err(nothing) => answer.nothing(&range.start, nothing),
+                Err(exception) => answer.nothing(&range.start, exception),
             })
         }
         Request::GetNext(ranges) => {
@@ -42,12 +44,13 @@ pub(super) fn answer(
     })
 }
 
-/// Nobody could say how the instances are.
+/// Returns a `genErr` response, for when the status of the instances is unavailable.
+//=> general_error
 pub(super) fn unknown(label: Label) -> Message {
     Message::response(label, GENERAL_ERROR, 1)
 }
 
-/// Adds what comes next in a range, and says what it was.
+/// Appends the first object in `range`, or `endOfMibView`. Also returns the OID of that object.
 fn next(answer: Message, range: &Range, objects: &Objects, facts: Facts<'_>) -> (Message, Option<Oid>) {
     let found: Option<(Oid, Value)> = objects.next(&range.start, range.includes_start, facts);
     match found.filter(|(name, _)| range.end.is_empty() || *name < range.end) {
@@ -56,7 +59,8 @@ fn next(answer: Message, range: &Range, objects: &Objects, facts: Facts<'_>) -> 
     }
 }
 
-/// Some ranges once, then the next of each of the others in turn, as often as wanted or as there is anything.
+/// Answers GetBulk: the first `once` ranges yield one object each, and the others up to `times` objects each,
+/// interleaved.
 fn bulk(
     mut answer: Message,
     (once, times): (usize, usize),
@@ -75,7 +79,7 @@ fn bulk(
             let found;
             (answer, found) = next(answer, range, objects, facts);
             if let Some(name) = found {
-                (range.start, range.includes_start, found_any) = (name, false, true);
+                range.start = name; range.includes_start = false; found_any = true;
             }
         }
         if !found_any || answer.len() > ENOUGH {

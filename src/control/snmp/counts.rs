@@ -1,10 +1,11 @@
-//! Which counter of an instance stands behind which number of the RFCs' MIBs.
+//! Maps the statistics of VRRP-MIB and VRRPV3-MIB to an instance's counters.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::vrrp::Counters;
 
-/// What was counted.
+/// A statistic in VRRP-MIB or VRRPV3-MIB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> Statistic
 pub(crate) enum Count {
     BecameMaster,
     Received,
@@ -20,7 +21,8 @@ pub(crate) enum Count {
     LengthErrors,
     ChecksumErrors,
     VersionErrors,
-    /// Packets for virtual routers that there are not here; nobody counts them.
+    /// Packets for a VRID that is not configured. vrrpd does not count them, so the value is always 0.
+    //=> VridErrors
     StrangeRouters,
 }
 

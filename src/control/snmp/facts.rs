@@ -1,4 +1,4 @@
-//! What the board knows at the moment, as values.
+//! Resolves the dynamic SNMP values from the state cache.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::pool_facts::of_server;
 use super::value::Value;
 use crate::board::Board;
 
-/// `VrrpState`.
+/// Converts a VRRP state to KEEPALIVED-MIB's `VrrpState`.
 pub(super) const fn state(state: State) -> i32 {
     match state {
         State::Init => 0,
@@ -23,19 +23,21 @@ pub(super) const fn state(state: State) -> i32 {
 }
 
 impl Board {
-    /// Puts rows in the order of the interfaces that there are now.
+    /// Re-sorts the rows that are indexed by ifIndex if the host's interfaces have changed.
+    //=> update_if_indexes
     pub(super) fn settle(&mut self) {
         if self.links.read() {
             let mut objects = self.take_objects();
-            objects.iter_mut().for_each(|objects| objects.settle(&|fact| self.fact(fact)));
+            if let Some(objects) = &mut objects { objects.settle(&|fact| self.fact(fact)); }
             self.put_objects(objects);
         }
     }
 
-    /// What only the MIBs of the RFCs have.
-    fn of_rfc(&self, fact: &Fact, place: usize) -> Option<Value> {
-        let status = self.status_at(place)?;
-        let state = self.state_at(place)?;
+    /// Resolves a value that exists only in VRRP-MIB and VRRPV3-MIB, for the instance at `index`.
+    //=> rfc_value
+    fn of_rfc(&self, fact: &Fact, index: usize) -> Option<Value> {
+        let status = self.status_at(index)?;
+        let state = self.state_at(index)?;
         let is_master = state == State::Master;
         let own = status.source;
         Some(match fact {
@@ -50,11 +52,11 @@ impl Board {
             }
             Fact::Source(_, as_bytes) => address(own, *as_bytes),
             Fact::Since(_) => {
-                let since = self.takes_part_since(place).map(|at| at.0.signed_duration_since(self.began()));
+                let since = self.takes_part_since(index).map(|at| at.0.signed_duration_since(self.began()));
                 ticks(since.and_then(|since| since.to_std().ok()))
             }
             Fact::UpTime(_) => {
-                let since = self.takes_part_since(place).map(|at| Utc::now().signed_duration_since(at.0));
+                let since = self.takes_part_since(index).map(|at| Utc::now().signed_duration_since(at.0));
                 ticks(since.and_then(|since| since.to_std().ok()))
             }
             Fact::MasterReason(_) if !is_master => Value::Integer(0),
@@ -62,28 +64,29 @@ impl Board {
             Fact::LastError(_) => {
                 let kinds =
                     [(1, Count::HopLimitErrors), (2, Count::VersionErrors), (3, Count::ChecksumErrors)];
-                let counted = kinds.map(|(word, count)| (count.of(&status.counters), word));
+                let counted = kinds.map(|(code, count)| (count.of(&status.counters), code));
                 let most = counted.into_iter().filter(|(times, _)| *times > 0).max();
-                Value::Integer(most.map_or(0, |(_, word)| word))
+                Value::Integer(most.map_or(0, |(_, code)| code))
             }
             Fact::Counted(_, count, long) => counter(count.of(&status.counters), *long),
             _ => return None,
         })
     }
 
-    /// `None` for what nobody has told of yet.
+    /// Resolves a dynamic value. Returns `None` if the underlying status has not been reported yet.
+    //=> snmp_value
     pub(super) fn fact(&self, fact: &Fact) -> Option<Value> {
-        let place = |place: u32| usize::try_from(place).ok();
+        let index = |index: u32| usize::try_from(index).ok();
         let overall = self.overall();
         match fact {
-            Fact::State(one) => Some(Value::Integer(state(self.state_at(place(*one)?)?))),
-            Fact::Priority(one) => Some(Value::Integer(self.status_at(place(*one)?)?.priority.get().into())),
-            Fact::Holds(one) => Some(Value::truth(self.state_at(place(*one)?)? == State::Master)),
+            Fact::State(one) => Some(Value::Integer(state(self.state_at(index(*one)?)?))),
+            Fact::Priority(one) => Some(Value::Integer(self.status_at(index(*one)?)?.priority.get().into())),
+            Fact::Holds(one) => Some(Value::truth(self.state_at(index(*one)?)? == State::Master)),
             Fact::Link(name) => Some(Value::Integer(self.links.number(name))),
             Fact::Hardware(name) => self.links.hardware(name).map(|address| Value::Octets(address.to_vec())),
             Fact::Server(server, real, what) => {
-                let real = real.map(place);
-                of_server(&self.pools, place(*server)?, real.flatten(), *what)
+                let real = real.map(index);
+                of_server(&self.pools, index(*server)?, real.flatten(), *what)
             }
             Fact::Total(count, long) => {
                 Some(counter(self.instances().map(|(_, status)| count.of(&status.counters)).sum(), *long))
@@ -95,9 +98,9 @@ impl Board {
             | Fact::UpTime(one)
             | Fact::MasterReason(one)
             | Fact::LastError(one)
-            | Fact::Counted(one, ..) => self.of_rfc(fact, place(*one)?),
+            | Fact::Counted(one, ..) => self.of_rfc(fact, index(*one)?),
             Fact::Script(one) => {
-                let check = overall.checks.get(place(*one)?)?;
+                let check = overall.checks.get(index(*one)?)?;
                 Some(Value::Integer(match check.passes {
                     Some(true) => 3,
                     Some(false) => 2,
@@ -105,11 +108,11 @@ impl Board {
                     None => 5,
                 }))
             }
-            Fact::File(one) => Some(Value::Integer(*overall.numbers.get(place(*one)?)?)),
+            Fact::File(one) => Some(Value::Integer(*overall.numbers.get(index(*one)?)?)),
             Fact::Processes(one) => {
-                overall.quorums.get(place(*one)?).map(|(count, _)| Value::Integer(signed(*count)))
+                overall.quorums.get(index(*one)?).map(|(count, _)| Value::Integer(signed(*count)))
             }
-            Fact::Quorum(one) => overall.quorums.get(place(*one)?).map(|(_, met)| Value::truth(*met)),
+            Fact::Quorum(one) => overall.quorums.get(index(*one)?).map(|(_, met)| Value::truth(*met)),
         }
     }
 }
@@ -122,17 +125,18 @@ fn counter(number: u64, long: bool) -> Value {
     if long { Value::Counter64(number) } else { Value::counter(number) }
 }
 
-/// `masterNoResponse` or `priority`: who preempts has waited for a better master too.
+/// Returns `masterNoResponse` or `priority`. Preemption counts as the former, because the node also waited in
+/// vain for a higher-priority master.
 pub(super) fn master_reason(reason: Reason) -> Value {
     Value::Integer(if matches!(reason, Reason::Silence(..) | Reason::Preempted(..)) { 3 } else { 1 })
 }
 
-/// In hundredths of a second; 0 for what has not begun.
+/// Converts a duration to `TimeTicks` (hundredths of a second). `None` becomes 0.
 fn ticks(span: Option<Duration>) -> Value {
     Value::Ticks(u32::try_from(span.unwrap_or_default().as_millis() / 10).unwrap_or(u32::MAX))
 }
 
-/// Zeros for none.
+/// Converts an address to `InetAddress` if `as_bytes` is set, else to `IpAddress`. `None` becomes 0.0.0.0.
 pub(super) fn address(address: Option<IpAddr>, as_bytes: bool) -> Value {
     match address {
         Some(IpAddr::V4(address)) if !as_bytes => Value::Address(address),

@@ -1,24 +1,25 @@
-//! What must hold whatever an agent sends, for property tests and the fuzz target; no part of a daemon.
+//! Invariants that hold for any bytes from an AgentX master agent. Only property tests and the fuzz target
+//! compile this module.
 
 use super::answer::answer;
 use super::message::{HEADER, Header, Request};
 use super::objects::{Fact, Objects, Table};
 use super::value::Value;
 
-/// The first bytes are a header, the others what follows it.
+/// Decodes `bytes` as an AgentX header and payload, and checks the response.
 ///
 /// # Panics
-/// When the answer is none that another one could read.
+/// The response is malformed.
 pub fn hold(bytes: &[u8]) {
     let Some(header) = bytes.first_chunk::<HEADER>().and_then(Header::read) else { return };
-    // The rest is taken as it is, whatever the header says of its length.
+    // Use all remaining bytes as the payload, whatever length the header declares.
     let Some(request) = Request::read(&header, &bytes[HEADER..]) else { return };
     let facts = |fact: &Fact| (*fact == Fact::State(1)).then_some(Value::Integer(2));
     let Some(answer) = answer(header.label, &request, &objects(), &facts) else { return };
-    let said = answer.done();
-    let read = said.first_chunk::<HEADER>().and_then(Header::read);
-    assert!(read.is_none_or(|read| read.label == header.label && read.length == said.len() - HEADER));
-    assert!(said.len().is_multiple_of(4), "everything is padded");
+    let encoded = answer.done();
+    let read = encoded.first_chunk::<HEADER>().and_then(Header::read);
+    assert!(read.is_none_or(|read| read.label == header.label && read.length == encoded.len() - HEADER));
+    assert!(encoded.len().is_multiple_of(4), "everything is padded");
 }
 
 fn objects() -> Objects {
@@ -39,6 +40,7 @@ mod tests {
 
     proptest! {
         #[test]
+        //=> any_request_gets_a_well_formed_response_or_none
         fn whatever_an_agent_sends_has_an_answer_or_none(
             kind in 0_u8..20, flags: u8, names in prop::collection::vec(prop::collection::vec(0_u32..8, 0..9), 0..6),
             rest in prop::collection::vec(any::<u8>(), 0..40),

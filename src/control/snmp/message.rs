@@ -1,18 +1,21 @@
-//! AgentX messages (RFC 2741, section 6) as bytes: those of a master are read, those of a subagent written.
+//! The AgentX wire format (RFC 2741, section 6): decodes the master agent's PDUs and encodes the subagent's.
 
 use super::value::{Oid, Value};
 
-/// Bytes before the payload.
+/// Size of the PDU header in bytes.
+//=> HEADER_LEN
 pub(super) const HEADER: usize = 20;
-/// No master needs more to ask: a request of SNMP has 64 KiB at most.
+/// Limit on the payload size. It is ample, because an SNMP request has at most 64 KiB.
+//=> MAX_PAYLOAD_LEN
 pub(super) const MOST: usize = 128 * 1024;
-/// Numbers in the longest name (RFC 2578, section 3.5).
+/// Maximum number of sub-identifiers in an OID (RFC 2578, section 3.5).
+//=> MAX_OID_LEN
 const LONGEST: usize = 128;
 
 const NETWORK_ORDER: u8 = 0x10;
 const HAS_CONTEXT: u8 = 0x08;
 
-/// What a message is about. The numbers are those of the RFC.
+/// The PDU type, with its number from RFC 2741.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Open = 1,
@@ -31,6 +34,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
+    //=> from_number
     fn numbered(number: u8) -> Option<Self> {
         const ALL: [Kind; 13] = [
             Kind::Open,
@@ -51,64 +55,65 @@ impl Kind {
     }
 }
 
-/// Which conversation a message belongs to.
+/// The session, transaction and packet IDs of a PDU. A response repeats those of its request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+//=> PduIds
 pub(super) struct Label {
     pub(super) session: u32,
     pub(super) transaction: u32,
     pub(super) packet: u32,
 }
 
-/// The first 20 bytes.
+/// The 20-byte header of a PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
-    /// `None` for one that no master sends.
+    /// The PDU type, or `None` for a type that this subagent does not handle.
     pub(super) kind: Option<Kind>,
     flags: u8,
     pub(super) label: Label,
-    /// Bytes that follow.
+    /// Length of the payload in bytes.
     pub(super) length: usize,
 }
 
-/// Objects that are asked for: from a name on, or after it.
+/// A search range of OIDs in a Get, GetNext or GetBulk request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Range {
     pub(super) start: Oid,
-    /// The first name itself is asked for too.
+    /// Whether `start` itself is part of the range.
     pub(super) includes_start: bool,
-    /// Nothing from here on is wanted; empty for no limit.
+    /// The exclusive upper bound, or empty for no bound.
     pub(super) end: Oid,
 }
 
-/// What a message of a master says.
+/// A decoded PDU from the master agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Request {
     Get(Vec<Range>),
     GetNext(Vec<Range>),
-    /// The first ranges are asked for once, the others as often as said.
+    /// The first `once` ranges are non-repeaters. The others are repeated up to `times` times.
     GetBulk {
         once: usize,
         times: usize,
         ranges: Vec<Range>,
     },
-    /// To a message of ours; 0 is no error.
+    /// The response to a PDU of the subagent. An `error` of 0 means success.
     Response {
         error: u16,
     },
-    /// All of them are about setting values.
+    /// TestSet. It and the next three variants are the phases of a Set request.
     Test,
     Commit,
     Undo,
     Cleanup,
     Close,
-    /// It is not about the one context that there is.
+    /// A request for a context other than the default one, which is the only one served.
     OtherContext,
     Ping,
     Unknown,
 }
 
 impl Header {
-    /// `None` for what is no AgentX, or longer than anybody may ask.
+    /// Decodes a header. Returns `None` if the version is not 1 or the payload is too long.
     pub(super) fn read(bytes: &[u8; HEADER]) -> Option<Self> {
         let flags = bytes[2];
         let mut reader = Reader { rest: &bytes[4..], network_order: flags & NETWORK_ORDER != 0 };
@@ -120,15 +125,16 @@ impl Header {
 }
 
 impl Request {
-    /// Whether it wants values.
+    /// Whether the request reads object values.
+    //=> is_read
     pub(super) fn asks(&self) -> bool {
         matches!(self, Self::Get(_) | Self::GetNext(_) | Self::GetBulk { .. })
     }
 
-    /// `None` when it contradicts itself.
+    /// Decodes a payload. Returns `None` if it is malformed.
     pub(super) fn read(header: &Header, payload: &[u8]) -> Option<Self> {
         let mut reader = Reader { rest: payload, network_order: header.flags & NETWORK_ORDER != 0 };
-        // net-snmp names the default one too: it has no name.
+        // net-snmp also sets this flag for the default context, whose name is empty.
         if header.flags & HAS_CONTEXT != 0 && reader.long()? != 0 {
             return Some(Self::OtherContext);
         }
@@ -154,7 +160,7 @@ impl Request {
     }
 }
 
-/// Takes bytes from the front.
+/// Reads AgentX fields in the byte order of their PDU.
 struct Reader<'b> {
     rest: &'b [u8],
     network_order: bool,
@@ -177,7 +183,8 @@ impl Reader<'_> {
         Some(if self.network_order { u32::from_be_bytes(bytes) } else { u32::from_le_bytes(bytes) })
     }
 
-    /// A name, and whether it is included in its range.
+    /// Reads an OID and its `include` flag.
+    //=> oid
     fn name(&mut self) -> Option<(Oid, bool)> {
         let [count, prefix, include, _] = self.take()?;
         let mut name = Vec::new();
@@ -203,7 +210,7 @@ impl Reader<'_> {
     }
 }
 
-/// A message of ours, in network order.
+/// An outgoing PDU under construction, in network byte order.
 pub(super) struct Message(Vec<u8>);
 
 impl Message {
@@ -215,9 +222,9 @@ impl Message {
         Self(bytes)
     }
 
-    /// An answer without values yet.
+    /// Starts a Response PDU, without variable bindings.
     pub(super) fn response(label: Label, error: u16, index: u16) -> Self {
-        // The time is for the master to know.
+        // `sysUpTime` is 0, because only the master agent's value matters.
         Self::new(Kind::Response, label).long(0).short(error).short(index)
     }
 
@@ -236,6 +243,7 @@ impl Message {
         self
     }
 
+    //=> oid
     pub(super) fn name(mut self, name: &[u32]) -> Self {
         debug_assert!(name.len() <= LONGEST, "{name:?}");
         let name = &name[..name.len().min(LONGEST)];
@@ -251,7 +259,7 @@ impl Message {
         self
     }
 
-    /// A name with its value.
+    /// Appends a variable binding.
     pub(super) fn value(self, name: &[u32], value: &Value) -> Self {
         let named = |kind| move |message: Self| message.short(kind).short(0).name(name);
         match value {
@@ -270,16 +278,18 @@ impl Message {
         }
     }
 
-    /// A name that nothing has.
-    pub(super) fn nothing(self, name: &[u32], nothing: Nothing) -> Self {
-        self.short(nothing as u16).short(0).name(name)
+    /// Appends a variable binding that carries an exception instead of a value.
+    //=> exception
+    pub(super) fn exception(self, name: &[u32], exception: Nothing) -> Self {
+        self.short(exception as u16).short(0).name(name)
     }
 
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// As it is sent.
+    /// Fills in the payload length and returns the encoded PDU.
+    //=> finish
     pub(super) fn done(mut self) -> Vec<u8> {
         let length = u32::try_from(self.0.len() - HEADER).unwrap_or_default();
         self.0[HEADER - 4..HEADER].copy_from_slice(&length.to_be_bytes());
@@ -287,8 +297,9 @@ impl Message {
     }
 }
 
-/// Why there is no value.
+/// An SNMPv2 exception, which replaces the value in a variable binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Exception
 pub(super) enum Nothing {
     NoSuchObject = 128,
     NoSuchInstance = 129,

@@ -1,4 +1,5 @@
-//! Which notifications follow from a change: the traps of keepalived, with the same objects in the same order.
+//! Builds the SNMP traps for an event. They are keepalived's traps, with the same variable bindings in the
+//! same order.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -17,9 +18,11 @@ use crate::Changed;
 use crate::board::{Board, word};
 use crate::description::DescribedInstance;
 
-/// `snmpTrapOID.0`, which says what a notification is about.
+/// `snmpTrapOID.0`, the variable that identifies a trap.
+//=> SNMP_TRAP_OID
 const WHAT: [u32; 11] = [1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0];
-/// What is older comes too late for anybody who is called at night.
+/// Traps for state changes older than this are dropped, because they would raise stale alerts.
+//=> MAX_TRAP_AGE
 const LATE: Duration = Duration::from_secs(60);
 
 /// `VrrpState` when the daemon stops.
@@ -27,31 +30,36 @@ const SHUTDOWN: i32 = 5;
 /// `VrrpState` of an instance with `notify_deleted` that a reload removed.
 const DELETED: i32 = 6;
 
-/// What may have to be told.
+/// An event that may cause SNMP traps.
 #[derive(Clone, Debug)]
+//=> TrapEvent
 pub(crate) enum Told {
-    /// An instance changed its state, and with it its sync group if the others had done so before.
+    /// An instance changed its state. The name is that of its sync group, if it was the last member to
+    /// change.
     Changed(Changed, Option<String>),
     /// A reload removed this instance.
     Removed(Box<DescribedInstance>),
-    /// A real server or a quorum has turned.
+    /// A real server or a quorum went up or down.
+    //=> ServerChanged
     Turned(Turn),
-    /// A packet was dropped.
+    /// A VRRP packet was rejected.
     Rejected(Rejection),
     /// The daemon has stopped its instances.
     InstancesStopped,
-    /// The daemon has removed its virtual servers. The board has their last status.
+    /// The daemon has removed its virtual servers. The state cache has their last status.
     ServersStopped,
 }
 
-/// What goes to all managers.
+/// An SNMP trap: its OID and its variable bindings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Notification {
+    //=> oid
     pub(super) what: Oid,
     pub(super) objects: Vec<(Oid, Value)>,
 }
 
 impl Notification {
+    //=> append_to
     pub(super) fn written(&self, message: Message) -> Message {
         let what = Value::Name(self.what.clone());
         self.objects
@@ -60,47 +68,48 @@ impl Notification {
     }
 }
 
-/// An object of keepalived. Its traps name columns without a row.
+/// Returns the OID `rest` below KEEPALIVED-MIB. keepalived's traps name columns without a row index.
+//=> keepalived_oid
 pub(super) fn of(rest: &[u32]) -> Oid {
     [&KEEPALIVED[..], rest].concat()
 }
 
-/// In the order in which they are sent.
-pub(super) fn notifications(board: &Board, told: &Told) -> Vec<Notification> {
-    if !board.notifies() {
+/// Returns the traps for an event, in the order in which they are sent.
+pub(super) fn notifications(cache: &Board, event: &Told) -> Vec<Notification> {
+    if !cache.notifies() {
         return Vec::new();
     }
-    match told {
-        Told::Changed(changed, group) if board.age(changed.at) < LATE => {
-            of_instance(board, changed, group.as_deref())
+    match event {
+        Told::Changed(changed, group) if cache.age(changed.at) < LATE => {
+            of_instance(cache, changed, group.as_deref())
         }
-        Told::Turned(turn) if board.age(turn.at) < LATE => of_turn(board, turn).into_iter().collect(),
-        Told::Removed(one) => {
-            let state = if one.reports_deleted { DELETED } else { state(State::Fault) };
-            instance_trap(board, one, state).into_iter().collect()
+        Told::Turned(turn) if cache.age(turn.at) < LATE => of_turn(cache, turn).into_iter().collect(),
+        Told::Removed(instance) => {
+            let state = if instance.reports_deleted { DELETED } else { state(State::Fault) };
+            instance_trap(cache, instance, state).into_iter().collect()
         }
-        Told::Rejected(rejection) => of_rejection(board, rejection).into_iter().collect(),
-        Told::InstancesStopped => instances_at_shutdown(board),
-        Told::ServersStopped => server_traps::at_shutdown(board),
+        Told::Rejected(rejection) => of_rejection(cache, rejection).into_iter().collect(),
+        Told::InstancesStopped => instances_at_shutdown(cache),
+        Told::ServersStopped => server_traps::at_shutdown(cache),
         Told::Changed(..) | Told::Turned(_) => Vec::new(),
     }
 }
 
-/// `vrrpTrapNewMaster` and `vrrpv3NewMaster`.
-fn new_masters(board: &Board, changed: &Changed, place: usize) -> Vec<Notification> {
-    let (Some(one), State::Master) = (board.description().instances.get(place), changed.state) else {
+/// Returns `vrrpTrapNewMaster` and `vrrpv3NewMaster` for an instance that became MASTER.
+fn new_masters(cache: &Board, changed: &Changed, index: usize) -> Vec<Notification> {
+    let (Some(instance), State::Master) = (cache.description().instances.get(index), changed.state) else {
         return Vec::new();
     };
-    let number = number(board, one);
-    let source = board.status_at(place).and_then(|status| status.source);
+    let number = number(cache, instance);
+    let source = cache.status_at(index).and_then(|status| status.source);
     let mut found = Vec::new();
-    if shows(board, &VRRP_V2) && one.version == 2 && one.family == Family::V4 {
-        let name = [&VRRP_V2[..], &[1, 3, 1, 7, number, one.vrid.into()]].concat();
+    if shows(cache, &VRRP_V2) && instance.version == 2 && instance.family == Family::V4 {
+        let name = [&VRRP_V2[..], &[1, 3, 1, 7, number, instance.vrid.into()]].concat();
         let what = [&VRRP_V2[..], &[0, 1]].concat();
         found.push(Notification { what, objects: vec![(name, address(source, false))] });
     }
-    if shows(board, &VRRP_V3) {
-        let name = |column: &[u32]| [&VRRP_V3[..], column, &row_v3(one, number)].concat();
+    if shows(cache, &VRRP_V3) {
+        let name = |column: &[u32]| [&VRRP_V3[..], column, &row_v3(instance, number)].concat();
         let objects = vec![
             (name(&[1, 1, 1, 1, 3]), address(source, true)),
             (name(&[1, 2, 5, 1, 2]), master_reason(changed.reason)),
@@ -110,36 +119,38 @@ fn new_masters(board: &Board, changed: &Changed, place: usize) -> Vec<Notificati
     found
 }
 
-/// Whether managers find this MIB here.
-fn shows(board: &Board, mib: &[u32]) -> bool {
-    board.subtrees().iter().any(|subtree| subtree == mib)
+/// Whether this MIB is enabled.
+//=> is_enabled
+fn shows(cache: &Board, mib: &[u32]) -> bool {
+    cache.subtrees().iter().any(|subtree| subtree == mib)
 }
 
-/// That of the interface, by which the MIBs of the RFCs name instances.
-fn number(board: &Board, one: &DescribedInstance) -> u32 {
-    one.interface.as_deref().map_or(0, |name| board.links.number(name).cast_unsigned())
+/// Returns the ifIndex of an instance's interface, which is part of its row index in the RFC MIBs.
+//=> if_index
+fn number(cache: &Board, instance: &DescribedInstance) -> u32 {
+    instance.interface.as_deref().map_or(0, |name| cache.links.number(name).cast_unsigned())
 }
 
-/// The row of an instance in the tables of VRRPv3-MIB.
-fn row_v3(one: &DescribedInstance, number: u32) -> [u32; 3] {
-    [number, one.vrid.into(), if one.family == Family::V4 { 1 } else { 2 }]
+/// Returns the row index of an instance in VRRPV3-MIB.
+fn row_v3(instance: &DescribedInstance, number: u32) -> [u32; 3] {
+    [number, instance.vrid.into(), if instance.family == Family::V4 { 1 } else { 2 }]
 }
 
-/// `vrrpTrapAuthFailure` or `vrrpv3ProtoError`.
-fn of_rejection(board: &Board, rejection: &Rejection) -> Option<Notification> {
-    let one = board.description().instances.iter().find(|one| *one.name == *rejection.name)?;
-    let number = number(board, one);
-    let authentication = |word: i32| {
-        let name = |column| [&VRRP_V2[..], &[1, column, number, one.vrid.into()]].concat();
-        let objects = vec![(name(5), address(Some(rejection.from), false)), (name(6), Value::Integer(word))];
+/// Returns `vrrpTrapAuthFailure` or `vrrpv3ProtoError` for a rejected packet.
+fn of_rejection(cache: &Board, rejection: &Rejection) -> Option<Notification> {
+    let instance = cache.description().instances.iter().find(|instance| *instance.name == *rejection.name)?;
+    let number = number(cache, instance);
+    let authentication = |code: i32| {
+        let name = |column| [&VRRP_V2[..], &[1, column, number, instance.vrid.into()]].concat();
+        let objects = vec![(name(5), address(Some(rejection.from), false)), (name(6), Value::Integer(code))];
         let what = [&VRRP_V2[..], &[0, 2]].concat();
-        let is_known = shows(board, &VRRP_V2) && rejection.from.is_ipv4();
+        let is_known = shows(cache, &VRRP_V2) && rejection.from.is_ipv4();
         is_known.then_some(Notification { what, objects })
     };
-    let protocol = |word: i32| {
-        let name = [&VRRP_V3[..], &[1, 2, 5, 1, 6], &row_v3(one, number)].concat();
+    let protocol = |code: i32| {
+        let name = [&VRRP_V3[..], &[1, 2, 5, 1, 6], &row_v3(instance, number)].concat();
         let what = [&VRRP_V3[..], &[0, 2]].concat();
-        shows(board, &VRRP_V3).then(|| Notification { what, objects: vec![(name, Value::Integer(word))] })
+        shows(cache, &VRRP_V3).then(|| Notification { what, objects: vec![(name, Value::Integer(code))] })
     };
     match rejection.mistake {
         Mistake::AuthenticationType => authentication(1),
@@ -151,72 +162,72 @@ fn of_rejection(board: &Board, rejection: &Rejection) -> Option<Notification> {
     }
 }
 
-/// Whether the address of a new master has to be told and nobody has told of it yet.
-pub(super) fn lacks_address(board: &Board, changed: &Changed) -> bool {
-    let status = board.subject_of(changed).and_then(|(place, _)| board.status_at(place));
+/// Whether the trap for a new master needs its source address, and that address is not cached yet.
+pub(super) fn lacks_address(cache: &Board, changed: &Changed) -> bool {
+    let status = cache.subject_of(changed).and_then(|(index, _)| cache.status_at(index));
     let source = status.and_then(|status| status.source);
-    changed.state == State::Master && source.is_none() && board.subtrees().len() > 1
+    changed.state == State::Master && source.is_none() && cache.subtrees().len() > 1
 }
 
-/// The sync group that has changed with the last of its members, which is this one.
-pub(crate) fn group_changed(board: &Board, changed: &Changed) -> Option<String> {
-    let instances = &board.description().instances;
-    let group = board.subject_of(changed)?.1.group.as_ref()?;
-    // They change in their order, so it is seen soonest from behind that some have not.
-    let mut members = instances.iter().rev().filter(|one| one.group.as_ref() == Some(group));
-    let has_changed = |name: &str| board.last_change(name).is_some_and(|last| last.to == word(changed.state));
-    members.all(|one| has_changed(&one.name)).then(|| group.clone())
+/// Returns the instance's sync group if all its members have now entered the same state.
+pub(crate) fn group_changed(cache: &Board, changed: &Changed) -> Option<String> {
+    let instances = &cache.description().instances;
+    let group = cache.subject_of(changed)?.1.group.as_ref()?;
+    // Members change in configuration order, so searching from the end finds an unchanged one soonest.
+    let mut members = instances.iter().rev().filter(|instance| instance.group.as_ref() == Some(group));
+    let has_changed = |name: &str| cache.last_change(name).is_some_and(|last| last.to == word(changed.state));
+    members.all(|instance| has_changed(&instance.name)).then(|| group.clone())
 }
 
-fn of_instance(board: &Board, changed: &Changed, group: Option<&str>) -> Vec<Notification> {
-    let Some((place, one)) = board.subject_of(changed) else { return Vec::new() };
+fn of_instance(cache: &Board, changed: &Changed, group: Option<&str>) -> Vec<Notification> {
+    let Some((index, instance)) = cache.subject_of(changed) else { return Vec::new() };
     let state = state(changed.state);
-    let group = group.and_then(|group| group_trap(board, group, state));
-    instance_trap(board, one, state)
+    let group = group.and_then(|group| group_trap(cache, group, state));
+    instance_trap(cache, instance, state)
         .into_iter()
-        .chain(new_masters(board, changed, place))
+        .chain(new_masters(cache, changed, index))
         .chain(group)
         .collect()
 }
 
-/// One trap for every instance, whatever its state, and then one for every sync group.
-fn instances_at_shutdown(board: &Board) -> Vec<Notification> {
-    let instances = &board.description().instances;
+/// Returns one shutdown trap for every instance, whatever its state, and then one for every sync group.
+fn instances_at_shutdown(cache: &Board) -> Vec<Notification> {
+    let instances = &cache.description().instances;
     let mut seen = HashSet::new();
-    let groups = instances.iter().filter_map(|one| one.group.as_deref()).filter(|group| seen.insert(*group));
-    let group_traps = groups.filter_map(|group| group_trap(board, group, SHUTDOWN));
-    instances.iter().filter_map(|one| instance_trap(board, one, SHUTDOWN)).chain(group_traps).collect()
+    let groups = instances.iter().filter_map(|instance| instance.group.as_deref()).filter(|group| seen.insert(*group));
+    let group_traps = groups.filter_map(|group| group_trap(cache, group, SHUTDOWN));
+    instances.iter().filter_map(|instance| instance_trap(cache, instance, SHUTDOWN)).chain(group_traps).collect()
 }
 
-/// `vrrpInstanceStateChange`, if it is enabled.
-fn instance_trap(board: &Board, one: &DescribedInstance, state: i32) -> Option<Notification> {
-    let initial_state = match one.initial_state {
+/// Returns `vrrpInstanceStateChange`, if it is enabled.
+fn instance_trap(cache: &Board, instance: &DescribedInstance, state: i32) -> Option<Notification> {
+    let initial_state = match instance.initial_state {
         InitialState::Backup => 1,
         InitialState::Master => 2,
     };
-    board.description().instance_traps.then(|| Notification {
+    cache.description().instance_traps.then(|| Notification {
         what: of(&[2, 10, 0, 2]),
         objects: vec![
-            (of(&[2, 3, 1, 2]), Value::from(one.name.as_str())),
+            (of(&[2, 3, 1, 2]), Value::from(instance.name.as_str())),
             (of(&[2, 3, 1, 4]), Value::Integer(state)),
             (of(&[2, 3, 1, 5]), Value::Integer(initial_state)),
-            router_id(board),
+            router_id(cache),
         ],
     })
 }
 
-/// `vrrpSyncGroupStateChange`, if it is enabled.
-fn group_trap(board: &Board, name: &str, state: i32) -> Option<Notification> {
-    board.description().instance_traps.then(|| Notification {
+/// Returns `vrrpSyncGroupStateChange`, if it is enabled.
+fn group_trap(cache: &Board, name: &str, state: i32) -> Option<Notification> {
+    cache.description().instance_traps.then(|| Notification {
         what: of(&[2, 10, 0, 1]),
         objects: vec![
             (of(&[2, 1, 1, 2]), Value::from(name)),
             (of(&[2, 1, 1, 3]), Value::Integer(state)),
-            router_id(board),
+            router_id(cache),
         ],
     })
 }
 
-pub(super) fn router_id(board: &Board) -> (Oid, Value) {
-    (of(&[1, 2, 0]), Value::from(board.name()))
+pub(super) fn router_id(cache: &Board) -> (Oid, Value) {
+    (of(&[1, 2, 0]), Value::from(cache.name()))
 }

@@ -1,5 +1,5 @@
-//! Tables of objects: what is there by name, and what comes next. What a configuration says stands in them, what changes by
-//! itself is asked for.
+//! The SNMP object tables, with Get and GetNext lookups. Configured values are stored in the tables, and
+//! dynamic values are resolved for each request.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,87 +9,95 @@ use super::pool_facts::OfServer;
 use super::tables::MIBS;
 use super::value::{Oid, Value};
 
-/// What changes without another configuration. Numbers are places in the order of the file.
+/// A reference to a value that changes at run time. Each `u32` is the index of an instance, server or tracker
+/// in the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> Variable
 pub(crate) enum Fact {
-    /// State of an instance.
+    /// The state of an instance, as KEEPALIVED-MIB numbers it.
     State(u32),
-    /// Its effective priority.
+    /// The effective priority of an instance.
     Priority(u32),
-    /// Whether it holds its addresses, routes and rules.
+    /// Whether an instance's VIPs, routes and rules are installed.
+    //=> Installed
     Holds(u32),
-    /// The same for the MIBs of the RFCs.
+    /// The state of an instance, as the RFC MIBs number it.
     Role(u32),
-    /// Who is master as far as an instance knows; as bytes, or else in the type that only IPv4 has.
+    /// The address of an instance's current master: an `InetAddress` if the flag is set, else an `IpAddress`.
     Master(u32, bool),
-    /// The address that it speaks from, in the same way.
+    /// The source address of an instance's adverts: an `InetAddress` if the flag is set, else an `IpAddress`.
     Source(u32, bool),
-    /// When it left the state of the beginning, on the clock of the daemon.
+    /// When an instance left INIT or FAULT, relative to when the configuration was loaded.
     Since(u32),
-    /// How long ago that was.
+    /// The time since an instance left INIT or FAULT.
     UpTime(u32),
-    /// Why it became master.
+    /// Why an instance became MASTER.
     MasterReason(u32),
-    /// What was wrong with packets.
+    /// The most frequent protocol error in the packets that an instance received.
     LastError(u32),
-    /// A counter of it; a long one if it does not wrap.
+    /// A statistic of one instance: a `Counter64` if the flag is set, else a `Counter32`.
     Counted(u32, Count, bool),
-    /// The same of all instances.
+    /// A statistic summed over all instances: a `Counter64` if the flag is set, else a `Counter32`.
     Total(Count, bool),
-    /// Something of a virtual server, or of one of its real servers.
+    /// A value of a virtual server or, with a second index, of one of its real servers.
     Server(u32, Option<u32>, OfServer),
-    /// Number of an interface, as the kernel has it.
+    /// The ifIndex of an interface.
     Link(String),
-    /// Its hardware address.
+    /// The MAC address of an interface.
     Hardware(String),
-    /// What a `vrrp_script` found.
+    /// The result of a `vrrp_script`.
     Script(u32),
-    /// Number in a tracked file.
+    /// The number in a `track_file`.
     File(u32),
-    /// How many processes a `vrrp_track_process` found.
+    /// The number of processes that a `vrrp_track_process` found.
     Processes(u32),
-    /// Whether that is as many as there should be.
+    /// Whether a `vrrp_track_process` has quorum.
     Quorum(u32),
 }
 
-/// Says what a fact is at the moment; `None` when it is unknown.
+/// Resolves a dynamic value. Returns `None` if the value is not known.
+//=> Resolver
 pub(super) type Facts<'f> = &'f dyn Fn(&Fact) -> Option<Value>;
 
-/// Everything that a manager may ask for, in the order of the names.
+/// All SNMP objects of the daemon, as tables in OID order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Objects(Vec<Table>);
 
-/// A table, or scalars: those are one row with the index 0.
+/// An SNMP table, or a group of scalars stored as one row with index 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Table {
-    /// Its name, without column and index.
+    /// The OID of the table entry, without column and row index.
     entry: Oid,
-    /// A bit for each column that any row has.
+    /// A bitmap of the columns that occur in any row.
     columns: u128,
-    /// The first number of each index is that of an interface, which may change.
+    /// Whether each row index starts with an ifIndex, which can change at run time.
     by_link: bool,
-    /// By their indices.
+    /// The rows, sorted by index.
     rows: Vec<Row>,
 }
 
-/// Thousands of rows take little room: each is unpacked when somebody asks for it.
+/// A table row. Cells stay encoded until they are requested, so that thousands of rows take little memory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Row {
     index: Box<[u32]>,
-    /// Columns with their [`Cell`], one after the other.
+    /// The postcard encoding of consecutive (column, [`Cell`]) pairs.
     cells: Vec<u8>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Cell {
+    //=> Constant
     Said(Value),
+    //=> Dynamic
     Asked(Fact),
 }
 
-/// Column of the interface whose number begins the index; nobody may ask for it.
+/// A hidden column that refers to the interface whose ifIndex starts the row index.
+//=> LINK_COLUMN
 const LINK: u8 = 0;
 
-/// The last row, which is being written.
+/// Adds cells to the last row of a table.
+//=> RowBuilder
 pub(super) struct Writing<'t>(&'t mut Table);
 
 impl Table {
@@ -97,13 +105,13 @@ impl Table {
         Self { entry: entry.to_vec(), columns: 0, by_link: false, rows: Vec::new() }
     }
 
-    /// The next row; its index is higher than those before.
+    /// Appends a row. Its index must be greater than those of all earlier rows.
     pub(super) fn row(&mut self, index: &[u32]) -> Writing<'_> {
         self.rows.push(Row { index: index.into(), cells: Vec::new() });
         Writing(self)
     }
 
-    /// One whose index begins with the number of an interface.
+    /// Appends a row whose index is the ifIndex of `link` followed by `index`.
     pub(super) fn row_by_link(&mut self, link: &str, index: &[u32]) -> Writing<'_> {
         self.by_link = true;
         let mut row = self.row(&[&[0], index].concat());
@@ -119,7 +127,7 @@ impl Table {
         [&self.entry[..], &[column.into()], &row.index].concat()
     }
 
-    fn get(&self, name: &[u32], facts: Facts<'_>) -> Result<Value, Nothing> {
+    fn get(&self, name: &[u32], resolve: Facts<'_>) -> Result<Value, Nothing> {
         let Some([column, index @ ..]) = name.strip_prefix(&self.entry[..]) else {
             return Err(Nothing::NoSuchObject);
         };
@@ -127,12 +135,12 @@ impl Table {
         else {
             return Err(Nothing::NoSuchObject);
         };
-        let place = self.rows.binary_search_by(|row| (*row.index).cmp(index));
-        let found = place.ok().and_then(|place| self.rows[place].value(column, facts));
+        let position = self.rows.binary_search_by(|row| (*row.index).cmp(index));
+        let found = position.ok().and_then(|position| self.rows[position].value(column, resolve));
         found.ok_or(Nothing::NoSuchInstance)
     }
 
-    fn next(&self, from: &[u32], includes: bool, facts: Facts<'_>) -> Option<(Oid, Value)> {
+    fn next(&self, from: &[u32], includes: bool, resolve: Facts<'_>) -> Option<(Oid, Value)> {
         let (first, index): (u32, &[u32]) = match from.strip_prefix(&self.entry[..]) {
             Some([column, index @ ..]) => (*column, index),
             Some([]) => (0, &[]),
@@ -142,33 +150,34 @@ impl Table {
         self.columns_from(first).find_map(|column| {
             let is_before = |row: &Row| *row.index < *index || (!includes && *row.index == *index);
             let is_first = u32::from(column) == first;
-            let place = if is_first { self.rows.partition_point(is_before) } else { 0 };
-            let mut rows = self.rows[place..].iter();
-            rows.find_map(|row| Some((self.name(column, row), row.value(column, facts)?)))
+            let position = if is_first { self.rows.partition_point(is_before) } else { 0 };
+            let mut rows = self.rows[position..].iter();
+            rows.find_map(|row| Some((self.name(column, row), row.value(column, resolve)?)))
         })
     }
 
-    /// Puts the rows in order by the interfaces that there are now.
-    fn settle(&mut self, facts: Facts<'_>) {
+    /// Updates the ifIndex in every row index and sorts the rows again.
+    //=> update_if_indexes
+    fn settle(&mut self, resolve: Facts<'_>) {
         for row in &mut self.rows {
-            let number = match row.value(LINK, facts) {
+            let number = match row.value(LINK, resolve) {
                 Some(Value::Integer(number)) => number.cast_unsigned(),
                 _ => 0,
             };
-            row.index.first_mut().into_iter().for_each(|first| *first = number);
+            if let Some(first) = row.index.first_mut() { *first = number; }
         }
         self.rows.sort_by(|one, other| one.index.cmp(&other.index));
     }
 }
 
 impl Row {
-    fn value(&self, column: u8, facts: Facts<'_>) -> Option<Value> {
+    fn value(&self, column: u8, resolve: Facts<'_>) -> Option<Value> {
         let mut rest = &self.cells[..];
         while let Ok(((found, cell), after)) = postcard::take_from_bytes::<(u8, Cell)>(rest) {
             if found == column {
                 return match cell {
                     Cell::Said(value) => Some(value),
-                    Cell::Asked(fact) => facts(&fact),
+                    Cell::Asked(fact) => resolve(&fact),
                 };
             }
             rest = after;
@@ -179,19 +188,21 @@ impl Row {
 
 impl Writing<'_> {
     fn put(&mut self, column: u8, cell: &Cell) {
-        // Memory takes whatever is written.
+        // Encoding to memory cannot fail.
         let packed = postcard::to_stdvec(&(column, cell)).unwrap_or_default();
-        self.0.rows.last_mut().into_iter().for_each(|row| row.cells.extend(&packed));
+        if let Some(row) = self.0.rows.last_mut() { row.cells.extend(&packed); }
         self.0.columns |= (1 << column) & !1;
     }
 
-    /// What the configuration says.
+    /// Adds a constant cell.
+    //=> value
     pub(super) fn is(mut self, column: u8, value: Value) -> Self {
         self.put(column, &Cell::Said(value));
         self
     }
 
-    /// The same, unless it says nothing.
+    /// Adds a constant cell if there is a value.
+    //=> optional
     pub(super) fn may_be(self, column: u8, value: Option<Value>) -> Self {
         match value {
             Some(value) => self.is(column, value),
@@ -199,32 +210,35 @@ impl Writing<'_> {
         }
     }
 
-    /// The same for text.
+    /// Adds a constant string.
     pub(super) fn text(self, column: u8, text: &str) -> Self {
         self.is(column, text.into())
     }
 
-    /// 1 for yes, 2 for no.
+    /// Adds a `TruthValue`: 1 for true, 2 for false.
     pub(super) fn truth(self, column: u8, holds: bool) -> Self {
         self.is(column, Value::truth(holds))
     }
 
-    /// A word that has this number in the MIB.
+    /// Adds a constant `INTEGER`, usually an enumeration value.
+    //=> integer
     pub(super) fn word(self, column: u8, number: i32) -> Self {
         self.is(column, Value::Integer(number))
     }
 
-    /// A moment that has not been.
+    /// Adds a `TimeStamp` of 0, which means that the event has not occurred.
     pub(super) fn never(self, column: u8) -> Self {
         self.is(column, Value::Ticks(0))
     }
 
-    /// A number without a sign.
+    /// Adds a constant `Gauge32` or `Unsigned32`.
+    //=> gauge
     pub(super) fn number(self, column: u8, number: impl TryInto<u32>) -> Self {
         self.is(column, Value::gauge(number))
     }
 
-    /// What changes by itself.
+    /// Adds a cell whose value is resolved for each request.
+    //=> dynamic
     pub(super) fn asked(mut self, column: u8, fact: Fact) -> Self {
         self.put(column, &Cell::Asked(fact));
         self
@@ -235,39 +249,41 @@ impl Objects {
     pub(super) fn new(tables: Vec<Table>) -> Self {
         let mut tables = tables;
         tables.retain(|table| table.columns != 0);
-        // Tables stand between scalars.
+        // Include the first column in the key, because a table can lie between scalars of the same parent
+        // OID.
         tables.sort_by_cached_key(|table| [&table.entry[..], &[table.columns.trailing_zeros()]].concat());
         Self(tables)
     }
 
-    /// The MIBs that any of it belongs to.
+    /// Returns the root OIDs of the MIBs that have objects.
     pub(crate) fn subtrees(&self) -> Vec<Oid> {
         let has = |mib: &&[u32]| self.0.iter().any(|table| table.entry.starts_with(mib));
         MIBS.iter().copied().filter(has).map(<[u32]>::to_vec).collect()
     }
 
-    /// The object of this name.
-    pub(super) fn get(&self, name: &[u32], facts: Facts<'_>) -> Result<Value, Nothing> {
-        let tables = self.0.iter().map(|table| table.get(name, facts));
-        let mut nothing = Nothing::NoSuchObject;
+    /// Returns the value of the object with this OID.
+    pub(super) fn get(&self, name: &[u32], resolve: Facts<'_>) -> Result<Value, Nothing> {
+        let tables = self.0.iter().map(|table| table.get(name, resolve));
+        let mut exception = Nothing::NoSuchObject;
         for found in tables {
             match found {
                 Err(Nothing::NoSuchObject) => {}
-                Err(other) => nothing = other,
+                Err(other) => exception = other,
                 found => return found,
             }
         }
-        Err(nothing)
+        Err(exception)
     }
 
-    /// The first object after a name, or of that name itself if it is included.
-    pub(super) fn next(&self, from: &[u32], includes: bool, facts: Facts<'_>) -> Option<(Oid, Value)> {
-        self.0.iter().find_map(|table| table.next(from, includes, facts))
+    /// Returns the first object after `from`, or at `from` if `includes` is set.
+    pub(super) fn next(&self, from: &[u32], includes: bool, resolve: Facts<'_>) -> Option<(Oid, Value)> {
+        self.0.iter().find_map(|table| table.next(from, includes, resolve))
     }
 
-    /// Interfaces may have come, gone or got other numbers.
-    pub(super) fn settle(&mut self, facts: Facts<'_>) {
-        self.0.iter_mut().filter(|table| table.by_link).for_each(|table| table.settle(facts));
+    /// Updates the tables that are indexed by ifIndex, after interfaces were added, removed or renumbered.
+    //=> update_if_indexes
+    pub(super) fn settle(&mut self, resolve: Facts<'_>) {
+        self.0.iter_mut().filter(|table| table.by_link).for_each(|table| table.settle(resolve));
     }
 }
 

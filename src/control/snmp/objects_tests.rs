@@ -1,4 +1,4 @@
-//! Walks, and what is asked for by name.
+//! Tests of Get and GetNext on the object tables.
 
 use super::*;
 
@@ -17,6 +17,7 @@ fn objects() -> Objects {
 }
 
 #[test]
+//=> a_walk_visits_every_object_once_in_oid_order
 fn a_walk_meets_every_object_once_in_the_order_of_the_names() {
     let objects = objects();
     let mut names: Vec<Oid> = Vec::new();
@@ -33,6 +34,7 @@ fn a_walk_meets_every_object_once_in_the_order_of_the_names() {
 }
 
 #[test]
+//=> get_next_always_returns_a_greater_oid
 fn whatever_is_asked_for_finds_what_comes_after_it() {
     let objects = objects();
     let parts = [0, 1, 2, 3, 4, 5, 127, 128, 129, u32::MAX];
@@ -54,6 +56,7 @@ fn whatever_is_asked_for_finds_what_comes_after_it() {
 }
 
 #[test]
+//=> rows_follow_if_index_changes
 fn rows_follow_the_numbers_of_their_interfaces() {
     let mut table = Table::new(&[1]);
     table.row_by_link("eth0", &[51]).text(2, "web");

@@ -1,4 +1,4 @@
-//! What is known of virtual servers at the moment, as values.
+//! Resolves the dynamic SNMP values of virtual servers and real servers.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::balancer::{RealStatus, ServerStatus, Serving, Traffic};
@@ -6,22 +6,23 @@ use vrrpd_proto::balancer::{RealStatus, ServerStatus, Serving, Traffic};
 use super::value::Value;
 use crate::pools::Pools;
 
-/// What changes by itself of a virtual server, or of one of its real servers.
+/// A dynamic value of a virtual server or real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerVariable
 pub(crate) enum OfServer {
     /// Whether any real server is up.
     IsAlive,
-    /// How many are.
+    /// The number of real servers that are up.
     Up,
-    /// Whether they are enough.
+    /// Whether the virtual server has quorum.
     HasQuorum,
     /// Whether this real server is up.
     RealIsUp,
-    /// What it has in the table.
+    /// The real server's weight in the IPVS table.
     Weight,
-    /// Checks that have failed.
+    /// The number of the real server's health checks that have failed.
     Failed,
-    /// Checks that have had no result yet.
+    /// The number of the real server's health checks that have no result yet.
     NotRun,
     /// One of [`Traffic::counts`].
     Count(u8, Form),
@@ -33,18 +34,18 @@ pub(crate) enum OfServer {
     SorryConnections(u8),
 }
 
-/// In which type a number is told.
+/// The SNMP type in which a 64-bit counter is exported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Form {
-    /// As far as 32 bits go.
+    /// `Gauge32`, saturating.
     Gauge,
-    /// With 32 bits that wrap.
+    /// `Counter32`, wrapping.
     Counter,
-    /// With 64 bits.
+    /// `Counter64`.
     Long,
-    /// The lower half of them.
+    /// The lower 32 bits, as `Gauge32`.
     Low,
-    /// The upper half.
+    /// The upper 32 bits, as `Gauge32`.
     High,
 }
 
@@ -52,11 +53,12 @@ fn is_up(real: &RealStatus) -> bool {
     real.serving != Serving::Down
 }
 
-/// `None` for what nobody has told of.
-pub(super) fn of_server(pools: &Pools, place: usize, real: Option<usize>, what: OfServer) -> Option<Value> {
-    let (server, reals) = pools.at(place)?;
+/// Resolves a value of the virtual server at `index`. Returns `None` if its status has not been reported.
+//=> server_value
+pub(super) fn of_server(pools: &Pools, index: usize, real: Option<usize>, what: OfServer) -> Option<Value> {
+    let (server, reals) = pools.at(index)?;
     let up = || reals.iter().filter(|real| is_up(real)).count();
-    let one = real.and_then(|place| reals.get(place));
+    let one = real.and_then(|index| reals.get(index));
     Some(match what {
         OfServer::IsAlive => Value::truth(up() > 0),
         OfServer::Up => Value::gauge(up()),
@@ -84,7 +86,8 @@ pub(super) fn of_server(pools: &Pools, place: usize, real: Option<usize>, what: 
     })
 }
 
-/// Zeros where nothing was counted: a real server may not be in the table.
+/// Returns the traffic counters of a virtual or real server. A real server that is not in the IPVS table has
+/// zeros.
 fn traffic(server: &ServerStatus, real: Option<usize>, one: Option<&RealStatus>) -> Option<Traffic> {
     match (real, one) {
         (None, _) => server.traffic,
@@ -92,12 +95,12 @@ fn traffic(server: &ServerStatus, real: Option<usize>, one: Option<&RealStatus>)
     }
 }
 
-/// The sorry server's counters, which are zero while it is not in the IPVS table.
+/// Returns the sorry server's counters, which are zero while it is not in the IPVS table.
 fn sorry_traffic(server: &ServerStatus) -> Option<Traffic> {
     server.sorry_traffic.or(server.traffic.map(|_| Traffic::default()))
 }
 
-/// A long number in this type.
+/// Converts a 64-bit number to the given SNMP type.
 pub(super) fn number(number: u64, form: Form) -> Value {
     match form {
         Form::Gauge => Value::gauge(number),

@@ -17,7 +17,8 @@ const REAL_SERVERS_UP: u32 = 21;
 const QUORUM: u32 = 22;
 const QUORUM_STATUS: u32 = 23;
 
-/// The trap for a real server or quorum that went up or down.
+/// Returns the trap for a real server or quorum that went up or down.
+//=> state_change_trap
 pub(super) fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
     let (server, real) = match &turn.real {
         Some(real) => {
@@ -34,11 +35,12 @@ pub(super) fn of_turn(board: &Board, turn: &Turn) -> Option<Notification> {
     }
 }
 
-/// The traps for a shutdown that removes the virtual servers: each real server in use goes down, then the quorum ends.
+/// Returns the traps for a shutdown that removes the virtual servers: each real server in use goes down, then
+/// the quorum ends.
 pub(super) fn at_shutdown(board: &Board) -> Vec<Notification> {
     let mut traps = Vec::new();
-    for (place, (status, reals)) in (0..).map_while(|place| board.pools.at(place)).enumerate() {
-        let Some(server) = ServerRow::at(board, place) else { continue };
+    for (position, (status, reals)) in (0..).map_while(|position| board.pools.at(position)).enumerate() {
+        let Some(server) = ServerRow::at(board, position) else { continue };
         let alive = reals.iter().enumerate().filter(|(_, real)| real.serving != Serving::Down);
         let mut up = alive.clone().count();
         let uses_sorry_server = status.sorry.is_some() && !status.has_quorum;
@@ -60,11 +62,11 @@ struct ServerRow<'b> {
 }
 
 impl<'b> ServerRow<'b> {
-    fn at(board: &'b Board, place: usize) -> Option<Self> {
-        Some(Self { board, index: u32::try_from(place + 1).ok()? })
+    fn at(board: &'b Board, position: usize) -> Option<Self> {
+        Some(Self { board, index: u32::try_from(position + 1).ok()? })
     }
 
-    /// `virtualServerQuorumStateChange`; `up` is the number of real servers that are up.
+    /// Builds `virtualServerQuorumStateChange`. `up` is the number of real servers that are up.
     fn quorum_trap(&self, status: Value, up: Value) -> Option<Notification> {
         let mut objects = self.identification()?;
         objects.push((of(&[3, 3, 1, QUORUM_STATUS]), status));
@@ -73,11 +75,11 @@ impl<'b> ServerRow<'b> {
         Some(Notification { what: of(&[3, 5, 0, 2]), objects })
     }
 
-    /// `realServerStateChange` for the real server at position `place`.
-    fn real_server_trap(&self, place: usize, status: Value, up: Value) -> Option<Notification> {
+    /// Builds `realServerStateChange` for the real server at `position`.
+    fn real_server_trap(&self, position: usize, status: Value, up: Value) -> Option<Notification> {
         // A sorry server has the first row.
         let has_sorry_server = self.value(&[3, 4, 1, 2, self.index, 1]) == Some(Value::Integer(2));
-        let row = u32::try_from(place + 1).ok()? + u32::from(has_sorry_server);
+        let row = u32::try_from(position + 1).ok()? + u32::from(has_sorry_server);
         let column =
             |column| Some((of(&[3, 4, 1, column]), self.value(&[3, 4, 1, column, self.index, row])?));
         let mut objects: Vec<_> = [3, 4, 5].into_iter().filter_map(column).collect();
@@ -87,7 +89,8 @@ impl<'b> ServerRow<'b> {
         Some(Notification { what: of(&[3, 5, 0, 1]), objects })
     }
 
-    /// The type of the virtual server, its fwmark, address or group, and its protocol.
+    /// Returns the bindings that identify the virtual server: its type, its fwmark, address or group, and its
+    /// protocol.
     fn identification(&self) -> Option<Vec<(Oid, Value)>> {
         let columns: &[u32] = match self.column(2)?.1 {
             Value::Integer(1) => &[2, 4],

@@ -1,51 +1,51 @@
-//! What objects hold, and their names.
+//! SNMP object identifiers and typed values.
 
 use std::net::{IpAddr, Ipv4Addr};
 
 use serde::{Deserialize, Serialize};
 
-/// Name of an object: the numbers from the root of the tree down. They are ordered as SNMP wants them.
+/// An object identifier. The ordering of `Vec` is the lexicographic order that SNMP requires.
 pub(crate) type Oid = Vec<u32>;
 
-/// A value with its type.
+/// An SNMP value with its SMI type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Value {
-    /// Also for words with numbers.
+    /// `INTEGER`, including enumerations.
     Integer(i32),
-    /// Text, or the bytes of an address.
+    /// `OCTET STRING`: text, or the bytes of an address.
     Octets(Vec<u8>),
-    /// Another object.
+    /// `OBJECT IDENTIFIER`.
+    //=> Oid
     Name(Oid),
-    /// Only in MIBs without IPv6.
+    /// `IpAddress`, used only by MIBs without IPv6 support.
     Address(Ipv4Addr),
-    /// Wraps.
+    /// `Counter32`, which wraps.
     Counter(u32),
-    /// Does not wrap; also for numbers without a sign.
+    /// `Gauge32` or `Unsigned32`, which does not wrap.
     Gauge(u32),
-    /// Hundredths of a second.
+    /// `TimeTicks`, in hundredths of a second.
     Ticks(u32),
-    /// Long enough not to wrap.
     Counter64(u64),
 }
 
 impl Value {
-    /// 1 or 2: the `TruthValue` of SNMP, and the like.
+    /// Creates a `TruthValue` or a similar enumeration: 1 for true, 2 for false.
     pub(super) const fn truth(holds: bool) -> Self {
         Self::Integer(if holds { 1 } else { 2 })
     }
 
-    /// Those above what there is room for are the highest.
+    /// Creates a `Gauge32`, saturating at its maximum.
     pub(super) fn gauge(number: impl TryInto<u32>) -> Self {
         Self::Gauge(number.try_into().unwrap_or(u32::MAX))
     }
 
-    /// The lowest 32 bits, as counters have them.
+    /// Creates a `Counter32` from the lower 32 bits.
     #[expect(clippy::cast_possible_truncation, reason = "a counter wraps")]
     pub(super) const fn counter(number: u64) -> Self {
         Self::Counter(number as u32)
     }
 
-    /// The bytes of an address, as `InetAddress` has them.
+    /// Creates an `InetAddress`: the octets of the address.
     pub(super) fn address(address: IpAddr) -> Self {
         Self::Octets(match address {
             IpAddr::V4(address) => address.octets().to_vec(),

@@ -1,11 +1,10 @@
-//! `vrrpd(8)`.
+//! Generates `vrrpd(8)`.
 
 use clap_mangen::Man;
 use clap_mangen::roff::Roff;
 
 use super::{entry, section, verbatim};
 
-/// The page.
 pub(super) fn page() -> String {
     let man = Man::new(vrrpd::cli::command()).title("vrrpd").section("8").source("vrrpd").date("");
     let mut text = Vec::new();

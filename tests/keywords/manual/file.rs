@@ -1,4 +1,4 @@
-//! `vrrpd.conf(5)`: our tables, with what the list of keepalived's keywords says of their meaning.
+//! Generates `vrrpd.conf(5)` from the keyword tables and the descriptions in `keywords.tsv`.
 
 use std::collections::HashMap;
 
@@ -8,7 +8,7 @@ use vrrpd::config::{Listed, Status};
 use super::{section, verbatim};
 use crate::{KEEPALIVED, OURS_ALONE};
 
-/// Grammars of lines that stand in blocks, as the list names them, and where they stand.
+/// The line grammars in `keywords.tsv`, each with the heading of its section in the manual.
 const LINES: &[(&str, &str)] = &[
     ("@ipaddress-line", "Addresses: virtual_ipaddress, virtual_ipaddress_excluded, static_ipaddress"),
     ("@route-line", "Routes: virtual_routes, static_routes"),
@@ -24,14 +24,15 @@ const LINES: &[(&str, &str)] = &[
     ("@use_ipvlan-opts", "Words behind use_ipvlan"),
 ];
 
-/// Defaults of ours that are not keepalived's; docs/differences.md says why.
+/// Defaults that differ from keepalived's. docs/differences.md gives the reasons.
 const OUR_DEFAULTS: &[(&str, &str)] = &[
     ("process_name", "the name that the program is called by"),
     ("vrrp_rlimit_rttime", "no limit"),
     ("vrrp_rlimit_rtime", "no limit"),
 ];
 
-/// A row of the list.
+/// A row of `keywords.tsv`.
+//=> KeywordRow
 struct Known<'a> {
     block: &'a str,
     name: &'a str,
@@ -57,7 +58,7 @@ fn known() -> Vec<Known<'static>> {
         .collect()
 }
 
-/// The page; what a start refuses altogether is only named.
+/// Renders the manual page. Blocks whose keywords are all rejected at startup are omitted.
 pub(super) fn page(rows: &[Listed]) -> String {
     let known = known();
     let find: HashMap<_, _> = known.iter().map(|row| ((row.block, row.name), row)).collect();
@@ -75,9 +76,9 @@ pub(super) fn page(rows: &[Listed]) -> String {
             let usage = format!(" {}", row.usage);
             let own = OURS_ALONE.iter().find(|(block, name, _)| (row.block, row.name) == (*block, *name));
             let own = own.map(|(_, _, meaning)| format!("{meaning} "));
-            let said =
+            let description =
                 find.get(&(row.block, row.name)).map(|known| sentence(known)).or(own).unwrap_or_default();
-            keyword(&mut roff, row.name, usage.trim_end(), &format!("{said}{}", effect(row)));
+            keyword(&mut roff, row.name, usage.trim_end(), &format!("{description}{}", effect(row)));
         }
     }
     roff.control("SH", ["LINES IN BLOCKS"]);
@@ -91,7 +92,7 @@ pub(super) fn page(rows: &[Listed]) -> String {
     roff.to_roff()
 }
 
-/// Those with a keyword that does something or at least does no harm.
+/// Returns the blocks that have at least one keyword that the daemon accepts.
 fn blocks(rows: &[Listed]) -> Vec<&'static str> {
     let mut blocks = Vec::new();
     for row in rows.iter().filter(|row| row.status != Status::Refused) {

@@ -1,4 +1,5 @@
-//! The manual: `vrrpd(8)` from the table of options, `vrrpd.conf(5)` from those of the keywords.
+//! Generates the manual pages: `vrrpd(8)` from the clap definitions, and `vrrpd.conf(5)` from the keyword
+//! tables.
 
 mod daemon;
 mod file;
@@ -14,7 +15,7 @@ fn the_manual_is_fresh() {
     fresh("docs/man/vrrpd.conf.5", &file::page(&keywords()));
 }
 
-/// A heading with its paragraphs.
+/// Writes a section heading and its paragraphs.
 fn section(roff: &mut Roff, heading: &str, paragraphs: &[&str]) {
     roff.control("SH", [heading]);
     for (index, paragraph) in paragraphs.iter().enumerate() {
@@ -25,14 +26,14 @@ fn section(roff: &mut Roff, heading: &str, paragraphs: &[&str]) {
     }
 }
 
-/// A term with what it means.
+/// Writes a term and its definition.
 fn entry(roff: &mut Roff, term: &str, meaning: &str) {
     roff.control("TP", []);
     roff.text([bold(term)]);
     roff.text([roman(meaning)]);
 }
 
-/// Lines that stand as they are.
+/// Writes preformatted lines.
 fn verbatim(roff: &mut Roff, text: &str) {
     roff.control("PP", []);
     roff.control("EX", []);

@@ -1,4 +1,4 @@
-//! `vrrpAddressTable`: static addresses, then those of instances.
+//! `vrrpAddressTable` of KEEPALIVED-MIB: the static addresses, then the VIPs of each instance.
 
 use vrrpd_model::config::{Model, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
@@ -9,13 +9,13 @@ use super::{counted, holds, prefix, scope, vrrp};
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(6);
-    for (place, address) in counted(&model.statics.addresses) {
-        write(&mut table, [0, place], address, address.dev.as_ref(), false);
+    for (position, address) in counted(&model.statics.addresses) {
+        write(&mut table, [0, position], address, address.dev.as_ref(), false);
     }
     for (index, instance) in counted(&model.instances) {
-        for (place, address) in counted(instance.all_addresses()) {
-            let is_advertised = usize::try_from(place).is_ok_and(|place| place <= instance.addresses.len());
-            write(&mut table, [index, place], address, instance.device_of(address), is_advertised);
+        for (position, address) in counted(instance.all_addresses()) {
+            let is_advertised = usize::try_from(position).is_ok_and(|position| position <= instance.addresses.len());
+            write(&mut table, [index, position], address, instance.device_of(address), is_advertised);
         }
     }
     table

@@ -1,4 +1,4 @@
-//! `global`: the daemon as a whole.
+//! The `global` group of KEEPALIVED-MIB: settings of the whole daemon.
 
 use vrrpd_model::config::{DynamicInterfaces, Model, TableAtStop};
 
@@ -26,7 +26,7 @@ pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     for (index, recipient) in counted(&mail.recipients) {
         recipients.row(&[index]).text(2, recipient);
     }
-    let alert = |place: usize| match global.snmp.mail_alerts[place] {
+    let alert = |position: usize| match global.snmp.mail_alerts[position] {
         Some(true) => 1,
         Some(false) => 2,
         None => 3,
@@ -46,9 +46,9 @@ pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
         TableAtStop::Emptied => 2,
         TableAtStop::ServicesRemoved => 3,
     };
-    let asks_links = |name| model.linkbeats.iter().any(|(asked, _)| asked == name);
+    let has_linkbeat = |name| model.linkbeats.iter().any(|(polled, _)| polled == name);
     let mut links = model.instances.iter().filter_map(|instance| instance.interface.as_ref()).peekable();
-    let polls = links.peek().is_some() && links.all(asks_links);
+    let polls = links.peek().is_some() && links.all(has_linkbeat);
     let as_v2 = !model.instances.is_empty() && model.instances.iter().all(|one| one.v3_checksum_as_v2);
     let mut settings = at(&[1]);
     settings

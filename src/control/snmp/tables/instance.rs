@@ -1,4 +1,4 @@
-//! `vrrpInstanceTable`.
+//! `vrrpInstanceTable` of KEEPALIVED-MIB.
 
 use vrrpd_model::config::{
     Authentication, InitialState, Model, Preemption, SyncDaemon, Transport, VrrpInstance,
@@ -50,20 +50,21 @@ pub(super) fn table(model: &Model) -> Table {
     table
 }
 
-fn state<'t>(row: Writing<'t>, place: u32, instance: &VrrpInstance) -> Writing<'t> {
+fn state<'t>(row: Writing<'t>, position: u32, instance: &VrrpInstance) -> Writing<'t> {
     let initial = match instance.initial_state {
         InitialState::Backup => 1,
         InitialState::Master => 2,
     };
     row.number(3, instance.vrid.get())
-        .asked(4, Fact::State(place))
+        .asked(4, Fact::State(position))
         .word(5, initial)
-        .asked(6, Fact::State(place))
+        .asked(6, Fact::State(position))
         .word(7, instance.priority.get().into())
-        .asked(8, Fact::Priority(place))
-        .asked(9, Fact::Holds(place))
+        .asked(8, Fact::Priority(position))
+        .asked(9, Fact::Holds(position))
 }
 
+//=> advert_columns
 fn speaking<'t>(row: Writing<'t>, instance: &VrrpInstance, tracks: bool) -> Writing<'t> {
     let own = instance.own_interface.as_ref().map(|own| &own.name);
     let interface = own.or(instance.interface.as_ref()).map_or("", |name| name.as_str());
@@ -88,10 +89,12 @@ fn speaking<'t>(row: Writing<'t>, instance: &VrrpInstance, tracks: bool) -> Writ
         .word(15, authentication)
 }
 
+//=> sync_daemon_columns
 fn synchronising<'t>(row: Writing<'t>, daemon: Option<&SyncDaemon>) -> Writing<'t> {
     row.truth(16, daemon.is_some()).may_be(17, daemon.map(|daemon| daemon.interface.as_str().into()))
 }
 
+//=> notify_columns
 fn notifying<'t>(row: Writing<'t>, instance: &VrrpInstance) -> Writing<'t> {
     let notify = &*instance.notify;
     row.number(19, instance.announce.delay.as_secs())

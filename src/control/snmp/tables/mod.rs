@@ -1,7 +1,7 @@
-//! What a configuration says, as the tables of KEEPALIVED-MIB. What the MIB leaves open is as keepalived 2.4.3 answers.
+//! Builds the SNMP tables from the configuration. Where a MIB leaves a value open, it matches keepalived
+//! 2.4.3.
 //!
-//! In: a Model. Out: objects by name; what changes by itself stands there as a question.
-//! Never here: passwords, and what SNMP was not asked to show.
+//! The tables never contain passwords, or parts of the configuration for which SNMP is not enabled.
 
 mod address;
 mod global;
@@ -22,17 +22,17 @@ use vrrpd_model::config::{Command, Model, NotifyScripts, Prefix, SyncGroup, Vrrp
 use super::objects::{Fact, Objects, Table, Writing};
 use super::value::Value;
 
-/// KEEPALIVED-MIB, which Debian hosts.
+/// The root OID of KEEPALIVED-MIB, below Debian's enterprise number.
 pub(super) const KEEPALIVED: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
 
-/// VRRP-MIB (RFC 2787).
+/// The root OID of VRRP-MIB (RFC 2787).
 pub(super) const VRRP_V2: [u32; 7] = [1, 3, 6, 1, 2, 1, 68];
-/// VRRPV3-MIB (RFC 6527).
+/// The root OID of VRRPV3-MIB (RFC 6527).
 pub(super) const VRRP_V3: [u32; 7] = [1, 3, 6, 1, 2, 1, 207];
-/// Each is registered by itself.
+/// The root OIDs of all MIBs. Each is registered separately.
 pub(super) const MIBS: [&[u32]; 3] = [&KEEPALIVED, &VRRP_V2, &VRRP_V3];
 
-/// Everything that this configuration lets SNMP show; `None` when it is off.
+/// Builds the tables that the configuration enables. Returns `None` if SNMP is disabled.
 pub(crate) fn objects(model: &Model, node: &str) -> Option<Objects> {
     let snmp = &model.global.snmp;
     if !snmp.is_on() {
@@ -62,7 +62,7 @@ pub(crate) fn objects(model: &Model, node: &str) -> Option<Objects> {
     Some(Objects::new(tables))
 }
 
-/// The sync group of each instance that is in one.
+/// Maps the name of each sync group member to its group.
 fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {
     let mut groups = HashMap::new();
     for group in &model.sync_groups {
@@ -71,48 +71,52 @@ fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {
     groups
 }
 
-/// A table of the part `vrrp`.
+/// Creates the table with this number in the `vrrp` group of KEEPALIVED-MIB.
 fn vrrp(number: u32) -> Table {
     Table::new(&[&KEEPALIVED[..], &[2, number, 1]].concat())
 }
 
-/// An index or a place: a file has less than four billion lines.
-fn number(place: usize) -> u32 {
-    u32::try_from(place).unwrap_or(u32::MAX)
+/// Converts an index to `u32`. It always fits, because a configuration has fewer than four billion lines.
+fn number(position: usize) -> u32 {
+    u32::try_from(position).unwrap_or(u32::MAX)
 }
 
-/// The interface that an instance belongs to, and the one that it speaks on.
+/// Returns the instance's configured interface, and the interface on which it sends adverts.
+//=> interface_names
 fn is_of_interface(instance: &VrrpInstance) -> (&str, &str) {
     let link = instance.interface.as_ref().map_or("", |name| name.as_str());
     (link, instance.advert_interface().map_or(link, |name| name.as_str()))
 }
 
-/// With indices from 1 on.
+/// Like `enumerate`, but starts at 1, as SNMP row indexes do.
+//=> numbered
 fn counted<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = (u32, T)> {
-    all.into_iter().enumerate().map(|(place, one)| (number(place + 1), one))
+    all.into_iter().enumerate().map(|(position, one)| (number(position + 1), one))
 }
 
-/// The words of a command in quotes.
+/// Formats a command line with each argument in single quotes.
 fn command(command: &Command) -> Value {
     let words: Vec<String> = command.argv.iter().map(|word| format!("'{word}'")).collect();
     words.join(" ").as_str().into()
 }
 
+//=> script_value
 fn hook(hook: Option<&Command>) -> Option<Value> {
     hook.map(command)
 }
 
+//=> has_notify_scripts
 fn has_hooks(notify: &NotifyScripts) -> bool {
     let NotifyScripts { master, backup, fault, stop, deleted, every, master_rx_lower_pri, .. } = notify;
     [master, backup, fault, stop, deleted, every, master_rx_lower_pri].into_iter().any(Option::is_some)
 }
 
-/// `InetAddressType`.
+/// Returns the `InetAddressType` of an address.
 fn family(address: IpAddr) -> i32 {
     if address.is_ipv4() { 1 } else { 2 }
 }
 
-/// Type, address and prefix length in these columns.
+/// Adds the address type, address and prefix length in these three columns.
 fn prefix(row: Writing<'_>, columns: [u8; 3], prefix: Prefix) -> Writing<'_> {
     let address = prefix.address();
     row.word(columns[0], family(address))
@@ -120,7 +124,7 @@ fn prefix(row: Writing<'_>, columns: [u8; 3], prefix: Prefix) -> Writing<'_> {
         .number(columns[2], prefix.length())
 }
 
-/// `InetScopeType` of the kernel's scope.
+/// Converts a kernel address scope to `InetScopeType`.
 fn scope(kernel: u8) -> i32 {
     match kernel {
         254 => 1,
@@ -130,10 +134,12 @@ fn scope(kernel: u8) -> i32 {
     }
 }
 
-/// Whether what belongs to an instance is there; what belongs to none always is.
+/// Adds a column that shows whether an address, route or rule is installed. `instance` is a row index, or 0
+/// for static entries, which always are.
+//=> installed
 fn holds(row: Writing<'_>, column: u8, instance: u32) -> Writing<'_> {
     match instance.checked_sub(1) {
-        Some(place) => row.asked(column, Fact::Holds(place)),
+        Some(position) => row.asked(column, Fact::Holds(position)),
         None => row.truth(column, true),
     }
 }

@@ -1,4 +1,4 @@
-//! VRRP-MIB (RFC 2787): the instances of version 2. Their password is never shown.
+//! VRRP-MIB (RFC 2787), which lists the VRRPv2 instances. The password is never exported.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,7 @@ use super::super::counts::Count;
 use super::super::objects::{Fact, Table};
 use super::{VRRP_V2, counted, is_of_interface};
 
-/// In the order of `vrrpRouterStatsTable`.
+/// The statistics in the column order of `vrrpRouterStatsTable`.
 const COUNTS: [Count; 12] = [
     Count::BecameMaster,
     Count::Received,
@@ -40,27 +40,27 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
         if instance.family == Family::V6 {
             continue;
         }
-        let place = index - 1;
+        let position = index - 1;
         let authentication = match &instance.authentication {
             Authentication::Pass(_) => 2,
             Authentication::Ah(_) => 3,
             Authentication::None | Authentication::Hmac(_) => 1,
         };
-        let (link, speaks_on) = is_of_interface(instance);
+        let (link, advert_interface) = is_of_interface(instance);
         let vrid = u32::from(instance.vrid.get());
         routers
             .row_by_link(link, &[vrid])
-            .asked(2, Fact::Hardware(speaks_on.to_owned()))
-            .asked(3, Fact::Role(place))
+            .asked(2, Fact::Hardware(advert_interface.to_owned()))
+            .asked(3, Fact::Role(position))
             .word(4, 1)
             .word(5, instance.priority.get().into())
             .word(6, i32::try_from(instance.addresses.len()).unwrap_or(i32::MAX))
-            .asked(7, Fact::Master(place, false))
-            .asked(8, Fact::Source(place, false))
+            .asked(7, Fact::Master(position, false))
+            .asked(8, Fact::Source(position, false))
             .word(9, authentication)
             .word(11, interval.get().into())
             .truth(12, instance.preemption != Preemption::Never)
-            .asked(13, Fact::Since(place))
+            .asked(13, Fact::Since(position))
             .word(14, 1)
             .word(15, 1);
         for address in &instance.addresses {
@@ -71,7 +71,7 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
         }
         let mut row = statistics.row_by_link(link, &[vrid]);
         for (column, count) in (1..).zip(COUNTS) {
-            row = row.asked(column, Fact::Counted(place, count, false));
+            row = row.asked(column, Fact::Counted(position, count, false));
         }
     }
     vec![node, routers, addresses, errors, statistics]

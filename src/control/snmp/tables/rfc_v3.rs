@@ -1,4 +1,4 @@
-//! VRRPV3-MIB (RFC 6527): all instances. Rows are those of keepalived, which has those of version 2 there too.
+//! VRRPV3-MIB (RFC 6527). As in keepalived, it lists VRRPv2 instances too.
 
 use std::net::IpAddr;
 
@@ -24,9 +24,9 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
             Family::V4 => 1,
             Family::V6 => 2,
         };
-        let (link, speaks_on) = is_of_interface(instance);
+        let (link, advert_interface) = is_of_interface(instance);
         let key = [u32::from(instance.vrid.get()), family];
-        router(routers.row_by_link(link, &key), index - 1, instance, speaks_on);
+        router(routers.row_by_link(link, &key), index - 1, instance, advert_interface);
         for address in &instance.addresses {
             let bytes = match address.prefix.address() {
                 IpAddr::V4(address) => address.octets().map(u32::from).to_vec(),
@@ -39,30 +39,30 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
     vec![routers, addresses, errors, statistics]
 }
 
-fn router(row: Writing<'_>, place: u32, instance: &VrrpInstance, speaks_on: &str) {
+fn router(row: Writing<'_>, position: u32, instance: &VrrpInstance, advert_interface: &str) {
     let hundredths = instance.advert_interval.duration().as_millis() / 10;
     let accepts = instance.version() == Version::V2 || instance.accept;
-    row.asked(3, Fact::Master(place, true))
-        .asked(4, Fact::Source(place, true))
-        .asked(5, Fact::Hardware(speaks_on.to_owned()))
-        .asked(6, Fact::Role(place))
+    row.asked(3, Fact::Master(position, true))
+        .asked(4, Fact::Source(position, true))
+        .asked(5, Fact::Hardware(advert_interface.to_owned()))
+        .asked(6, Fact::Role(position))
         .number(7, instance.priority.get())
         .word(8, i32::try_from(instance.addresses.len()).unwrap_or(i32::MAX))
         .word(9, i32::try_from(hundredths).unwrap_or(i32::MAX))
         .truth(10, instance.preemption != Preemption::Never)
         .truth(11, accepts)
-        .asked(12, Fact::UpTime(place))
+        .asked(12, Fact::UpTime(position))
         .word(13, 1);
 }
 
-fn count(row: Writing<'_>, place: u32, instance: &VrrpInstance) {
-    let long = |count| Fact::Counted(place, count, true);
-    row.asked(1, Fact::Counted(place, Count::BecameMaster, false))
-        .asked(2, Fact::MasterReason(place))
+fn count(row: Writing<'_>, position: u32, instance: &VrrpInstance) {
+    let long = |count| Fact::Counted(position, count, true);
+    row.asked(1, Fact::Counted(position, Count::BecameMaster, false))
+        .asked(2, Fact::MasterReason(position))
         .asked(3, long(Count::Received))
         .asked(4, long(Count::IntervalErrors))
         .asked(5, long(Count::HopLimitErrors))
-        .asked(6, Fact::LastError(place))
+        .asked(6, Fact::LastError(position))
         .asked(7, long(Count::ReleasesReceived))
         .asked(8, long(Count::ReleasesSent))
         .asked(9, long(Count::TypeErrors))

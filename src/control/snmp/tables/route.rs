@@ -1,4 +1,5 @@
-//! `vrrpRouteTable` and `vrrpRouteNextHopTable`: static routes, then those of instances.
+//! `vrrpRouteTable` and `vrrpRouteNextHopTable` of KEEPALIVED-MIB: the static routes, then the routes of each
+//! instance.
 
 use vrrpd_model::config::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
 use vrrpd_model::units::IfName;
@@ -13,19 +14,20 @@ pub(super) fn tables(model: &Model) -> [Table; 2] {
         one(&mut routes, index, route);
         several(&mut hops, index, route);
     };
-    for (place, route) in counted(&model.statics.routes) {
-        write([0, place], route);
+    for (position, route) in counted(&model.statics.routes) {
+        write([0, position], route);
     }
     for (index, instance) in counted(&model.instances) {
-        for (place, route) in counted(&instance.routes) {
-            write([index, place], route);
+        for (position, route) in counted(&instance.routes) {
+            write([index, position], route);
         }
     }
     [routes, hops]
 }
 
+//=> add_route
 fn one(table: &mut Table, index: [u32; 2], route: &Route) {
-    // `RouteType` has ECMP where the kernel has local routes, and two others the other way round.
+    // The MIB's `RouteType` uses 2 for ECMP, and swaps the kernel's types 3 and 6.
     let kind = match route.kind.0 {
         _ if !route.next_hops.is_empty() => 2,
         3 => 6,
@@ -47,7 +49,7 @@ fn one(table: &mut Table, index: [u32; 2], route: &Route) {
         .may_be(15, route.from.map(|from| Value::address(from.address())))
         .may_be(16, route.from.map(|from| Value::gauge(from.length())))
         .may_be(17, (route.tos != 0).then(|| Value::gauge(route.tos)))
-        // One more than the kernel has.
+        // The MIB numbers routing protocols one higher than the kernel.
         .word(18, i32::from(route.protocol) + 1);
     let row = metrics(row, route)
         .may_be(42, route.congestion_control.as_ref().map(|control| control.name.as_str().into()))
@@ -55,7 +57,7 @@ fn one(table: &mut Table, index: [u32; 2], route: &Route) {
     encapsulation(realms(row, [44, 45], route.realms), 46, route.encap.as_ref());
 }
 
-/// 1 for low, 2 for medium, 3 for high.
+/// Converts the kernel's route preference to the MIB's: 1 for low, 2 for medium, 3 for high.
 fn preference(kernel: u8) -> i32 {
     match kernel {
         0 => 2,
@@ -64,10 +66,11 @@ fn preference(kernel: u8) -> i32 {
     }
 }
 
+//=> add_next_hops
 fn several(table: &mut Table, index: [u32; 2], route: &Route) {
-    for (place, hop) in counted(&route.next_hops) {
+    for (position, hop) in counted(&route.next_hops) {
         let row = table
-            .row(&[index[0], index[1], place])
+            .row(&[index[0], index[1], position])
             .may_be(2, hop.gateway.map(|gateway| Value::Integer(family(gateway))))
             .may_be(3, hop.gateway.map(Value::address));
         let row =
@@ -96,8 +99,9 @@ fn metrics<'t>(row: Writing<'t>, route: &Route) -> Writing<'t> {
         .truth(19, is_set(RouteMetric::Features, RouteMetric::ECN))
         .truth(20, is_set(RouteMetric::QuickAck, 1))
         .may_be(21, route.expires.map(|seconds| Value::Integer(i32::try_from(seconds).unwrap_or(i32::MAX))));
-    // With the parts that the kernel has of the unit of the MIB, and the column that says whether it is locked.
-    for (column, metric, parts, lock) in [
+    // Each entry: column, metric, divisor from the kernel's unit to the MIB's, and the column of the lock
+    // flag.
+    for (column, metric, divisor, lock) in [
         (22, RouteMetric::Mtu, 1, Some(23)),
         (24, RouteMetric::HopLimit, 1, None),
         (25, RouteMetric::AdvMss, 1, Some(26)),
@@ -112,7 +116,7 @@ fn metrics<'t>(row: Writing<'t>, route: &Route) -> Writing<'t> {
         (41, RouteMetric::InitRwnd, 1, None),
     ] {
         if let Some(metric) = route.metrics.get(&metric) {
-            row = row.number(column, metric.value / parts);
+            row = row.number(column, metric.value / divisor);
             if let Some(lock) = lock {
                 row = row.truth(lock, metric.locked);
             }
@@ -121,7 +125,7 @@ fn metrics<'t>(row: Writing<'t>, route: &Route) -> Writing<'t> {
     row.may_be(55, is_set(RouteMetric::FastOpenNoCookie, 1).then_some(Value::truth(true)))
 }
 
-/// Both tables have the same nine columns for it.
+/// Adds the nine encapsulation columns, which both tables have, starting at column `first`.
 fn encapsulation<'t>(row: Writing<'t>, first: u8, encap: Option<&Encap>) -> Writing<'t> {
     let tunnel = match encap {
         None => return row,

@@ -1,4 +1,4 @@
-//! `vrrpRuleTable`: static rules, then those of instances.
+//! `vrrpRuleTable` of KEEPALIVED-MIB: the static rules, then the rules of each instance.
 
 use vrrpd_model::config::{Model, Prefix, Rule, RuleAction};
 use vrrpd_model::units::Family;
@@ -10,12 +10,12 @@ use super::{counted, holds, prefix, vrrp};
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(8);
-    for (place, rule) in counted(&model.statics.rules) {
-        write(&mut table, [0, place], rule);
+    for (position, rule) in counted(&model.statics.rules) {
+        write(&mut table, [0, position], rule);
     }
     for (index, instance) in counted(&model.instances) {
-        for (place, rule) in counted(&instance.rules) {
-            write(&mut table, [index, place], rule);
+        for (position, rule) in counted(&instance.rules) {
+            write(&mut table, [index, position], rule);
         }
     }
     table
@@ -54,7 +54,7 @@ fn selectors<'t>(row: Writing<'t>, rule: &Rule) -> Writing<'t> {
 }
 
 fn action<'t>(row: Writing<'t>, rule: &Rule) -> Writing<'t> {
-    let (word, table) = match rule.action {
+    let (code, table) = match rule.action {
         RuleAction::Table(table) => (1, Some(table)),
         RuleAction::L3mdev => (1, Some(0)),
         RuleAction::Goto(_) => (2, None),
@@ -69,7 +69,7 @@ fn action<'t>(row: Writing<'t>, rule: &Rule) -> Writing<'t> {
     };
     row.may_be(6, table.map(Value::Gauge))
         .may_be(22, target.map(Value::Gauge))
-        .word(23, word)
+        .word(23, code)
         .may_be(24, table.map(Value::Gauge))
         .number(25, rule.priority)
         .may_be(32, (rule.action == RuleAction::L3mdev).then_some(Value::truth(true)))

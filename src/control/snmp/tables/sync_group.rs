@@ -1,4 +1,4 @@
-//! `vrrpSyncGroupTable` and `vrrpSyncGroupMemberTable`.
+//! `vrrpSyncGroupTable` and `vrrpSyncGroupMemberTable` of KEEPALIVED-MIB.
 
 use std::collections::HashMap;
 
@@ -9,15 +9,15 @@ use super::{counted, has_hooks, hook, vrrp};
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut groups, mut members) = (vrrp(1), vrrp(2));
-    let places: HashMap<&str, u32> =
+    let positions: HashMap<&str, u32> =
         counted(&model.instances).map(|(index, instance)| (instance.name.as_str(), index - 1)).collect();
     for (index, group) in counted(&model.sync_groups) {
         let notify = &*group.notify;
-        // They change together.
-        let place = group.members.first().and_then(|first| places.get(first.as_str()));
+        // All members have the same state, so the first one represents the group.
+        let position = group.members.first().and_then(|first| positions.get(first.as_str()));
         let row = groups.row(&[index]).text(2, &group.name);
-        match place {
-            Some(place) => row.asked(3, Fact::State(*place)),
+        match position {
+            Some(position) => row.asked(3, Fact::State(*position)),
             None => row,
         }
         .truth(4, notify.smtp_alert)

@@ -1,4 +1,5 @@
-//! What is tracked: scripts, files and processes, and who tracks them, each in a table of its own.
+//! The KEEPALIVED-MIB tables of track scripts, files and processes, and of the instances and sync groups that
+//! track them.
 
 use vrrpd_model::config::{
     Model, ParameterMatch, SyncGroup, Test, TrackFile, TrackInterface, TrackProcess, TrackScript, Tracked,
@@ -9,7 +10,8 @@ use super::super::objects::{Fact, Table};
 use super::super::value::Value;
 use super::{command, counted, groups, vrrp};
 
-/// What an instance tracks beside its sync group.
+/// The objects that an instance tracks itself, excluding those inherited from its sync group.
+//=> OwnTrackers
 pub(super) struct Own<'m> {
     pub(super) interfaces: Vec<&'m TrackInterface>,
     scripts: Vec<&'m TrackScript>,
@@ -17,7 +19,9 @@ pub(super) struct Own<'m> {
     processes: Vec<&'m Tracked>,
 }
 
-/// An instance has in its lists what its group tracks too.
+/// Returns the entries of `all` that are not in `groups`. An instance's lists include what its sync group
+/// tracks.
+//=> not_inherited
 fn beside<'m, T, N: PartialEq>(all: &'m [T], groups: &[T], name: impl Fn(&T) -> &N) -> Vec<&'m T> {
     all.iter().filter(|one| !groups.iter().any(|other| name(one) == name(other))).collect()
 }
@@ -37,7 +41,7 @@ impl<'m> Own<'m> {
     }
 }
 
-/// Name, weight, and whether the weight is reversed.
+/// A tracked object's name, its weight, and whether the weight is reversed.
 type Line<'m> = (&'m str, i16, bool);
 
 fn interface(one: &TrackInterface) -> Line<'_> {
@@ -52,10 +56,10 @@ fn other(one: &Tracked) -> Line<'_> {
     (&one.name, one.weight.get(), one.reverse)
 }
 
-/// The lines of one who tracks; the first of the columns is that of the name.
-fn write<'m>(table: &mut Table, who: u32, first: u8, lines: impl Iterator<Item = Line<'m>>) {
+/// Adds one row for each object that the instance or group `owner` tracks. `first` is the column of the name.
+fn write<'m>(table: &mut Table, owner: u32, first: u8, lines: impl Iterator<Item = Line<'m>>) {
     for (index, (name, weight, reverse)) in counted(lines) {
-        table.row(&[who, index]).text(first, name).word(first + 1, weight.into()).truth(first + 2, reverse);
+        table.row(&[owner, index]).text(first, name).word(first + 1, weight.into()).truth(first + 2, reverse);
     }
 }
 
@@ -86,14 +90,14 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
 fn all_scripts(scripts: &[VrrpScript]) -> Table {
     let mut table = vrrp(9);
     for (index, script) in counted(scripts) {
-        let (words, program) = match &script.test {
+        let (command_line, program) = match &script.test {
             Test::Run(run) => (command(run), run.argv.first().map_or("", String::as_str)),
             Test::Readable(path) => (format!("'<{path}'").as_str().into(), path.as_str()),
         };
         table
             .row(&[index])
             .text(2, &script.name)
-            .is(3, words)
+            .is(3, command_line)
             .word(4, i32::try_from(script.interval.as_secs()).unwrap_or(i32::MAX))
             .word(5, script.weight.get().into())
             .asked(6, Fact::Script(index - 1))
@@ -130,7 +134,7 @@ fn all_processes(processes: &[TrackProcess]) -> Table {
             Some(ParameterMatch::Partial) => 2,
             Some(ParameterMatch::Initial) => 3,
         };
-        let most = process.quorum_max.map_or(-1, |most| i32::try_from(most).unwrap_or(i32::MAX));
+        let maximum = process.quorum_max.map_or(-1, |maximum| i32::try_from(maximum).unwrap_or(i32::MAX));
         table
             .row(&[index])
             .text(2, &process.name)
@@ -140,7 +144,7 @@ fn all_processes(processes: &[TrackProcess]) -> Table {
             .word(6, process.weight.get().into())
             .truth(7, process.reverse)
             .is(8, Value::Gauge(process.quorum))
-            .word(9, most)
+            .word(9, maximum)
             .number(10, process.fork_delay.as_micros())
             .number(11, process.terminate_delay.as_micros())
             .truth(12, process.full_command)

@@ -1,4 +1,5 @@
-//! The part `check`: groups of addresses, virtual servers, real servers, and what concerns all of them.
+//! The `check` group of KEEPALIVED-MIB: virtual server groups, virtual servers, real servers and global IPVS
+//! settings.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -44,9 +45,9 @@ pub(super) fn tables(model: &Model) -> Vec<Table> {
                 .may_be(40, method.map(|method| Value::Integer(kind(method))));
             statistics(row, |which, form| fact(OfServer::SorryCount(which, form)), &REAL_SERVER_STATISTICS);
         }
-        for (place, real) in counted(&server.real_servers) {
-            let row = one_real(reals.row(&[index, place + sorry]), server, real);
-            let fact = |what| Fact::Server(index - 1, Some(place - 1), what);
+        for (position, real) in counted(&server.real_servers) {
+            let row = one_real(reals.row(&[index, position + sorry]), server, real);
+            let fact = |what| Fact::Server(index - 1, Some(position - 1), what);
             let row = row
                 .asked(6, fact(OfServer::RealIsUp))
                 .asked(7, fact(OfServer::Weight))
@@ -67,8 +68,8 @@ fn groups(groups: &[VirtualServerGroup]) -> [Table; 2] {
     let (mut names, mut members) = (check(&[1, 1]), check(&[2, 1]));
     for (index, group) in counted(groups) {
         names.row(&[index]).text(2, &group.name);
-        for (place, entry) in counted(&group.entries) {
-            let row = members.row(&[index, place]);
+        for (position, entry) in counted(&group.entries) {
+            let row = members.row(&[index, position]);
             match entry {
                 GroupEntry::Fwmark { mark, .. } => row.word(2, 1).is(3, Value::Gauge(*mark)),
                 GroupEntry::Range { first, last, port } if first == last => {
@@ -158,12 +159,13 @@ fn settings<'t>(row: Writing<'t>, server: &VirtualServer) -> Writing<'t> {
     tunnel(row, [68, 69, 70], server.forwarding)
 }
 
-fn state(row: Writing<'_>, place: u32) -> Writing<'_> {
-    let fact = |what| Fact::Server(place, None, what);
+fn state(row: Writing<'_>, position: u32) -> Writing<'_> {
+    let fact = |what| Fact::Server(position, None, what);
     row.asked(11, fact(OfServer::IsAlive)).asked(21, fact(OfServer::Up)).asked(23, fact(OfServer::HasQuorum))
 }
 
-/// Where the columns of connections, packets, bytes and rates begin, then those with 64 bits: counts, halves of rates, rates.
+/// Adds the traffic columns. `first` has the first column of: connections, packets, bytes, rates, 64-bit
+/// counts, 32-bit halves of rates, and 64-bit rates.
 fn statistics(row: Writing<'_>, fact: impl Fn(u8, Form) -> Fact, first: &[u8; 7]) {
     let [connections, packets, bytes, rates, long, halves, long_rates] = *first;
     let mut row = row
@@ -184,15 +186,16 @@ fn statistics(row: Writing<'_>, fact: impl Fn(u8, Form) -> Fact, first: &[u8; 7]
     }
 }
 
+//=> real_server_columns
 fn one_real<'t>(row: Writing<'t>, server: &VirtualServer, real: &RealServer) -> Writing<'t> {
-    let (own, above) = (&real.defaults, &server.defaults);
+    let (own, inherited) = (&real.defaults, &server.defaults);
     let method = real.forwarding.or(server.forwarding);
-    let delay = own.delay_loop.or(above.delay_loop).unwrap_or(DELAY_LOOP);
-    let pause = own.delay_before_retry.or(above.delay_before_retry).unwrap_or_default();
-    let warmup = own.warmup.or(above.warmup).unwrap_or_default();
-    let timeout = own.connect_timeout.or(above.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
+    let delay = own.delay_loop.or(inherited.delay_loop).unwrap_or(DELAY_LOOP);
+    let pause = own.delay_before_retry.or(inherited.delay_before_retry).unwrap_or_default();
+    let warmup = own.warmup.or(inherited.warmup).unwrap_or_default();
+    let timeout = own.connect_timeout.or(inherited.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
     let limit = |limit: u32| (limit != 0).then_some(Value::Gauge(limit));
-    let is_set = |of: Option<bool>, above: Option<bool>| of.or(above) == Some(true);
+    let is_set = |of: Option<bool>, inherited: Option<bool>| of.or(inherited) == Some(true);
     let row = row
         .word(2, 1)
         .word(3, family(real.address))
@@ -200,18 +203,18 @@ fn one_real<'t>(row: Writing<'t>, server: &VirtualServer, real: &RealServer) -> 
         .number(5, port(server, real))
         .may_be(8, limit(real.upper_threshold))
         .may_be(9, limit(real.lower_threshold))
-        .word(10, if is_set(own.inhibit, above.inhibit) { 2 } else { 1 })
+        .word(10, if is_set(own.inhibit, inherited.inhibit) { 2 } else { 1 })
         .may_be(11, hook(real.notify_up.as_ref()))
         .may_be(12, hook(real.notify_down.as_ref()))
         .may_be(40, method.map(|method| Value::Integer(kind(method))))
         .may_be(41, own.virtualhost.as_deref().map(Value::from))
-        .truth(42, is_set(own.alpha, above.alpha))
-        .number(43, own.retry.or(above.retry).unwrap_or_default())
+        .truth(42, is_set(own.alpha, inherited.alpha))
+        .number(43, own.retry.or(inherited.retry).unwrap_or_default())
         .number(44, pause.as_secs())
         .number(45, warmup.as_secs())
         .number(46, delay.as_secs());
     let row = row
-        .truth(47, is_set(own.smtp_alert, above.smtp_alert))
+        .truth(47, is_set(own.smtp_alert, inherited.smtp_alert))
         .number(48, pause.as_micros())
         .number(49, warmup.as_micros())
         .number(50, delay.as_micros())
@@ -220,7 +223,7 @@ fn one_real<'t>(row: Writing<'t>, server: &VirtualServer, real: &RealServer) -> 
     tunnel(row, [52, 53, 54], method)
 }
 
-/// That of the service unless the real server has its own.
+/// Returns the real server's port, which defaults to that of the virtual server.
 fn port(server: &VirtualServer, real: &RealServer) -> u16 {
     match server.service {
         Service::Address { port, .. } if real.port == 0 => port,
@@ -238,7 +241,7 @@ fn kind(method: Forwarding) -> i32 {
 
 fn tunnel<'t>(row: Writing<'t>, columns: [u8; 3], method: Option<Forwarding>) -> Writing<'t> {
     let Some(Forwarding::Tunnel(tunnel)) = method else { return row };
-    let (word, port, checksum) = match tunnel {
+    let (code, port, checksum) = match tunnel {
         Tunnel::Ipip => (1, None, None),
         Tunnel::Gue { port, checksum } => (2, Some(port), Some(checksum)),
         Tunnel::Gre { checksum } => (3, None, Some(checksum)),
@@ -248,7 +251,7 @@ fn tunnel<'t>(row: Writing<'t>, columns: [u8; 3], method: Option<Forwarding>) ->
         Checksum::Full => 2,
         Checksum::Remote => 3,
     });
-    row.word(columns[0], word)
+    row.word(columns[0], code)
         .may_be(columns[1], port.map(Value::gauge))
         .may_be(columns[2], checksum.map(Value::Integer))
 }
