@@ -3,34 +3,33 @@
 
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Family, IfName, Weight};
+use vrrpd_proto::engine::Snapshot;
 use vrrpd_proto::track::Link;
 
-use super::Data;
+use super::page::Page;
 use super::values::weighted;
 
-impl Data<'_> {
-    pub(super) fn interface(&mut self, link: &Link) {
-        let address = |family| {
-            let found = self.snapshot.interfaces.source(link.index, family, |_| false);
-            found.map_or_else(|| "(none)".to_owned(), |address| address.to_string())
-        };
-        let (v4, v6) = (address(Family::V4), address(Family::V6));
-        self.page.object("Name", &link.name);
-        self.page.field("index", link.index.get());
-        self.page.field("IPv4 address", v4);
-        self.page.field("IPv6 address", v6);
-        if let Some(mac) = link.mac {
-            self.page.field("MAC", mac);
-        }
-        self.page.field("State", state(link));
-        self.page.field("MTU", link.mtu);
-        let instances = self.snapshot.model.instances.iter();
-        let tracking = instances.filter_map(|instance| {
-            let (weight, reverse) = looks_at(instance, &link.name)?;
-            Some(weighted(&format!("{},", instance.name), weight, reverse))
-        });
-        self.page.list("Tracking VRRP instances :", tracking);
+pub(super) fn write_interface(page: &mut Page, snapshot: &Snapshot, link: &Link) {
+    let address = |family| {
+        let found = snapshot.interfaces.source(link.index, family, |_| false);
+        found.map_or_else(|| "(none)".to_owned(), |address| address.to_string())
+    };
+    let (v4, v6) = (address(Family::V4), address(Family::V6));
+    page.object("Name", &link.name);
+    page.field("index", link.index.get());
+    page.field("IPv4 address", v4);
+    page.field("IPv6 address", v6);
+    if let Some(mac) = link.mac {
+        page.field("MAC", mac);
     }
+    page.field("State", state(link));
+    page.field("MTU", link.mtu);
+    let instances = snapshot.model.instances.iter();
+    let tracking = instances.filter_map(|instance| {
+        let (weight, reverse) = looks_at(instance, &link.name)?;
+        Some(weighted(&format!("{},", instance.name), weight, reverse))
+    });
+    page.list("Tracking VRRP instances :", tracking);
 }
 
 fn state(link: &Link) -> String {

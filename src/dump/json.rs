@@ -10,14 +10,14 @@ use vrrpd_model::config::{
     VirtualAddress, VrrpInstance,
 };
 use vrrpd_model::units::Priority;
-use vrrpd_proto::engine::InstanceSnapshot;
+use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
 use vrrpd_proto::track::Quorum;
 use vrrpd_proto::vrrp::{Counters, State};
 
-use super::Data;
-use super::instance::own;
+use super::instance::{groups_by_member, own};
 use super::route::route;
 use super::rule::rule;
+use super::scripts::Scripts;
 use super::values::virtual_address;
 
 /// One instance with its counters.
@@ -153,117 +153,135 @@ struct Process<'a> {
     full_command: bool,
 }
 
-impl Data<'_> {
-    /// Renders the file. Returns `None` if there are no instances, because keepalived writes no file then.
-    pub(super) fn json(mut self) -> Option<String> {
-        let snapshot = self.snapshot;
-        let instances: Vec<Instance<'_>> =
-            snapshot.instances.iter().map(|instance| self.json_instance(instance)).collect();
-        if instances.is_empty() {
-            return None;
+/// Renders the file. Returns `None` if there are no instances, because keepalived writes no file then.
+pub(super) fn json(snapshot: &Snapshot) -> Option<String> {
+    let mut scripts = Scripts::new(&snapshot.model);
+    let groups = groups_by_member(&snapshot.model);
+    let instances: Vec<Instance<'_>> = snapshot
+        .instances
+        .iter()
+        .map(|instance| {
+            json_instance(
+                &mut scripts,
+                snapshot,
+                instance,
+                groups.get(instance.settings.name.as_str()).copied(),
+            )
+        })
+        .collect();
+    if instances.is_empty() {
+        return None;
+    }
+    let text = match snapshot.model.global.dumps.json_version {
+        JsonVersion::Instances => serde_json::to_string(&instances),
+        JsonVersion::Everything => {
+            let track_process = snapshot.quorums.iter().map(process).collect();
+            serde_json::to_string(&Everything { vrrp: instances, track_process })
         }
-        let text = match snapshot.model.global.dumps.json_version {
-            JsonVersion::Instances => serde_json::to_string(&instances),
-            JsonVersion::Everything => {
-                let track_process = snapshot.quorums.iter().map(process).collect();
-                serde_json::to_string(&Everything { vrrp: instances, track_process })
-            }
-        };
-        // keepalived escapes slashes. They only occur inside strings, so a global replacement is safe.
-        text.ok().map(|text| text.replace('/', "\\/") + "\n")
-    }
+    };
+    // keepalived escapes slashes. They only occur inside strings, so a global replacement is safe.
+    text.ok().map(|text| text.replace('/', "\\/") + "\n")
+}
 
-    fn json_instance<'s>(&mut self, instance: &'s InstanceSnapshot) -> Instance<'s> {
-        let settings = &*instance.settings;
-        let group = self.group_of(settings);
-        let (announce, notify) = (&settings.announce, &settings.notify);
-        let holds = instance.state == State::Master;
-        let shown = |one: &VirtualAddress| virtual_address(one, settings, holds);
-        let own_interface = settings.own_interface.as_ref().map(|own| own.name.as_str());
-        let (auth_type, auth_data) = match &settings.authentication {
-            Authentication::None | Authentication::Hmac(_) => (0, None),
-            Authentication::Pass(_) => (1, Some("********")),
-            Authentication::Ah(_) => (2, Some("********")),
-        };
-        let data = Facts {
-            iname: &settings.name,
-            dont_track_primary: settings.dont_track_primary.into(),
-            skip_check_adv_addr: settings.skip_check_adv_addr.into(),
-            strict_mode: settings.strict.into(),
-            vmac_ifname: own_interface.unwrap_or_default(),
-            ifp_ifname: own_interface.or(settings.interface.as_ref().map(|name| name.as_str())),
-            master_priority: instance.last_master.map_or(0, Priority::get),
-            last_transition: microseconds(self.snapshot.unix(instance.since)),
-            garp_delay: number(announce.delay),
-            garp_refresh: announce.refresh.as_secs(),
-            garp_rep: announce.repeat.get(),
-            garp_refresh_rep: announce.refresh_repeat,
-            garp_lower_prio_delay: announce.lower_prio_delay.as_secs(),
-            garp_lower_prio_rep: announce.lower_prio_repeat,
-            lower_prio_no_advert: settings.lower_prio_no_advert.into(),
-            higher_prio_send_advert: settings.higher_prio_send_advert.into(),
-            vrid: settings.vrid.get(),
-            base_priority: settings.priority.get(),
-            effective_priority: instance.priority.get(),
-            vipset: holds,
-            promote_secondaries: settings.promote_secondaries,
-            adver_int: number(settings.advert_interval.duration()),
-            master_adver_int: number(instance.master_interval.duration()),
-            accept: settings.accept.into(),
-            nopreempt: settings.preemption == Preemption::Never,
-            preempt_delay: match settings.preemption {
-                Preemption::Delayed(delay) => delay.as_secs(),
-                Preemption::Immediate | Preemption::Never => 0,
-            },
-            state: state(instance.state),
-            wantstate: state(instance.state),
-            version: settings.version().number(),
-            smtp_alert: notify.smtp_alert,
-            notify_deleted: notify.reports_deleted,
-            hooks: Hooks {
-                script_backup: self.json_hook(&notify.backup),
-                script_master: self.json_hook(&notify.master),
-                script_fault: self.json_hook(&notify.fault),
-                script_stop: self.json_hook(&notify.stop),
-                script_deleted: self.json_hook(&notify.deleted),
-                script: self.json_hook(&notify.every),
-                script_master_rx_lower_pri: self.json_hook(&notify.master_rx_lower_pri),
-            },
-            vips: settings.addresses.iter().map(shown).collect(),
-            evips: settings.excluded.iter().map(shown).collect(),
-            vroutes: settings.routes.iter().map(route).collect(),
-            vrules: settings.rules.iter().map(rule).collect(),
-            track_ifp: own(&settings.track_interfaces, group.map(|group| &*group.track_interfaces))
-                .map(|tracked| tracked.name.as_str())
-                .collect(),
-            track_script: self.commands_tracked_by(settings, group),
-            track_process: own(&settings.track_processes, group.map(|group| &*group.track_processes))
-                .map(|tracked| tracked.name.as_str())
-                .collect(),
-            auth_type,
-            auth_data,
-        };
-        Instance { data, stats: stats(&instance.counters) }
-    }
+fn json_instance<'s>(
+    scripts: &mut Scripts,
+    snapshot: &Snapshot,
+    instance: &'s InstanceSnapshot,
+    group: Option<&SyncGroup>,
+) -> Instance<'s> {
+    let settings = &*instance.settings;
 
-    fn json_hook(&mut self, hook: &Option<Box<Command>>) -> Option<String> {
-        self.words(hook.as_ref()?)
-    }
+    let (announce, notify) = (&settings.announce, &settings.notify);
+    let holds = instance.state == State::Master;
+    let shown = |one: &VirtualAddress| virtual_address(one, settings, holds);
+    let own_interface = settings.own_interface.as_ref().map(|own| own.name.as_str());
+    let (auth_type, auth_data) = match &settings.authentication {
+        Authentication::None | Authentication::Hmac(_) => (0, None),
+        Authentication::Pass(_) => (1, Some("********")),
+        Authentication::Ah(_) => (2, Some("********")),
+    };
+    let data = Facts {
+        iname: &settings.name,
+        dont_track_primary: settings.dont_track_primary.into(),
+        skip_check_adv_addr: settings.skip_check_adv_addr.into(),
+        strict_mode: settings.strict.into(),
+        vmac_ifname: own_interface.unwrap_or_default(),
+        ifp_ifname: own_interface.or(settings.interface.as_ref().map(|name| name.as_str())),
+        master_priority: instance.last_master.map_or(0, Priority::get),
+        last_transition: microseconds(snapshot.unix(instance.since)),
+        garp_delay: number(announce.delay),
+        garp_refresh: announce.refresh.as_secs(),
+        garp_rep: announce.repeat.get(),
+        garp_refresh_rep: announce.refresh_repeat,
+        garp_lower_prio_delay: announce.lower_prio_delay.as_secs(),
+        garp_lower_prio_rep: announce.lower_prio_repeat,
+        lower_prio_no_advert: settings.lower_prio_no_advert.into(),
+        higher_prio_send_advert: settings.higher_prio_send_advert.into(),
+        vrid: settings.vrid.get(),
+        base_priority: settings.priority.get(),
+        effective_priority: instance.priority.get(),
+        vipset: holds,
+        promote_secondaries: settings.promote_secondaries,
+        adver_int: number(settings.advert_interval.duration()),
+        master_adver_int: number(instance.master_interval.duration()),
+        accept: settings.accept.into(),
+        nopreempt: settings.preemption == Preemption::Never,
+        preempt_delay: match settings.preemption {
+            Preemption::Delayed(delay) => delay.as_secs(),
+            Preemption::Immediate | Preemption::Never => 0,
+        },
+        state: state(instance.state),
+        wantstate: state(instance.state),
+        version: settings.version().number(),
+        smtp_alert: notify.smtp_alert,
+        notify_deleted: notify.reports_deleted,
+        hooks: Hooks {
+            script_backup: script_command(scripts, &notify.backup),
+            script_master: script_command(scripts, &notify.master),
+            script_fault: script_command(scripts, &notify.fault),
+            script_stop: script_command(scripts, &notify.stop),
+            script_deleted: script_command(scripts, &notify.deleted),
+            script: script_command(scripts, &notify.every),
+            script_master_rx_lower_pri: script_command(scripts, &notify.master_rx_lower_pri),
+        },
+        vips: settings.addresses.iter().map(shown).collect(),
+        evips: settings.excluded.iter().map(shown).collect(),
+        vroutes: settings.routes.iter().map(route).collect(),
+        vrules: settings.rules.iter().map(rule).collect(),
+        track_ifp: own(&settings.track_interfaces, group.map(|group| &*group.track_interfaces))
+            .map(|tracked| tracked.name.as_str())
+            .collect(),
+        track_script: tracked_commands(scripts, snapshot, settings, group),
+        track_process: own(&settings.track_processes, group.map(|group| &*group.track_processes))
+            .map(|tracked| tracked.name.as_str())
+            .collect(),
+        auth_type,
+        auth_data,
+    };
+    Instance { data, stats: stats(&instance.counters) }
+}
 
-    /// Returns the command lines of the scripts that the instance tracks itself. keepalived lists these
-    /// instead of their names.
-    fn commands_tracked_by(&mut self, settings: &VrrpInstance, group: Option<&SyncGroup>) -> Vec<String> {
-        let snapshot = self.snapshot;
-        let tracked = own(&settings.track_scripts, group.map(|group| &*group.track_scripts));
-        let checks = tracked.filter_map(|tracked| {
-            snapshot.checks.iter().map(|check| check.settings()).find(|script| script.name == tracked.name)
-        });
-        let command = |test: &Test| match test {
-            Test::Run(command) => self.words(command),
-            Test::Readable(path) => Some(format!("<{path}")),
-        };
-        checks.map(|script| &script.test).filter_map(command).collect()
-    }
+fn script_command(scripts: &mut Scripts, hook: &Option<Box<Command>>) -> Option<String> {
+    scripts.command_line(hook.as_ref()?)
+}
+
+/// Returns the command lines of the scripts that the instance tracks itself. keepalived lists these
+/// instead of their names.
+fn tracked_commands(
+    scripts: &mut Scripts,
+    snapshot: &Snapshot,
+    settings: &VrrpInstance,
+    group: Option<&SyncGroup>,
+) -> Vec<String> {
+    let tracked = own(&settings.track_scripts, group.map(|group| &*group.track_scripts));
+    let checks = tracked.filter_map(|tracked| {
+        snapshot.checks.iter().map(|check| check.settings()).find(|script| script.name == tracked.name)
+    });
+    let command = |test: &Test| match test {
+        Test::Run(command) => scripts.command_line(command),
+        Test::Readable(path) => Some(format!("<{path}")),
+    };
+    checks.map(|script| &script.test).filter_map(command).collect()
 }
 
 /// Converts a duration to seconds with microsecond precision.

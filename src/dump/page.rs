@@ -25,7 +25,9 @@ impl Page {
     /// Writes an object line if there is a value.
     //=> optional_object
     pub(super) fn objects<T: Display>(&mut self, kind: &str, value: &Option<T>) {
-        if let Some(value) = value { self.object(kind, value); }
+        if let Some(value) = value {
+            self.object(kind, value);
+        }
     }
 
     /// Writes a free-form line at the indentation of objects.
@@ -59,7 +61,9 @@ impl Page {
     /// Writes a field if there is a value.
     //=> optional_field
     pub(super) fn fields<T: Display>(&mut self, key: &str, value: &Option<T>) {
-        if let Some(value) = value { self.field(key, value); }
+        if let Some(value) = value {
+            self.field(key, value);
+        }
     }
 
     /// Writes a list item below the preceding field.
@@ -78,10 +82,20 @@ impl Page {
 
     /// Writes a section and its items, or nothing if there are no items.
     pub(super) fn section_of<T: Display>(&mut self, name: &str, items: impl IntoIterator<Item = T>) {
-        let mut items = items.into_iter().peekable();
-        if items.peek().is_some() {
+        self.section_with(name, items, Self::item);
+    }
+
+    /// Writes a section by calling `write` for each object, or nothing if there are no objects.
+    pub(super) fn section_with<T>(
+        &mut self,
+        name: &str,
+        objects: impl IntoIterator<Item = T>,
+        mut write: impl FnMut(&mut Self, T),
+    ) {
+        let mut objects = objects.into_iter().peekable();
+        if objects.peek().is_some() {
             self.section(name);
-            items.for_each(|item| self.item(item));
+            objects.for_each(|object| write(self, object));
         }
     }
 

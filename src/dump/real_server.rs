@@ -7,77 +7,79 @@ use vrrpd_model::config::virtual_server::{
     CONNECT_TIMEOUT, Checker, Checksum, DELAY_LOOP, Forwarding, RealServer, Service, Tunnel,
 };
 use vrrpd_proto::balancer::RealStanding;
+use vrrpd_proto::engine::Snapshot;
 
-use super::Data;
-use super::check::weight_of;
-use super::values::{on, yes};
+use super::health_check::weight_of;
+use super::page::Page;
+use super::scripts::Scripts;
+use super::values::{on, precise_seconds, yes};
 
-impl Data<'_> {
-    pub(super) fn real_server(&mut self, real: &RealServer, server: &VirtualServer, standing: &RealStanding) {
-        let (own, inherited) = (&real.defaults, &server.defaults);
-        let port = match server.service {
-            Service::Address { port, .. } if real.port == 0 => port,
-            Service::Address { .. } | Service::Fwmark(_) | Service::Group(_) => real.port,
-        };
-        let weight = standing.weight;
-        self.page.note("------< Real server >------");
-        let place = format_args!("{}, RPORT = {port}, WEIGHT = {weight} EFF WEIGHT = {weight}", real.address);
-        self.page.field("RIP", place);
-        let method = real.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat);
-        self.page.field("forwarding method", forwarding(method));
-        self.page.note(format_args!("Alpha is {}", on(own.alpha.or(inherited.alpha) == Some(true))));
-        let timeout = own.connect_timeout.or(inherited.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
-        self.page.field("connection timeout", seconds(timeout));
-        let limits = format_args!("{} -> {}", real.lower_threshold, real.upper_threshold);
-        self.page.field("connection limit range", limits);
-        self.page.field("Delay loop", seconds(own.delay_loop.or(inherited.delay_loop).unwrap_or(DELAY_LOOP)));
-        let delay = own.delay_before_retry.or(inherited.delay_before_retry);
-        self.retries(own.retry.or(inherited.retry), delay, own.warmup.or(inherited.warmup));
-        let inhibits = own.inhibit.or(inherited.inhibit) == Some(true);
-        self.page.note(format_args!("Inhibit on failure is {}", on(inhibits)));
-        for (key, script) in
-            [("RS up notify script", &real.notify_up), ("RS down notify script", &real.notify_down)]
-        {
-            let command = script.as_ref().and_then(|script| self.command(script));
-            self.page.fields(key, &command);
-        }
-        if let Some(name) = &own.virtualhost {
-            self.page.note(format_args!(" VirtualHost = '{name}'"));
-        }
-        self.page.fields("SNMP name", &own.snmp_name);
-        self.page.field("Using smtp notification", yes(standing.mails));
-        self.page.field("initial weight", real.weight.unwrap_or(server.weight));
-        self.page.field("effective weight", weight);
-        self.page.field("previous effective_weight", 0);
-        self.page.field("alive", u8::from(standing.is_alive));
-        self.page.field("num failed checkers", standing.checks.iter().filter(|check| !check.is_up).count());
-        self.page.field("RS set", u8::from(standing.is_listed));
-        self.page.field("reloaded", 0);
-        let model = &self.snapshot.model;
-        let files = real.checkers.iter().filter_map(|checker| match checker {
-            Checker::File(check) => {
-                Some(format!("{}, weight {}", check.track_file, weight_of(check, &model.track_files)))
-            }
-            _ => None,
-        });
-        self.page.list("Tracked Files", files);
+pub(super) fn write_real_server(
+    page: &mut Page,
+    scripts: &mut Scripts,
+    snapshot: &Snapshot,
+    real: &RealServer,
+    server: &VirtualServer,
+    standing: &RealStanding,
+) {
+    let (own, inherited) = (&real.defaults, &server.defaults);
+    let port = match server.service {
+        Service::Address { port, .. } if real.port == 0 => port,
+        Service::Address { .. } | Service::Fwmark(_) | Service::Group(_) => real.port,
+    };
+    let weight = standing.weight;
+    page.note("------< Real server >------");
+    let place = format_args!("{}, RPORT = {port}, WEIGHT = {weight} EFF WEIGHT = {weight}", real.address);
+    page.field("RIP", place);
+    let method = real.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat);
+    page.field("forwarding method", forwarding(method));
+    page.note(format_args!("Alpha is {}", on(own.alpha.or(inherited.alpha) == Some(true))));
+    let timeout = own.connect_timeout.or(inherited.connect_timeout).unwrap_or(CONNECT_TIMEOUT);
+    page.field("connection timeout", precise_seconds(timeout));
+    let limits = format_args!("{} -> {}", real.lower_threshold, real.upper_threshold);
+    page.field("connection limit range", limits);
+    page.field("Delay loop", precise_seconds(own.delay_loop.or(inherited.delay_loop).unwrap_or(DELAY_LOOP)));
+    let delay = own.delay_before_retry.or(inherited.delay_before_retry);
+    write_retries(page, own.retry.or(inherited.retry), delay, own.warmup.or(inherited.warmup));
+    let inhibits = own.inhibit.or(inherited.inhibit) == Some(true);
+    page.note(format_args!("Inhibit on failure is {}", on(inhibits)));
+    for (key, script) in
+        [("RS up notify script", &real.notify_up), ("RS down notify script", &real.notify_down)]
+    {
+        let command = script.as_ref().and_then(|script| scripts.command(script));
+        page.fields(key, &command);
     }
-
-    pub(super) fn retries(
-        &mut self,
-        retry: Option<u32>,
-        delay_before_retry: Option<Duration>,
-        warmup: Option<Duration>,
-    ) {
-        self.page.fields("Retry count", &retry);
-        self.page.fields("Retry delay", &delay_before_retry.map(seconds));
-        self.page.fields("Warmup", &warmup.map(seconds));
+    if let Some(name) = &own.virtualhost {
+        page.note(format_args!(" VirtualHost = '{name}'"));
     }
+    page.fields("SNMP name", &own.snmp_name);
+    page.field("Using smtp notification", yes(standing.mails));
+    page.field("initial weight", real.weight.unwrap_or(server.weight));
+    page.field("effective weight", weight);
+    page.field("previous effective_weight", 0);
+    page.field("alive", u8::from(standing.is_alive));
+    page.field("num failed checkers", standing.checks.iter().filter(|check| !check.is_up).count());
+    page.field("RS set", u8::from(standing.is_listed));
+    page.field("reloaded", 0);
+    let model = &snapshot.model;
+    let files = real.checkers.iter().filter_map(|checker| match checker {
+        Checker::File(check) => {
+            Some(format!("{}, weight {}", check.track_file, weight_of(check, &model.track_files)))
+        }
+        _ => None,
+    });
+    page.list("Tracked Files", files);
 }
 
-/// Formats seconds with six decimal places, as keepalived does.
-pub(super) fn seconds(time: Duration) -> String {
-    format!("{:.6}", time.as_secs_f64())
+pub(super) fn write_retries(
+    page: &mut Page,
+    retry: Option<u32>,
+    delay_before_retry: Option<Duration>,
+    warmup: Option<Duration>,
+) {
+    page.fields("Retry count", &retry);
+    page.fields("Retry delay", &delay_before_retry.map(precise_seconds));
+    page.fields("Warmup", &warmup.map(precise_seconds));
 }
 
 pub(super) fn forwarding(method: Forwarding) -> String {

@@ -41,40 +41,40 @@ const BOTTOM: u32 = 0x100;
 
 /// Formats a route as one line.
 pub(super) fn route(route: &Route) -> String {
-    let mut words = vec![placing(route.placing).to_owned()];
-    words.extend(KINDS.iter().find(|(kind, _)| *kind == route.kind.0).map(|(_, word)| (*word).to_owned()));
-    words.push(prefix(route.destination));
-    words.extend(route.from.map(|from| format!("from {}", prefix(from))));
-    words.extend(route.source.map(|source| format!("src {source}")));
-    words.extend((route.tos != 0).then(|| format!("tos {}", route.tos)));
-    words.extend(route.encap.as_ref().map(encap));
-    words.extend(route.gateway.map(via));
-    words.extend(route.dev.as_ref().map(|dev| format!("dev {dev}")));
-    words.extend(table(route));
+    let mut parts = vec![placing(route.placing).to_owned()];
+    parts.extend(KINDS.iter().find(|(kind, _)| *kind == route.kind.0).map(|(_, word)| (*word).to_owned()));
+    parts.push(prefix(route.destination));
+    parts.extend(route.from.map(|from| format!("from {}", prefix(from))));
+    parts.extend(route.source.map(|source| format!("src {source}")));
+    parts.extend((route.tos != 0).then(|| format!("tos {}", route.tos)));
+    parts.extend(route.encap.as_ref().map(encap));
+    parts.extend(route.gateway.map(via));
+    parts.extend(route.dev.as_ref().map(|dev| format!("dev {dev}")));
+    parts.extend(table(route));
     // For a `no_track` route, keepalived prints the protocol only if it was configured.
-    words.extend(
+    parts.extend(
         (!route.no_track || route.protocol != Route::KEEPALIVED).then(|| format!("proto {}", route.protocol)),
     );
-    words.extend(route.scope.map(|scope| format!("scope {scope}")));
-    words.extend(route.metric.map(|metric| format!("metric {metric}")));
-    words.extend(route.onlink.then(|| "onlink".to_owned()));
-    words.extend(route.realms.map(realms));
-    words.extend(route.expires.map(|seconds| format!("expires {seconds}sec")));
+    parts.extend(route.scope.map(|scope| format!("scope {scope}")));
+    parts.extend(route.metric.map(|metric| format!("metric {metric}")));
+    parts.extend(route.onlink.then(|| "onlink".to_owned()));
+    parts.extend(route.realms.map(realms));
+    parts.extend(route.expires.map(|seconds| format!("expires {seconds}sec")));
     // keepalived prints no space before `lock`, and one after it.
-    words.extend(
+    parts.extend(
         route
             .congestion_control
             .as_ref()
             .map(|control| format!("congctl {}{}", control.name, if control.locked { "lock " } else { "" })),
     );
-    words.extend(metrics(route));
-    words.extend(route.preference.map(preference));
-    words.extend(
+    parts.extend(metrics(route));
+    parts.extend(route.preference.map(preference));
+    parts.extend(
         route.ttl_propagate.map(|on| format!("ttl-propagate {}", if on { "enabled" } else { "disabled" })),
     );
-    words.extend(route.next_hops.iter().map(next_hop));
-    words.extend(route.no_track.then(|| "no_track".to_owned()));
-    words.join(" ")
+    parts.extend(route.next_hops.iter().map(next_hop));
+    parts.extend(route.no_track.then(|| "no_track".to_owned()));
+    parts.join(" ")
 }
 
 fn placing(placing: Placing) -> &'static str {
@@ -134,15 +134,15 @@ fn preference(number: u8) -> String {
 }
 
 fn next_hop(hop: &NextHop) -> String {
-    let mut words = vec!["nexthop".to_owned()];
-    words.extend(hop.gateway.map(via));
-    words.extend(hop.dev.as_ref().map(|dev| format!("dev {dev}")));
-    words.extend((hop.weight > 0).then(|| format!("weight {}", u16::from(hop.weight) + 1)));
-    words.extend(hop.onlink.then(|| "onlink".to_owned()));
+    let mut parts = vec!["nexthop".to_owned()];
+    parts.extend(hop.gateway.map(via));
+    parts.extend(hop.dev.as_ref().map(|dev| format!("dev {dev}")));
+    parts.extend((hop.weight > 0).then(|| format!("weight {}", u16::from(hop.weight) + 1)));
+    parts.extend(hop.onlink.then(|| "onlink".to_owned()));
     // For a next hop, keepalived prints only the destination realm.
-    words.extend(hop.realms.map(|realms| format!("realm {}", realms.to)));
-    words.extend(hop.encap.as_ref().map(encap));
-    words.join(" ")
+    parts.extend(hop.realms.map(|realms| format!("realm {}", realms.to)));
+    parts.extend(hop.encap.as_ref().map(encap));
+    parts.join(" ")
 }
 
 fn encap(encap: &Encap) -> String {
@@ -156,14 +156,14 @@ fn encap(encap: &Encap) -> String {
 }
 
 fn tunnel(tunnel: &Tunnel, tos: &str, ttl: &str) -> String {
-    let mut words = Vec::new();
-    words.extend(tunnel.id.map(|id| format!(" id {id}")));
-    words.extend(tunnel.destination.map(|address| format!(" dst {address}")));
-    words.extend(tunnel.source.map(|address| format!(" src {address}")));
-    words.extend(tunnel.tos.map(|number| format!(" {tos} {number}")));
-    words.extend(tunnel.ttl.map(|number| format!(" {ttl} {number}")));
-    words.extend(tunnel.flags.map(|flags| format!(" flags 0x{flags:x}")));
-    words.concat()
+    let mut parts = Vec::new();
+    parts.extend(tunnel.id.map(|id| format!(" id {id}")));
+    parts.extend(tunnel.destination.map(|address| format!(" dst {address}")));
+    parts.extend(tunnel.source.map(|address| format!(" src {address}")));
+    parts.extend(tunnel.tos.map(|number| format!(" {tos} {number}")));
+    parts.extend(tunnel.ttl.map(|number| format!(" {ttl} {number}")));
+    parts.extend(tunnel.flags.map(|flags| format!(" flags 0x{flags:x}")));
+    parts.concat()
 }
 
 /// Formats MPLS labels as hexadecimal label stack entries.

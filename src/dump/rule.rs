@@ -7,30 +7,30 @@ use super::values::prefix;
 
 /// Formats a rule as one line.
 pub(super) fn rule(rule: &Rule) -> String {
-    let mut words = Vec::new();
-    words.extend(rule.invert.then(|| "not".to_owned()));
-    words.push(format!("from {}", selector(rule.from)));
-    words.extend(rule.to.map(|to| format!("to {}", prefix(to))));
-    words.push(format!("priority {} tos 0x{:x}", rule.priority, rule.tos));
-    words.extend(mark(rule));
-    words.extend(rule.incoming.as_ref().map(|name| format!("iif {name}")));
-    words.extend(rule.outgoing.as_ref().map(|name| format!("oif {name}")));
-    words.extend(rule.suppress_prefix_length.map(|length| format!("suppress_prefixlen {length}")));
-    words.extend(rule.suppress_group.map(|group| format!("suppress_ifgroup {group}")));
-    words.extend(rule.tunnel_id.map(|id| format!("tunnel-id {id}")));
-    words.extend(rule.users.map(|(first, last)| format!("uidrange {first}-{last}")));
-    words.extend((rule.action == RuleAction::L3mdev).then(|| "l3mdev".to_owned()));
+    let mut parts = Vec::new();
+    parts.extend(rule.invert.then(|| "not".to_owned()));
+    parts.push(format!("from {}", selector(rule.from)));
+    parts.extend(rule.to.map(|to| format!("to {}", prefix(to))));
+    parts.push(format!("priority {} tos 0x{:x}", rule.priority, rule.tos));
+    parts.extend(mark(rule));
+    parts.extend(rule.incoming.as_ref().map(|name| format!("iif {name}")));
+    parts.extend(rule.outgoing.as_ref().map(|name| format!("oif {name}")));
+    parts.extend(rule.suppress_prefix_length.map(|length| format!("suppress_prefixlen {length}")));
+    parts.extend(rule.suppress_group.map(|group| format!("suppress_ifgroup {group}")));
+    parts.extend(rule.tunnel_id.map(|id| format!("tunnel-id {id}")));
+    parts.extend(rule.users.map(|(first, last)| format!("uidrange {first}-{last}")));
+    parts.extend((rule.action == RuleAction::L3mdev).then(|| "l3mdev".to_owned()));
     // For a `no_track` rule, keepalived prints the protocol only if it was configured.
-    words.extend(
+    parts.extend(
         (!rule.no_track || rule.protocol != Route::KEEPALIVED).then(|| format!("protocol {}", rule.protocol)),
     );
-    words.extend(rule.ip_protocol.map(|number| format!("ipproto {number}")));
-    words.extend(rule.source_ports.map(|(first, last)| format!("sport {first}-{last}")));
-    words.extend(rule.destination_ports.map(|(first, last)| format!("dport {first}-{last}")));
-    words.extend(rule.realms.map(realms));
-    words.push(action(rule.action));
-    words.extend(rule.no_track.then(|| "no_track".to_owned()));
-    words.join(" ")
+    parts.extend(rule.ip_protocol.map(|number| format!("ipproto {number}")));
+    parts.extend(rule.source_ports.map(|(first, last)| format!("sport {first}-{last}")));
+    parts.extend(rule.destination_ports.map(|(first, last)| format!("dport {first}-{last}")));
+    parts.extend(rule.realms.map(realms));
+    parts.push(action(rule.action));
+    parts.extend(rule.no_track.then(|| "no_track".to_owned()));
+    parts.join(" ")
 }
 
 fn mark(rule: &Rule) -> Option<String> {

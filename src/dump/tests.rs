@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Authentication, Hmac, HmacKey, HmacMode, Model, Password, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
-use vrrpd_proto::engine::Engine;
+use vrrpd_proto::engine::{Engine, Snapshot};
 
+use super::source::text;
 use super::*;
 
 fn instance(name: &str) -> VrrpInstance {

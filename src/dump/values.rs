@@ -3,13 +3,9 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Local};
-use vrrpd_model::config::{
-    Account, Command, Prefix, TrackInterface, TrackScript, Tracked, VirtualAddress, VrrpInstance,
-};
+use vrrpd_model::config::{Prefix, TrackInterface, TrackScript, Tracked, VirtualAddress, VrrpInstance};
 use vrrpd_model::units::{Family, Instant, Weight};
-use vrrpd_sys::script::Identity;
-
-use super::Data;
+use vrrpd_proto::engine::Snapshot;
 
 /// Formats `ADDRESS/LENGTH`, omitting the length for a host address.
 pub(super) fn prefix(prefix: Prefix) -> String {
@@ -19,13 +15,13 @@ pub(super) fn prefix(prefix: Prefix) -> String {
 
 /// Formats a VIP of `instance`, or a static address if `instance` is `None`.
 pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>) -> String {
-    let mut words = vec![prefix(address.prefix)];
-    words.extend(address.broadcast.map(|broadcast| format!("brd {broadcast}")));
-    words.push(format!("dev {}", device(address, instance)));
-    words.extend(address.on_vmac.then(|| "use_vmac".to_owned()));
-    words.push(format!("scope {}", scope(address.scope)));
-    words.extend(address.label.as_ref().map(|label| format!("label {label}")));
-    words.extend(address.peer.map(|peer| format!("peer {peer}/{}", address.prefix.length())));
+    let mut parts = vec![prefix(address.prefix)];
+    parts.extend(address.broadcast.map(|broadcast| format!("brd {broadcast}")));
+    parts.push(format!("dev {}", device(address, instance)));
+    parts.extend(address.on_vmac.then(|| "use_vmac".to_owned()));
+    parts.push(format!("scope {}", scope(address.scope)));
+    parts.extend(address.label.as_ref().map(|label| format!("label {label}")));
+    parts.extend(address.peer.map(|peer| format!("peer {peer}/{}", address.prefix.length())));
     let flags = address.flags;
     let flags = [
         (flags.home, "home"),
@@ -35,9 +31,9 @@ pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>)
         (flags.autojoin, "autojoin"),
         (address.no_track, "no_track"),
     ];
-    words.extend(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, word)| word.to_owned()));
-    words.extend((address.prefix.family() == Family::V6).then(|| lifetime(address.preferred_lifetime)));
-    words.join(" ")
+    parts.extend(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, word)| word.to_owned()));
+    parts.extend((address.prefix.family() == Family::V6).then(|| lifetime(address.preferred_lifetime)));
+    parts.join(" ")
 }
 
 /// Formats a VIP, followed by `set` if it is installed and `nftable_set` if it is filtered too.
@@ -118,49 +114,19 @@ pub(super) fn weighted(name: &str, weight: Weight, reverse: bool) -> String {
     format!("{name} weight {}{}", weight.get(), if reverse { " reverse" } else { "" })
 }
 
-impl Data<'_> {
-    /// Formats a command and its account, such as `'/bin/x' 'y', uid:gid 0:0`. Returns `None` if the command
-    /// is disabled.
-    pub(super) fn command(&mut self, command: &Command) -> Option<String> {
-        let words = self.words(command)?;
-        let file = self.executed(command).map(|file| format!("{file}, params = ")).unwrap_or_default();
-        let identity = &self.permissions.get(command).ok()?.identity;
-        Some(format!("{file}{words}, uid:gid {}", ids(identity)))
-    }
-
-    /// Returns the file that is executed, if it differs from the path by which the program is called.
-    pub(super) fn executed(&mut self, command: &Command) -> Option<String> {
-        let permission = self.permissions.get(command).ok()?;
-        (permission.program != permission.called).then(|| permission.program.display().to_string())
-    }
-
-    /// Formats the command line with each argument in quotes, and the program as its full path.
-    pub(super) fn words(&mut self, command: &Command) -> Option<String> {
-        let program = self.permissions.get(command).ok()?.called.display().to_string();
-        let rest = command.argv.iter().skip(1).map(String::as_str);
-        let words = std::iter::once(program.as_str()).chain(rest).map(|word| format!("'{word}'"));
-        Some(words.collect::<Vec<_>>().join(" "))
-    }
-
-    /// Formats the `uid:gid` of `account`, or of the default script user if it is `None`.
-    pub(super) fn account(&self, account: Option<&Account>) -> String {
-        let identity = self.permissions.owner(account);
-        identity.map_or_else(|error| error.to_string(), |identity| ids(&identity))
-    }
-
-    /// Formats a time as seconds and microseconds since the Unix epoch.
-    pub(super) fn unix(&self, at: Instant) -> String {
-        let unix = self.snapshot.unix(at);
-        format!("{}.{:06}", unix.as_secs(), unix.subsec_micros())
-    }
-
-    /// Formats a time as seconds since the Unix epoch, followed by the local date in parentheses.
-    pub(super) fn date(&self, at: Instant) -> String {
-        let date: DateTime<Local> = (std::time::UNIX_EPOCH + self.snapshot.unix(at)).into();
-        format!("{} ({})", self.unix(at), date.format("%a %b %e %H:%M:%S%.6f %Y"))
-    }
+/// Formats a time as seconds and microseconds since the Unix epoch.
+pub(super) fn unix_time(snapshot: &Snapshot, at: Instant) -> String {
+    let unix = snapshot.unix(at);
+    format!("{}.{:06}", unix.as_secs(), unix.subsec_micros())
 }
 
-fn ids(identity: &Identity) -> String {
-    format!("{}:{}", identity.uid, identity.gid)
+/// Formats a time as seconds since the Unix epoch, followed by the local date in parentheses.
+pub(super) fn date_time(snapshot: &Snapshot, at: Instant) -> String {
+    let date: DateTime<Local> = (std::time::UNIX_EPOCH + snapshot.unix(at)).into();
+    format!("{} ({})", unix_time(snapshot, at), date.format("%a %b %e %H:%M:%S%.6f %Y"))
+}
+
+/// Formats seconds with six decimal places, as keepalived does.
+pub(super) fn precise_seconds(time: Duration) -> String {
+    format!("{:.6}", time.as_secs_f64())
 }

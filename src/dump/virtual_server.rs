@@ -6,245 +6,247 @@ use vrrpd_model::config::virtual_server::{
 use vrrpd_model::config::{Model, TableAtStop, VirtualServer, VirtualServerGroup};
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::{ServerStanding, Standing};
+use vrrpd_proto::engine::Snapshot;
 
-use super::Data;
-use super::real_server::{forwarding, seconds};
-use super::values::{enabled, on, yes};
+use super::global::write_global;
+use super::health_check::{write_check, write_track_file};
+use super::page::Page;
+use super::real_server::{forwarding, write_real_server, write_retries};
+use super::scripts::Scripts;
+use super::values::{enabled, on, precise_seconds, yes};
 
-impl Data<'_> {
-    /// Renders the file from the state that the checker process reports.
-    pub(super) fn balancing(mut self, standing: &Standing) -> String {
-        let model: &Model = &self.snapshot.model;
-        self.global();
-        self.balancing_as_a_whole();
-        self.tls();
-        self.page.section("LVS Topology");
-        self.page.remark("System is compiled with LVS v1.2.1");
-        for group in &model.virtual_server_groups {
-            self.group(group, standing);
-        }
-        let servers = || model.virtual_servers.iter().zip(&standing.servers);
-        for (server, standing) in servers() {
-            self.virtual_server(server, standing);
-        }
-        if servers().any(|(server, _)| server.real_servers.iter().any(|real| !real.checkers.is_empty())) {
-            self.page.section("Health checkers");
-        }
-        for (server, standing) in servers() {
-            for (real, real_standing) in server.real_servers.iter().zip(&standing.reals) {
-                for (checker, check) in real.checkers.iter().zip(&real_standing.checks) {
-                    self.page.remark(format_args!("{} -> {}", standing.name, real_standing.name));
-                    self.check(checker, check, standing.rests);
-                }
-            }
-        }
-        if !model.track_files.is_empty() {
-            self.page.section("Checker track files");
-        }
-        for file in &model.track_files {
-            self.checked_file(file, standing);
-        }
-        self.page.into_text()
+/// Renders the file from the state that the checker process reports.
+pub(super) fn check_data(snapshot: &Snapshot, standing: &Standing) -> String {
+    let mut page = Page::default();
+    let mut scripts = Scripts::new(&snapshot.model);
+    let model: &Model = &snapshot.model;
+    write_global(&mut page, &mut scripts, snapshot);
+    write_ipvs_settings(&mut page, &mut scripts, snapshot);
+    write_tls(&mut page, snapshot);
+    page.section("LVS Topology");
+    page.remark("System is compiled with LVS v1.2.1");
+    for group in &model.virtual_server_groups {
+        write_group(&mut page, snapshot, group, standing);
     }
-
-    fn balancing_as_a_whole(&mut self) {
-        let global = &self.snapshot.model.global;
-        let balancing = &global.balancing;
-        self.page.object("Checkers log all failures", balancing.log_all_failures);
-        let timeouts = balancing.timeouts;
-        for (key, timeout) in [
-            ("LVS TCP timeout", timeouts.tcp),
-            ("LVS TCP FIN timeout", timeouts.tcp_fin),
-            ("LVS UDP timeout", timeouts.udp),
-        ] {
-            self.page.objects(key, &timeout.map(|timeout| timeout.as_secs()));
-        }
-        self.page.object("LVS flush", balancing.flush_at_start);
-        let at_stop = match balancing.at_stop {
-            TableAtStop::Emptied => "disabled",
-            TableAtStop::ServicesRemoved => "VS",
-            TableAtStop::Flushed => "full",
-        };
-        self.page.object("LVS flush on stop", at_stop);
-        for fifo in global.fifos.iter().filter(|fifo| fifo.virtual_servers_only) {
-            let account = self.account(fifo.account.as_ref());
-            self.page.object("LVS notify fifo", format_args!("{}, uid:gid {account}", fifo.path));
-            if let Some(command) = fifo.reader.as_ref().and_then(|reader| self.command(reader)) {
-                self.page.object("LVS notify fifo script", command);
+    let servers = || model.virtual_servers.iter().zip(&standing.servers);
+    for (server, standing) in servers() {
+        write_virtual_server(&mut page, &mut scripts, snapshot, server, standing);
+    }
+    if servers().any(|(server, _)| server.real_servers.iter().any(|real| !real.checkers.is_empty())) {
+        page.section("Health checkers");
+    }
+    for (server, standing) in servers() {
+        for (real, real_standing) in server.real_servers.iter().zip(&standing.reals) {
+            for (checker, check) in real.checkers.iter().zip(&real_standing.checks) {
+                page.remark(format_args!("{} -> {}", standing.name, real_standing.name));
+                write_check(&mut page, &mut scripts, snapshot, checker, check, standing.rests);
             }
         }
     }
+    if !model.track_files.is_empty() {
+        page.section("Checker track files");
+    }
+    for file in &model.track_files {
+        write_track_file(&mut page, snapshot, file, standing);
+    }
+    page.into_text()
+}
 
-    /// Writes the `SSL definitions` section if any `SSL_GET` check exists.
-    fn tls(&mut self) {
-        let model = &self.snapshot.model;
-        let mut checkers = model
-            .virtual_servers
-            .iter()
-            .flat_map(|server| &server.real_servers)
-            .flat_map(|real| &real.checkers);
-        if !checkers.any(|checker| matches!(checker, Checker::Http(check) if check.tls)) {
-            return;
-        }
-        let tls = &model.global.balancing.tls;
-        self.page.section("SSL definitions");
-        // Dumps must not contain secrets.
-        let password = tls.password.as_ref().map(|_| "********".to_owned());
-        let all = [
-            ("Password", &password),
-            ("CA-file", &tls.ca),
-            ("Certificate file", &tls.certificate),
-            ("Key file", &tls.key),
-        ];
-        self.page.remark_if(all.iter().all(|(_, value)| value.is_none()), "Using autogen SSL context");
-        for (key, value) in all {
-            if let Some(value) = value { self.page.remark(format_args!("{key} : {value}")); }
+fn write_ipvs_settings(page: &mut Page, scripts: &mut Scripts, snapshot: &Snapshot) {
+    let global = &snapshot.model.global;
+    let balancing = &global.balancing;
+    page.object("Checkers log all failures", balancing.log_all_failures);
+    let timeouts = balancing.timeouts;
+    for (key, timeout) in [
+        ("LVS TCP timeout", timeouts.tcp),
+        ("LVS TCP FIN timeout", timeouts.tcp_fin),
+        ("LVS UDP timeout", timeouts.udp),
+    ] {
+        page.objects(key, &timeout.map(|timeout| timeout.as_secs()));
+    }
+    page.object("LVS flush", balancing.flush_at_start);
+    let at_stop = match balancing.at_stop {
+        TableAtStop::Emptied => "disabled",
+        TableAtStop::ServicesRemoved => "VS",
+        TableAtStop::Flushed => "full",
+    };
+    page.object("LVS flush on stop", at_stop);
+    for fifo in global.fifos.iter().filter(|fifo| fifo.virtual_servers_only) {
+        let account = scripts.account(fifo.account.as_ref());
+        page.object("LVS notify fifo", format_args!("{}, uid:gid {account}", fifo.path));
+        if let Some(command) = fifo.reader.as_ref().and_then(|reader| scripts.command(reader)) {
+            page.object("LVS notify fifo script", command);
         }
     }
+}
 
-    fn group(&mut self, group: &VirtualServerGroup, standing: &Standing) {
-        let users: Vec<(&VirtualServer, &ServerStanding)> = self
-            .snapshot
-            .model
-            .virtual_servers
-            .iter()
-            .zip(&standing.servers)
-            .filter(|(server, _)| matches!(&server.service, Service::Group(name) if *name == group.name))
-            .collect();
-        let family_of = |server: &VirtualServer| server.family.unwrap_or(Family::V4);
-        let has = |family: Family| {
-            group.entries.iter().any(|entry| match entry.family() {
-                Some(own) => own == family,
-                None => users.iter().any(|(server, _)| family_of(server) == family),
-            })
-        };
-        let (four, six) = (yes(has(Family::V4)), yes(has(Family::V6)));
-        self.page.remark("------< Virtual server group >------");
-        let families = format_args!("{}, IPv4 = {four}, IPv6 = {six}", group.name);
-        self.page.object("Virtual Server Group", families);
-        // Counts the real servers in the IPVS table, over the group's virtual servers that `chosen` selects.
-        let listed = |chosen: &dyn Fn(&VirtualServer) -> bool| -> usize {
-            let chosen = users.iter().filter(|(server, _)| chosen(server));
-            chosen.flat_map(|(_, standing)| &standing.reals).filter(|real| real.is_listed).count()
-        };
-        let by = |protocol: Protocol| listed(&|server| server.protocol == Some(protocol));
-        let by_protocol = format!(
-            "Alive: {} tcp, {} udp, {} sctp",
-            by(Protocol::Tcp),
-            by(Protocol::Udp),
-            by(Protocol::Sctp)
-        );
-        for entry in &group.entries {
-            match entry {
-                GroupEntry::Range { first, last, port } => {
-                    let range = if first == last { first.to_string() } else { format!("{first}-{last}") };
-                    let kind = if first == last { "VIP" } else { "VIP Range" };
-                    self.page.field(kind, format_args!("{range}, VPORT = {port}"));
-                    self.page.item(&by_protocol);
-                }
-                GroupEntry::Fwmark { mark, family } => {
-                    let only = match family {
-                        Some(Family::V4) => " IPv4",
-                        Some(Family::V6) => " IPv6",
-                        None => "",
-                    };
-                    self.page.field("FWMARK", format_args!("{mark}{only}"));
-                    let by = |family: Family| listed(&|server| family_of(server) == family);
-                    let (four, six) = (by(Family::V4), by(Family::V6));
-                    self.page.item(format_args!("Alive: {four} IPv4, {six} IPv6"));
-                }
+/// Writes the `SSL definitions` section if any `SSL_GET` check exists.
+fn write_tls(page: &mut Page, snapshot: &Snapshot) {
+    let model = &snapshot.model;
+    let mut checkers =
+        model.virtual_servers.iter().flat_map(|server| &server.real_servers).flat_map(|real| &real.checkers);
+    if !checkers.any(|checker| matches!(checker, Checker::Http(check) if check.tls)) {
+        return;
+    }
+    let tls = &model.global.balancing.tls;
+    page.section("SSL definitions");
+    // Dumps must not contain secrets.
+    let password = tls.password.as_ref().map(|_| "********".to_owned());
+    let all = [
+        ("Password", &password),
+        ("CA-file", &tls.ca),
+        ("Certificate file", &tls.certificate),
+        ("Key file", &tls.key),
+    ];
+    page.remark_if(all.iter().all(|(_, value)| value.is_none()), "Using autogen SSL context");
+    for (key, value) in all {
+        if let Some(value) = value {
+            page.remark(format_args!("{key} : {value}"));
+        }
+    }
+}
+
+fn write_group(page: &mut Page, snapshot: &Snapshot, group: &VirtualServerGroup, standing: &Standing) {
+    let users: Vec<(&VirtualServer, &ServerStanding)> = snapshot
+        .model
+        .virtual_servers
+        .iter()
+        .zip(&standing.servers)
+        .filter(|(server, _)| matches!(&server.service, Service::Group(name) if *name == group.name))
+        .collect();
+    let family_of = |server: &VirtualServer| server.family.unwrap_or(Family::V4);
+    let has = |family: Family| {
+        group.entries.iter().any(|entry| match entry.family() {
+            Some(own) => own == family,
+            None => users.iter().any(|(server, _)| family_of(server) == family),
+        })
+    };
+    let (four, six) = (yes(has(Family::V4)), yes(has(Family::V6)));
+    page.remark("------< Virtual server group >------");
+    let families = format_args!("{}, IPv4 = {four}, IPv6 = {six}", group.name);
+    page.object("Virtual Server Group", families);
+    // Counts the real servers in the IPVS table, over the group's virtual servers that `chosen` selects.
+    let listed = |chosen: &dyn Fn(&VirtualServer) -> bool| -> usize {
+        let chosen = users.iter().filter(|(server, _)| chosen(server));
+        chosen.flat_map(|(_, standing)| &standing.reals).filter(|real| real.is_listed).count()
+    };
+    let by = |protocol: Protocol| listed(&|server| server.protocol == Some(protocol));
+    let by_protocol =
+        format!("Alive: {} tcp, {} udp, {} sctp", by(Protocol::Tcp), by(Protocol::Udp), by(Protocol::Sctp));
+    for entry in &group.entries {
+        match entry {
+            GroupEntry::Range { first, last, port } => {
+                let range = if first == last { first.to_string() } else { format!("{first}-{last}") };
+                let kind = if first == last { "VIP" } else { "VIP Range" };
+                page.field(kind, format_args!("{range}, VPORT = {port}"));
+                page.item(&by_protocol);
             }
-            self.page.item("reloaded = False");
-        }
-    }
-
-    fn virtual_server(&mut self, server: &VirtualServer, standing: &ServerStanding) {
-        let own = &server.defaults;
-        self.page.remark("------< Virtual server >------");
-        match &server.service {
-            Service::Address { address, port } => {
-                self.page.object("VS VIP", format_args!("{address}, VPORT = {port}"));
+            GroupEntry::Fwmark { mark, family } => {
+                let only = match family {
+                    Some(Family::V4) => " IPv4",
+                    Some(Family::V6) => " IPv6",
+                    None => "",
+                };
+                page.field("FWMARK", format_args!("{mark}{only}"));
+                let by = |family: Family| listed(&|server| family_of(server) == family);
+                let (four, six) = (by(Family::V4), by(Family::V6));
+                page.item(format_args!("Alive: {four} IPv4, {six} IPv6"));
             }
-            Service::Fwmark(mark) => self.page.object("VS FWMARK", mark),
-            Service::Group(_) => self.page.object("VS GROUP", &standing.name),
         }
-        self.page.fields("VirtualHost", &own.virtualhost);
-        self.page.fields("SNMP name", &own.snmp_name.as_ref().map(|name| format!("'{name}'")));
-        let family = if server.family == Some(Family::V6) { "inet6" } else { "inet" };
-        self.page.field("Address family", family);
-        self.page.field("connection timeout", seconds(own.connect_timeout.unwrap_or(CONNECT_TIMEOUT)));
-        self.page.field("delay_loop", seconds(own.delay_loop.unwrap_or(DELAY_LOOP)));
-        self.scheduler(server);
-        self.page.field("protocol", server.protocol.map_or("none", protocol_word));
-        self.page.note(format_args!("alpha is {}", on(own.alpha == Some(true))));
-        self.page.note(format_args!("omega is {}", on(server.omega)));
-        self.retries(own.retry, own.delay_before_retry, own.warmup);
-        self.page.note(format_args!("Inhibit on failure is {}", on(own.inhibit == Some(true))));
-        self.page.field("quorum", format_args!("{}, hysteresis = {}", server.quorum, server.hysteresis));
-        for (key, script) in [
-            ("Quorum up notify script", &server.quorum_up),
-            ("Quorum down notify script", &server.quorum_down),
-        ] {
-            let command = script.as_ref().and_then(|script| self.command(script));
-            self.page.fields(key, &command);
-        }
-        self.page.note_if(server.ha_suspend, "Using HA suspend");
-        self.page.field("Using smtp notification", yes(standing.mails));
-        let method = server.forwarding.unwrap_or(Forwarding::Nat);
-        // keepalived uses a different key for GUE and GRE tunnels.
-        let with_more = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
-        let key = if with_more { "forwarding method" } else { "default forwarding method" };
-        self.page.field(key, forwarding(method));
-        if let (Some(sorry), Some((name, is_listed))) = (&server.sorry_server, &standing.sorry) {
-            self.sorry_server(sorry, name, *is_listed, standing.has_quorum, method);
-        }
-        self.page.field("VS alive", 1);
-        self.page.field("quorum_state_up", u8::from(standing.has_quorum));
-        self.page.field("reloaded", 0);
-        for (real, standing) in server.real_servers.iter().zip(&standing.reals) {
-            self.real_server(real, server, standing);
-        }
+        page.item("reloaded = False");
     }
+}
 
-    fn scheduler(&mut self, server: &VirtualServer) {
-        let name = server.scheduler.as_deref().unwrap_or("wlc");
-        self.page.field("lvs_sched", name);
-        self.page.field("Hashed", enabled(false));
-        let [first, second, third] = server.scheduler_flags.map(enabled);
-        if matches!(name, "sh" | "mh") {
-            self.page.field(&format!("{name}-port"), second);
-            self.page.field(&format!("{name}-fallback"), first);
+fn write_virtual_server(
+    page: &mut Page,
+    scripts: &mut Scripts,
+    snapshot: &Snapshot,
+    server: &VirtualServer,
+    standing: &ServerStanding,
+) {
+    let own = &server.defaults;
+    page.remark("------< Virtual server >------");
+    match &server.service {
+        Service::Address { address, port } => {
+            page.object("VS VIP", format_args!("{address}, VPORT = {port}"));
+        }
+        Service::Fwmark(mark) => page.object("VS FWMARK", mark),
+        Service::Group(_) => page.object("VS GROUP", &standing.name),
+    }
+    page.fields("VirtualHost", &own.virtualhost);
+    page.fields("SNMP name", &own.snmp_name.as_ref().map(|name| format!("'{name}'")));
+    let family = if server.family == Some(Family::V6) { "inet6" } else { "inet" };
+    page.field("Address family", family);
+    page.field("connection timeout", precise_seconds(own.connect_timeout.unwrap_or(CONNECT_TIMEOUT)));
+    page.field("delay_loop", precise_seconds(own.delay_loop.unwrap_or(DELAY_LOOP)));
+    write_scheduler(page, server);
+    page.field("protocol", server.protocol.map_or("none", protocol_word));
+    page.note(format_args!("alpha is {}", on(own.alpha == Some(true))));
+    page.note(format_args!("omega is {}", on(server.omega)));
+    write_retries(page, own.retry, own.delay_before_retry, own.warmup);
+    page.note(format_args!("Inhibit on failure is {}", on(own.inhibit == Some(true))));
+    page.field("quorum", format_args!("{}, hysteresis = {}", server.quorum, server.hysteresis));
+    for (key, script) in
+        [("Quorum up notify script", &server.quorum_up), ("Quorum down notify script", &server.quorum_down)]
+    {
+        let command = script.as_ref().and_then(|script| scripts.command(script));
+        page.fields(key, &command);
+    }
+    page.note_if(server.ha_suspend, "Using HA suspend");
+    page.field("Using smtp notification", yes(standing.mails));
+    let method = server.forwarding.unwrap_or(Forwarding::Nat);
+    // keepalived uses a different key for GUE and GRE tunnels.
+    let with_more = matches!(method, Forwarding::Tunnel(Tunnel::Gue { .. } | Tunnel::Gre { .. }));
+    let key = if with_more { "forwarding method" } else { "default forwarding method" };
+    page.field(key, forwarding(method));
+    if let (Some(sorry), Some((name, is_listed))) = (&server.sorry_server, &standing.sorry) {
+        write_sorry_server(page, sorry, name, *is_listed, standing.has_quorum, method);
+    }
+    page.field("VS alive", 1);
+    page.field("quorum_state_up", u8::from(standing.has_quorum));
+    page.field("reloaded", 0);
+    for (real, standing) in server.real_servers.iter().zip(&standing.reals) {
+        write_real_server(page, scripts, snapshot, real, server, standing);
+    }
+}
+
+fn write_scheduler(page: &mut Page, server: &VirtualServer) {
+    let name = server.scheduler.as_deref().unwrap_or("wlc");
+    page.field("lvs_sched", name);
+    page.field("Hashed", enabled(false));
+    let [first, second, third] = server.scheduler_flags.map(enabled);
+    if matches!(name, "sh" | "mh") {
+        page.field(&format!("{name}-port"), second);
+        page.field(&format!("{name}-fallback"), first);
+    } else {
+        page.field("flag-1", first);
+        page.field("flag-2", second);
+        page.field("flag-3", third);
+    }
+    page.field("One packet scheduling", enabled(server.one_packet));
+    page.fields("persistence timeout", &server.persistence.map(|time| time.as_secs()));
+    if let Some(granularity) = server.granularity.filter(|_| server.persistence.is_some()) {
+        if server.family == Some(Family::V6) {
+            page.field("persistence granularity", granularity);
         } else {
-            self.page.field("flag-1", first);
-            self.page.field("flag-2", second);
-            self.page.field("flag-3", third);
-        }
-        self.page.field("One packet scheduling", enabled(server.one_packet));
-        self.page.fields("persistence timeout", &server.persistence.map(|time| time.as_secs()));
-        if let Some(granularity) = server.granularity.filter(|_| server.persistence.is_some()) {
-            if server.family == Some(Family::V6) {
-                self.page.field("persistence granularity", granularity);
-            } else {
-                self.page.field("persistence granularity", std::net::Ipv4Addr::from_bits(granularity));
-            }
+            page.field("persistence granularity", std::net::Ipv4Addr::from_bits(granularity));
         }
     }
+}
 
-    fn sorry_server(
-        &mut self,
-        sorry: &SorryServer,
-        name: &str,
-        is_listed: bool,
-        has_quorum: bool,
-        method: Forwarding,
-    ) {
-        self.page.field("sorry server", name);
-        self.page
-            .item(format_args!("forwarding method = {}", forwarding(sorry.forwarding.unwrap_or(method))));
-        self.page.item(format_args!("Inhibit on failure is {}", on(sorry.inhibit)));
-        self.page.item(format_args!("set = {}", u8::from(is_listed)));
-        self.page.item(format_args!("alive = {}", u8::from(!has_quorum)));
-    }
+fn write_sorry_server(
+    page: &mut Page,
+    sorry: &SorryServer,
+    name: &str,
+    is_listed: bool,
+    has_quorum: bool,
+    method: Forwarding,
+) {
+    page.field("sorry server", name);
+    page.item(format_args!("forwarding method = {}", forwarding(sorry.forwarding.unwrap_or(method))));
+    page.item(format_args!("Inhibit on failure is {}", on(sorry.inhibit)));
+    page.item(format_args!("set = {}", u8::from(is_listed)));
+    page.item(format_args!("alive = {}", u8::from(!has_quorum)));
 }
 
 //=> protocol_name

@@ -6,7 +6,6 @@ use std::path::Path;
 use vrrpd_config::{Level, Request, read};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{Balancer, Event};
-use vrrpd_proto::engine::Snapshot;
 
 use super::*;
 
@@ -57,7 +56,7 @@ fn dumped(name: &str) -> String {
         balancer.handle(Instant::ZERO, event, &mut Vec::new());
     }
     let snapshot = Snapshot { model: model.into(), ..Snapshot::default() };
-    Data::of(&snapshot).balancing(&balancer.standing())
+    check_data(&snapshot, &balancer.standing())
 }
 
 #[test]

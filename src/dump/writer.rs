@@ -1,18 +1,18 @@
 //! Renders and writes dumps on a separate thread, so that a slow disk cannot delay the caller.
 
 use std::borrow::Cow;
-use std::mem;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::Duration;
+use std::{mem, thread};
 
 use tracing::warn;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::units::any_bytes::{bytes_of, readable};
 
 use super::file::replace;
-use super::place::default_folder;
-use super::{DumpFile, Subject, text};
+use super::paths::default_folder;
+use super::source::text;
+use super::{DumpFile, Subject};
 
 /// Writes dumps one at a time. Its thread exists only while dumps are queued.
 #[derive(Clone, Default)]

@@ -1,0 +1,51 @@
+//! Selects the renderer for each dump file, and holds the data that it needs.
+
+use std::collections::BTreeMap;
+
+use vrrpd_proto::balancer::Standing;
+use vrrpd_proto::bfd::{Fault, Session};
+use vrrpd_proto::engine::Snapshot;
+
+use super::bfd::bfd_data;
+use super::data::{parent_data, vrrp_data};
+use super::json::json;
+use super::paths::DumpFile;
+use super::stats::stats;
+use super::virtual_server::check_data;
+
+/// The data from which a dump is rendered. Each process fills in the parts that it has.
+#[derive(Debug)]
+//=> DumpSource
+pub struct Subject {
+    /// The configuration, and the state of the VRRP instances.
+    pub snapshot: Snapshot,
+    /// The state of the virtual servers, from the checker process.
+    pub standing: Standing,
+    /// The BFD sessions, from the BFD process.
+    pub sessions: Vec<Session>,
+    /// The number of BFD packets that were discarded, by reason.
+    pub discarded: BTreeMap<Fault, u64>,
+}
+
+impl From<Snapshot> for Subject {
+    fn from(snapshot: Snapshot) -> Self {
+        let (standing, sessions, discarded) = Default::default();
+        Self { snapshot, standing, sessions, discarded }
+    }
+}
+
+/// Renders a dump. Returns `None` if no file is to be written.
+//=> render
+pub(super) fn text(
+    file: DumpFile,
+    Subject { snapshot, standing, sessions, discarded }: &Subject,
+) -> Option<String> {
+    match file {
+        DumpFile::ParentData => Some(parent_data(snapshot)),
+        DumpFile::Data => Some(vrrp_data(snapshot, true)),
+        DumpFile::CheckData => Some(check_data(snapshot, standing)),
+        DumpFile::BfdData => Some(bfd_data(snapshot, sessions, discarded)),
+        DumpFile::Stats => Some(stats(snapshot)),
+        DumpFile::Json => json(snapshot),
+    }
+}
