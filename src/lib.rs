@@ -38,35 +38,35 @@ pub mod script {
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-/// Does what `args` ask for; the first word is the program's own name.
+/// Runs vrrpd with the command line `args`, whose first element is the program name.
 ///
-/// The daemon starts its own executable again, with the same command line or with [`script::SCRIPT_ROLE`] as its second
-/// word: a program that embeds it must pass the latter on unchanged, and call this with the same `args` as before when
-/// [`daemon::has_role`].
+/// The daemon executes its own binary to start child processes and scripts. A program that embeds it must therefore call this
+/// function in two more cases: with its own unchanged arguments if the first one is [`script::SCRIPT_ROLE`], and with the same
+/// `args` as in the parent if [`daemon::has_role`] returns true.
 pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
-    // Before anything else: a daemon answers every signal, also one that comes before it can.
+    // Block signals first, so that one sent during startup is handled later instead of killing the daemon.
     daemon::hold_signals_back();
     let first = args.next();
     let name = cli::ProgramName::of(first.as_deref());
     let mut args = cli::implied_by(first.as_deref()).into_iter().chain(args).peekable();
-    if args.next_if(|word| word == script::SCRIPT_ROLE).is_some() {
-        // What is executed inherits the mask.
+    if args.next_if(|arg| arg == script::SCRIPT_ROLE).is_some() {
+        // The script would inherit the blocked signals.
         daemon::let_signals_through();
         return ExitCode::from(vrrpd_sys::script::script_role(args));
     }
-    if args.next_if(|word| word == vrrpd_sys::script::SYSTEMD_ROLE).is_some() {
+    if args.next_if(|arg| arg == vrrpd_sys::script::SYSTEMD_ROLE).is_some() {
         daemon::let_signals_through();
         return ExitCode::from(vrrpd_sys::script::systemd_role(args));
     }
-    if args.next_if(|word| word == daemon::CANDIDATE_ROLE[0]).is_some() {
-        // See there.
+    if args.next_if(|arg| arg == daemon::CANDIDATE_ROLE[0]).is_some() {
+        // Skip `--version`, which makes a binary without this role exit instead of starting a daemon.
         let _version = args.next();
         return ExitCode::from(daemon::run_candidate(name, args));
     }
-    ExitCode::from(if daemon::has_role() { daemon::run_role(name) } else { command(name, args) })
+    ExitCode::from(if daemon::has_role() { daemon::run_role(name) } else { run_command_line(name, args) })
 }
 
-fn command(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {
+fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {
     let invocation = match cli::parse(name, args) {
         Ok(invocation) => invocation,
         Err(outcome) => return outcome.tell(),
@@ -90,13 +90,17 @@ fn command(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> u8 {
             cli::check_cluster(options, nodes)
         }
         cli::Action::Alive => daemon::alive(options).tell(),
-        cli::Action::Ask(verb) => daemon::ask(options, verb),
-        cli::Action::Simulate(asked) => cli::simulate(asked).tell(),
-        cli::Action::Format(asked) => cli::format_config(asked).tell(),
-        cli::Action::Genhash(asked) => {
+        cli::Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)).print_utf8(),
+        cli::Action::Command { command, json } => {
+            cli::run_command(command, *json, &daemon::control_socket(options)).print_utf8()
+        }
+        cli::Action::Simulate(arguments) => cli::simulate(arguments).tell(),
+        cli::Action::Format(arguments) => cli::format_config(arguments).tell(),
+        cli::Action::Genhash(arguments) => {
             cli::warn(warnings);
-            let (out, err) = vrrpd_sys::checker::genhash(&asked.target, &asked.probe, asked.verbose);
-            cli::Outcome { out, err, status: cli::exit::OK }.tell()
+            let (out, err) =
+                vrrpd_sys::checker::genhash(&arguments.target, &arguments.probe, arguments.verbose);
+            cli::Outcome { out, err, status: cli::Exit::Success.code() }.tell()
         }
     }
 }

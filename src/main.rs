@@ -1,4 +1,4 @@
-//! argv to exit status, nothing else.
+//! The entry point of the `vrrpd` binary.
 
 fn main() -> std::process::ExitCode {
     vrrpd::main(std::env::args_os())

@@ -11,24 +11,24 @@ use vrrpd_config::lint::{Member, judge};
 use vrrpd_config::{Level, Problem, Request, Severity, read};
 use vrrpd_model::text::visible;
 
-use super::judging::placed;
+use super::lint_policy::placed;
 use super::message::{self, MessageFormat};
 use super::outcome::print;
-use super::{Options, exit, patterns};
+use super::{Exit, Options, patterns};
 
 /// Runs `-t`, which checks the configuration against this host. `options_status` is the exit status caused by
 /// invalid options alone.
 ///
 /// Problems go to stderr or are appended to `log`, which is created with mode 0600 and must not be a symlink.
 /// The default format is keepalived's, because tools parse it.
-pub fn config_test(options: &Options, options_status: u8, log: Option<&Path>) -> u8 {
+pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) -> u8 {
     let mut to: Box<dyn Write> = match log.map(open_log).transpose() {
         Ok(Some(file)) => Box::new(file),
         Ok(None) => Box::new(io::stderr()),
         Err(error) => {
             let path = log.unwrap_or(Path::new("")).display();
             print(&mut io::stderr(), &format!("Unable to open config-test log file {path}: {error}\n"));
-            return exit::FATAL;
+            return Exit::Failure.code();
         }
     };
     let request = request(options, &options.file, Level::Host);
@@ -38,10 +38,10 @@ pub fn config_test(options: &Options, options_status: u8, log: Option<&Path>) ->
     problems.extend(placed(&request, patterns.iter()));
     let terminal = log.is_none() && io::stderr().is_terminal();
     tell(&mut to, terminal, MessageFormat::Log, options, &problems);
-    match reading.exit_status() {
-        exit::OK | exit::PERMISSION if options_status == exit::REPORTED => exit::REPORTED,
-        status => status,
-    }
+    let status = reading.exit_status();
+    let is_overridden =
+        options_status == Exit::Reported && [Exit::Success.code(), Exit::Permission.code()].contains(&status);
+    if is_overridden { Exit::Reported.code() } else { status }
 }
 
 /// Runs `--check-config`, which checks each file separately without inspecting this host. Returns the highest
@@ -55,7 +55,7 @@ pub fn check_config(options: &Options, files: &[PathBuf]) -> u8 {
 /// Returns the exit status and the problems of the files, checked separately.
 //=> check_files
 pub(super) fn judged(options: &Options, files: &[PathBuf]) -> (u8, Vec<Problem>) {
-    let (mut status, mut found) = (exit::OK, Vec::new());
+    let (mut status, mut found) = (Exit::Success.code(), Vec::new());
     for file in files {
         let request = request(options, file, Level::Offline);
         let reading = read(&request);
@@ -82,7 +82,7 @@ pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> u8 {
 /// expected master.
 //=> check_nodes
 pub(super) fn judged_together(options: &Options, nodes: &[(String, PathBuf)]) -> (u8, Vec<Problem>, String) {
-    let (mut status, mut problems, mut models) = (exit::OK, Vec::new(), Vec::new());
+    let (mut status, mut problems, mut models) = (Exit::Success.code(), Vec::new(), Vec::new());
     let options_of = |name: &str| Options { config_id: name.to_owned(), ..options.clone() };
     for (name, file) in nodes {
         let options = options_of(name);
@@ -122,7 +122,9 @@ fn report(options: &Options, found: &[Problem]) {
     let is_document = options.message_format.is_some_and(MessageFormat::is_document);
     let mut to: Box<dyn Write> = if is_document { Box::new(io::stdout()) } else { Box::new(io::stderr()) };
     tell(&mut to, terminal, default_format, options, found);
-    if [MessageFormat::Human, MessageFormat::Short].contains(&options.message_format.unwrap_or(default_format)) {
+    if [MessageFormat::Human, MessageFormat::Short]
+        .contains(&options.message_format.unwrap_or(default_format))
+    {
         print(&mut to, &count(found));
     }
 }
@@ -153,7 +155,13 @@ fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a
 }
 
 //=> print_problems
-fn tell(to: &mut dyn Write, terminal: bool, default_format: MessageFormat, options: &Options, problems: &[Problem]) {
+fn tell(
+    to: &mut dyn Write,
+    terminal: bool,
+    default_format: MessageFormat,
+    options: &Options,
+    problems: &[Problem],
+) {
     let format = options.message_format.unwrap_or(default_format);
     // An empty NO_COLOR counts as unset, see no-color.org.
     let colours = terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());

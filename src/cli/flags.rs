@@ -1,32 +1,19 @@
-//! The list of options: the only one; `getopt` and the manual read it.
+//! The definition of keepalived's options and vrrpd's additions. `getopt`, the help and the manual all read it.
+//!
+//! Doc comments on the fields are user-visible help texts.
 
 use std::ffi::OsString;
 
 use clap::{ArgAction, Parser, ValueHint};
 
-// A doc comment here would be the first line of `--help`. Values are not judged in this struct: keepalived goes on after
-// a bad one, which clap would not.
+// A doc comment here would become the first line of `--help`. Values are validated later, because keepalived continues
+// after an invalid one and clap would not.
 #[derive(Debug, Default, Parser)]
 #[command(about = "VRRP failover daemon that reads keepalived.conf")]
 #[command(name = "vrrpd", no_binary_name = true, args_override_self = true)]
 #[command(disable_help_flag = true, disable_version_flag = true)]
 #[command(override_usage = "vrrpd [OPTION...]\n       vrrpd --check-config [FILE...]\n       \
-                            vrrpd status [NAME...]          who serves which address, and what is odd\n       \
-                            vrrpd why NAME                  why an instance is in its state\n       \
-                            vrrpd watch [NAME...]           each change as it happens\n       \
-                            vrrpd wait NAME STATE           until master, backup, fault, served or settled\n       \
-                            vrrpd switchover NAME...        let another node serve; --back brings it here again\n       \
-                            vrrpd maintenance on NAME...    serve nothing here until `maintenance off`\n       \
-                            vrrpd maintenance off NAME...   take part again\n       \
-                            vrrpd upgrade                   go on as the program that is on the disk now\n       \
-                            vrrpd reload                    read the configuration again, and say how that went\n       \
-                            vrrpd announce NAME...          tell the network again where its addresses are\n       \
-                            vrrpd fenced NODE...            a machine is off that nobody could switch off\n       \
-                            vrrpd service NAME cleanup      clear the failures of a service and probe it again\n       \
-                            vrrpd service NAME restart      restart it and its dependents, without counting a failure\n       \
-                            vrrpd service NAME unmanage     suspend its monitoring, optionally --for 1h; manage resumes it\n       \
-                            vrrpd metrics                   what Prometheus reads\n       \
-                            vrrpd server VIRTUAL REAL drain let a real server get no new connections; ready ends that")]
+                            vrrpd [OPTION...] SUBCOMMAND [ARGUMENT...]")]
 pub(super) struct Flags {
     /// Configuration file, may be a pattern [default: /etc/keepalived/keepalived.conf]
     #[arg(short = 'f', long = "use-file", value_name = "FILE", value_hint = ValueHint::FilePath)]
@@ -133,7 +120,7 @@ pub(super) struct Flags {
     /// With --check-config: judge the files as nodes of one cluster; NAME=FILE names a node, also for its @NAME lines
     #[arg(long)]
     pub(super) cluster: bool,
-    /// With --check-config: end with 5 when something of this code is found, or any of the warnings
+    /// With --check-config: exit with status 5 if a problem with this code is found; `warnings` matches every warning
     #[arg(long, value_name = "CODE|warnings")]
     pub(super) deny: Vec<OsString>,
     /// With --check-config: say nothing of warnings of this code
@@ -151,7 +138,7 @@ pub(super) struct Flags {
     /// Exit with 0 if the daemon runs (that of -s, -p and -r), else with 1: for health probes
     #[arg(long)]
     pub(super) alive: bool,
-    /// Tell the running daemon that a node is switched off, as the verb of this name does
+    /// Confirm manually that a node has been fenced, like the subcommand `fenced`
     #[arg(long, value_name = "NODE")]
     pub(super) fenced: Option<OsString>,
     /// Print every keyword with its status; FORMAT is json

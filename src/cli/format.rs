@@ -6,13 +6,12 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 use vrrpd_config::{format, read_file};
 use vrrpd_model::text::{visible, visible_path};
 use vrrpd_model::units::any_bytes::text_of;
 
-use super::verb_options::{self, wrong};
-use super::{Options, Outcome, exit};
+use super::{Exit, Options, Outcome, getopt};
 
 /// The file name that means standard input.
 //=> STDIN
@@ -64,12 +63,12 @@ pub(super) fn parse(
     args: impl IntoIterator<Item = OsString>,
     default_file: Option<OsString>,
 ) -> Result<Formatting, Outcome> {
-    let flags: Flags = verb_options::read(args).map_err(|reason| wrong(reason.trim_end()))?;
+    let flags: Flags = getopt::parse(args).map_err(Outcome::usage)?;
     if flags.help {
-        return Err(verb_options::help::<Flags>());
+        return Err(Outcome::output(Flags::command().render_help().to_string()));
     }
     let how = match (flags.write, flags.check) {
-        (true, true) => return Err(wrong("--write and --check exclude each other")),
+        (true, true) => return Err(Outcome::usage("--write and --check exclude each other")),
         (true, false) => How::Write,
         (false, true) => How::Check,
         (false, false) => How::Print,
@@ -79,7 +78,7 @@ pub(super) fn parse(
         files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
     }
     if how == How::Write && files.iter().any(|file| is_input(file)) {
-        return Err(wrong("--write: standard input is no file"));
+        return Err(Outcome::usage("--write: standard input is no file"));
     }
     Ok(Formatting { files, how })
 }
@@ -104,27 +103,32 @@ pub fn format_config(arguments: &Formatting) -> Outcome {
 
 //=> format_file
 fn one(file: &Path, how: How, outcome: &mut Outcome) -> Result<(), (u8, String)> {
-    let before = if is_input(file) { input() } else { read_file(file).map_err(|error| error.to_string()) };
-    let before = before.map_err(|reason| (exit::PERMISSION, reason))?;
-    let after = format(before.clone()).map_err(|reason| (exit::REPORTED, reason.to_string()))?;
+    let before = if is_input(file) {
+        read_stdin().map_err(|error| error.to_string())
+    } else {
+        read_file(file).map_err(|error| error.to_string())
+    };
+    let before = before.map_err(|reason| (Exit::Permission.code(), reason))?;
+    let after = format(before.clone()).map_err(|reason| (Exit::Reported.code(), reason.to_string()))?;
     match how {
         How::Print => outcome.out.push_str(&text_of(after)),
         How::Check if before != after => {
             outcome.out += &format!("{}\n", visible_path(file));
-            outcome.status = outcome.status.max(exit::FATAL);
+            outcome.status = outcome.status.max(Exit::Failure.code());
         }
         How::Write if before != after => {
             replace(file, &after)
-                .map_err(|error| (exit::PERMISSION, format!("cannot be written: {error}")))?;
+                .map_err(|error| (Exit::Permission.code(), format!("cannot be written: {error}")))?;
         }
         How::Check | How::Write => {}
     }
     Ok(())
 }
 
-fn input() -> Result<Vec<u8>, String> {
+fn read_stdin() -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    io::stdin().lock().read_to_end(&mut bytes).map(|_| bytes).map_err(|error| error.to_string())
+    io::stdin().lock().read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// Replaces a file atomically, keeping its owner and mode.

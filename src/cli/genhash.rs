@@ -10,7 +10,7 @@ use clap::{CommandFactory, Parser};
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
-use super::{Outcome, refusal, verb_options};
+use super::{Exit, Outcome, getopt};
 
 /// The parsed arguments of `--genhash`: the page whose digest is to be printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,12 +74,13 @@ struct Flags {
 pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, Outcome> {
     read(args).map_err(|message| {
         let usage = Flags::command().render_help();
-        refusal(if message.is_empty() { usage.to_string() } else { format!("{message}\n{usage}") })
+        let err = if message.is_empty() { usage.to_string() } else { format!("{message}\n{usage}") };
+        Outcome { err, status: Exit::Failure.code(), ..Outcome::default() }
     })
 }
 
 fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
-    let flags: Flags = verb_options::read(args)?;
+    let flags: Flags = getopt::parse(args).map_err(|error| error.to_string())?;
     if !flags.operands.is_empty() {
         let args: Vec<String> = flags.operands.iter().map(|word| word.display().to_string()).collect();
         return Err(format!("Unexpected argument(s): {}", args.join(" ")));

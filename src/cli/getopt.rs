@@ -7,7 +7,7 @@
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
-use clap::{Arg, Command};
+use clap::{Arg, Command, Parser};
 use vrrpd_model::text::nearest;
 
 /// Options that select another mode. All arguments after them are parsed with that mode's options.
@@ -47,34 +47,54 @@ pub(super) enum Fault {
     Missing(String),
 }
 
-/// Splits `args`, which exclude the program name, according to the options of `command`.
-pub(super) fn read(command: &mut Command, args: impl IntoIterator<Item = OsString>) -> Vec<Item> {
-    read_to_verb(command, args, |_| false).0
+/// Why a command line does not match a set of options.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ParseError {
+    #[error(transparent)]
+    Option(Fault),
+    #[error(transparent)]
+    Clap(#[from] clap::Error),
 }
 
-/// Like [`read`], but stops if the first operand is a subcommand. Also returns the subcommand and its
-/// unparsed arguments.
+/// Parses `args` into the options `F`.
+pub(super) fn parse<F: Parser>(args: impl IntoIterator<Item = OsString>) -> Result<F, ParseError> {
+    let items = read(&mut F::command(), args);
+    if let Some(Item::Fault(error)) = items.iter().find(|item| matches!(item, Item::Fault(_))) {
+        return Err(ParseError::Option(error.clone()));
+    }
+    Ok(F::try_parse_from(canonical(&items))?)
+}
+
+/// Splits `args`, which exclude the program name, according to the options of `command`.
+fn read(command: &mut Command, args: impl IntoIterator<Item = OsString>) -> Vec<Item> {
+    read_to_verb(command, args, |_, _| false).0
+}
+
+/// Like [`read`], but stops if the first operand is a subcommand, and also returns the arguments from the subcommand on.
+/// `is_subcommand` gets the operand and the items before it.
 //=> read_to_subcommand
 pub(super) fn read_to_verb(
     command: &mut Command,
     args: impl IntoIterator<Item = OsString>,
-    is_subcommand: impl Fn(&OsStr) -> bool,
-) -> (Vec<Item>, Option<(OsString, Vec<OsString>)>) {
+    is_subcommand: impl Fn(&OsStr, &[Item]) -> bool,
+) -> (Vec<Item>, Vec<OsString>) {
     command.build();
     let table: Vec<Opt> = command.get_arguments().filter_map(Opt::of).collect();
     let mut args = args.into_iter();
     let mut items = Vec::new();
-    while let Some(word) = args.next() {
-        match word.as_bytes() {
+    while let Some(argument) = args.next() {
+        match argument.as_bytes() {
             b"--" => items.extend(args.by_ref().map(Item::Operand)),
             [b'-', b'-', long @ ..] => items.push(read_long(&table, long, &mut args)),
             [b'-', cluster @ ..] if !cluster.is_empty() => {
                 read_cluster(&table, cluster, &mut args, &mut items)
             }
-            _ if is_subcommand(&word) && !items.iter().any(|item| matches!(item, Item::Operand(_))) => {
-                return (items, Some((word, args.collect())));
+            _ if is_subcommand(&argument, &items)
+                && !items.iter().any(|item| matches!(item, Item::Operand(_))) =>
+            {
+                return (items, std::iter::once(argument).chain(args).collect());
             }
-            _ => items.push(Item::Operand(word)),
+            _ => items.push(Item::Operand(argument)),
         }
         // The remaining arguments belong to the selected mode.
         if matches!(items.last(), Some(Item::Option(name, _)) if [GENHASH, SIMULATE, FORMAT].contains(&name.as_str()))
@@ -82,7 +102,7 @@ pub(super) fn read_to_verb(
             items.extend(args.by_ref().map(Item::Operand));
         }
     }
-    (items, None)
+    (items, Vec::new())
 }
 
 /// Converts items to an unambiguous command line for clap: `--name=value` options, then `--`, then the
@@ -93,7 +113,7 @@ pub(super) fn canonical(items: &[Item]) -> Vec<OsString> {
         Item::Operand(_) | Item::Fault(_) => None,
     });
     let operands = items.iter().filter_map(|item| match item {
-        Item::Operand(word) => Some(word.clone()),
+        Item::Operand(argument) => Some(argument.clone()),
         Item::Option(..) | Item::Fault(_) => None,
     });
     options.chain([OsString::from("--")]).chain(operands).collect()
@@ -101,12 +121,12 @@ pub(super) fn canonical(items: &[Item]) -> Vec<OsString> {
 
 //=> long_option
 fn long_word(name: &str, value: Option<&OsStr>) -> OsString {
-    let mut word = OsString::from(format!("--{name}"));
+    let mut argument = OsString::from(format!("--{name}"));
     if let Some(value) = value {
-        word.push("=");
-        word.push(value);
+        argument.push("=");
+        argument.push(value);
     }
-    word
+    argument
 }
 
 /// Whether an option takes an argument. An optional argument must be attached to its option.
@@ -170,7 +190,8 @@ fn named<'a>(table: &'a [Opt], name: &[u8]) -> Option<&'a Opt> {
     if let Some(exact) = table.iter().find(|option| option.long.as_bytes() == name) {
         return Some(exact);
     }
-    let is_candidate = |option: &&Opt| option.long.as_bytes().starts_with(name) && !WHOLE.contains(&&*option.long);
+    let is_candidate =
+        |option: &&Opt| option.long.as_bytes().starts_with(name) && !WHOLE.contains(&&*option.long);
     let mut longer = table.iter().filter(is_candidate);
     let found = longer.next()?;
     longer.next().is_none().then_some(found)
@@ -225,7 +246,7 @@ mod tests {
         match item {
             Item::Option(name, None) => name.clone(),
             Item::Option(name, Some(value)) => format!("{name}={}", value.display()),
-            Item::Operand(word) => format!("({})", word.display()),
+            Item::Operand(argument) => format!("({})", argument.display()),
             Item::Fault(fault) => format!("!{fault}!"),
         }
     }
@@ -285,10 +306,10 @@ mod tests {
     #[test]
     //=> invalid_utf8_is_kept_in_values_and_reported_in_option_names
     fn bytes_that_are_no_text_pass_through_values_and_are_named_in_faults() {
-        let word = |bytes: &[u8]| OsString::from_vec(bytes.to_vec());
-        let items = read(&mut Flags::command(), [word(b"-f\xff"), word(b"-\xfe")]);
-        assert_eq!(items[0], Item::Option("use-file".into(), Some(word(b"\xff"))));
+        let argument = |bytes: &[u8]| OsString::from_vec(bytes.to_vec());
+        let items = read(&mut Flags::command(), [argument(b"-f\xff"), argument(b"-\xfe")]);
+        assert_eq!(items[0], Item::Option("use-file".into(), Some(argument(b"\xff"))));
         assert!(matches!(items[1], Item::Fault(Fault::Unknown(_))), "{items:?}");
-        assert_eq!(canonical(&items), [word(b"--use-file=\xff"), word(b"--")]);
+        assert_eq!(canonical(&items), [argument(b"--use-file=\xff"), argument(b"--")]);
     }
 }

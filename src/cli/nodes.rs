@@ -4,10 +4,18 @@ use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
+/// Two files would give their nodes the same name.
+#[derive(Debug, thiserror::Error)]
+#[error("two nodes are called `{name}`; write NAME={} for one of them", file.display())]
+pub(super) struct DuplicateName {
+    name: String,
+    file: PathBuf,
+}
+
 /// Pairs each file with a node name. The name comes from `NAME=FILE`, else from the file's stem, or from its
 /// directory if several files have the same stem.
 //=> name_nodes
-pub(super) fn named(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, String> {
+pub(super) fn named(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, DuplicateName> {
     let split = |arg: &OsString| {
         let parts = arg.to_str().filter(|_| !Path::new(arg).exists()).and_then(|arg| arg.split_once('='));
         match parts {
@@ -28,9 +36,7 @@ pub(super) fn named(args: &[OsString]) -> Result<Vec<(String, PathBuf)>, String>
     let nodes: Vec<(String, PathBuf)> = nodes.collect();
     let mut seen = HashSet::new();
     match nodes.iter().find(|(name, _)| !seen.insert(name)) {
-        Some((name, file)) => {
-            Err(format!("two nodes are called `{name}`; write NAME={} for one of them", file.display()))
-        }
+        Some((name, file)) => Err(DuplicateName { name: name.clone(), file: file.clone() }),
         None => Ok(nodes),
     }
 }

@@ -7,10 +7,10 @@ use nix::unistd::gethostname;
 use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
-use super::judging::Judging;
+use super::getopt;
+use super::lint_policy::Judging;
 use super::message::MessageFormat;
 use super::program_name::ProgramName;
-use super::verb_options;
 
 /// The daemon's settings from the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,14 +77,14 @@ pub struct Options {
 }
 
 impl Options {
-    /// Default of `-f`.
+    /// The configuration file used without `-f`.
     pub const FILE: &'static str = "/etc/keepalived/keepalived.conf";
-    /// Default of `-p`.
+    /// The supervisor's pid file used without `-p`.
     pub const PID_FILE: &'static str = "/run/keepalived.pid";
-    /// Default of `-r`.
+    /// The VRRP process's pid file used without `-r`.
     pub const VRRP_PID_FILE: &'static str = "/run/vrrp.pid";
 
-    /// Default of `-g`.
+    /// The log file used if `-g` has no argument.
     pub const LOG_FILE: &'static str = "/tmp/keepalived.log";
 
     /// Converts the raw option values. An invalid value adds a line to `warnings` and is replaced by the
@@ -128,7 +128,7 @@ impl Options {
 
     /// Parses the arguments of another process. Paths stay as written, because its working directory is unknown.
     pub(crate) fn of_other_process(args: impl IntoIterator<Item = OsString>) -> Option<Self> {
-        let flags = verb_options::read::<Flags>(args).ok()?;
+        let flags = getopt::parse::<Flags>(args).ok()?;
         Some(Self::new(ProgramName::Keepalived, &flags, &mut Vec::new()))
     }
 

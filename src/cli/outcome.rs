@@ -1,8 +1,12 @@
 //! The output and exit status of a command that does not start the daemon.
 
+use std::fmt::Display;
 use std::io::{self, Write};
 
+use vrrpd_model::text::visible;
 use vrrpd_model::units::any_bytes::bytes_of;
+
+use super::Exit;
 
 /// Text for stdout and stderr, and the exit status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,6 +19,29 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Creates a successful outcome with `out` on stdout.
+    pub(super) fn output(out: String) -> Self {
+        Self { out, ..Self::default() }
+    }
+
+    /// Creates an outcome with `message` and a newline on stderr.
+    pub(super) fn error(exit: Exit, message: impl Display) -> Self {
+        Self { out: String::new(), err: format!("{message}\n"), status: exit.code() }
+    }
+
+    /// Creates a usage error. Control characters are escaped, because `message` may quote arguments.
+    pub(super) fn usage(message: impl Display) -> Self {
+        Self::error(Exit::Usage, visible(message.to_string().trim_end()))
+    }
+
+    /// Like `print`, but never restores invalid UTF-8 from the configuration. Replies from the daemon may be JSON.
+    pub fn print_utf8(&self) -> u8 {
+        // Write errors are ignored, as in `print`.
+        drop(io::stdout().write_all(self.out.as_bytes()));
+        drop(io::stderr().write_all(self.err.as_bytes()));
+        self.status
+    }
+
     /// Prints both texts and returns the exit status.
     //=> print
     pub fn tell(&self) -> u8 {

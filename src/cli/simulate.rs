@@ -1,18 +1,16 @@
 //! `--simulate`, which runs a failure scenario on the given nodes' configurations. It has its own options.
 
 use std::ffi::OsString;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 use vrrpd_config::{Level, Request, read};
 use vrrpd_simulate::scenario::{Kind, Node, Plan, Report, try_out};
 
 use super::message::{MessageFormat, told};
 use super::nodes::named;
-use super::verb_options::{self, wrong};
-use super::{Outcome, exit};
+use super::{Exit, Outcome, getopt};
 
 /// The parsed arguments of `--simulate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,9 +77,9 @@ struct Flags {
 /// # Errors
 /// A usage error, or the help text with status 0.
 pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulation, Outcome> {
-    let flags: Flags = verb_options::read(args).map_err(|reason| wrong(reason.trim_end()))?;
+    let flags: Flags = getopt::parse(args).map_err(Outcome::usage)?;
     if flags.help {
-        return Err(verb_options::help::<Flags>());
+        return Err(Outcome::output(Flags::command().render_help().to_string()));
     }
     let text = |word: OsString| word.to_string_lossy().into_owned();
     let lists = [
@@ -102,21 +100,18 @@ pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Simulati
         expectations: flags.expect.into_iter().map(text).collect(),
     };
     if flags.operands.is_empty() {
-        return Err(wrong("expected the configurations of some nodes: vrrpd --simulate a.conf b.conf"));
+        return Err(Outcome::usage(
+            "expected the configurations of some nodes: vrrpd --simulate a.conf b.conf",
+        ));
     }
     let output = flags.output.map(PathBuf::from);
     if let Some(path) = output.as_ref().filter(|path| !is_picture(path) && !has_end(path, "json")) {
-        return Err(wrong(&format!(
+        return Err(Outcome::usage(format!(
             "--output {}: expected a name that ends in .svg or .json",
             path.display()
         )));
     }
-    Ok(Simulation {
-        nodes: named(&flags.operands).map_err(|reason| wrong(&reason))?,
-        plan,
-        output,
-        json: flags.json,
-    })
+    Ok(Simulation { nodes: named(&flags.operands).map_err(Outcome::usage)?, plan, output, json: flags.json })
 }
 
 //=> has_extension
@@ -137,15 +132,17 @@ pub fn simulate(arguments: &Simulation) -> Outcome {
     };
     let report = match try_out(nodes, &arguments.plan) {
         Ok(report) => report,
-        Err(reason) => return wrong(&reason),
+        Err(error) => return Outcome::usage(error),
     };
-    let status = if report.is_met() { exit::OK } else { exit::FATAL };
+    let status = if report.is_met() { Exit::Success.code() } else { Exit::Failure.code() };
     let out = if arguments.json { report.json() } else { report.text() };
     let written = arguments.output.as_ref().map_or(Ok(()), |path| write(path, &report));
     match (written, &arguments.output) {
-        (Err(error), Some(path)) => {
-            Outcome { out, err: format!("cannot write {}: {error}\n", path.display()), status: exit::FATAL }
-        }
+        (Err(error), Some(path)) => Outcome {
+            out,
+            err: format!("cannot write {}: {error}\n", path.display()),
+            status: Exit::Failure.code(),
+        },
         _ => Outcome { out, err: String::new(), status },
     }
 }

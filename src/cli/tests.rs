@@ -1,9 +1,15 @@
 //! Tests of command line parsing.
 
+use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
+
+use clap::CommandFactory;
 use vrrpd_sys::log::Facility;
 
+use super::flags::Flags;
 use super::*;
 
+//=> args
 fn words(line: &str) -> Vec<OsString> {
     line.split_whitespace().map(OsString::from).collect()
 }
@@ -18,13 +24,14 @@ fn stopped(line: &str) -> Outcome {
 }
 
 #[test]
+//=> the_option_definitions_are_consistent
 fn clap_has_no_complaint_about_the_table_of_options() {
     Flags::command().debug_assert();
 }
 
 #[test]
 fn the_options_of_a_service_unit_reach_the_daemon() {
-    let asked = run("-nlDD -f /a.conf -P -p /p -r /r -c /c -b /b -i node -e -R -G -S local3 -u 022");
+    let parsed = run("-nlDD -f /a.conf -P -p /p -r /r -c /c -b /b -i node -e -R -G -S local3 -u 022");
     let want = Options {
         name: ProgramName::Vrrpd,
         file: "/a.conf".into(),
@@ -55,16 +62,16 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         message_format: None,
         judging: Judging::default(),
     };
-    assert_eq!((asked.action, asked.options, asked.warnings), (Action::Run, want, vec![]));
+    assert_eq!((parsed.action, parsed.options, parsed.warnings), (Action::Run, want, vec![]));
 }
 
 #[test]
 fn without_options_it_is_a_daemon_with_the_file_of_keepalived() {
-    let asked = run("");
-    assert_eq!(asked.action, Action::Run);
-    assert_eq!(asked.options.file, PathBuf::from("/etc/keepalived/keepalived.conf"));
-    assert_eq!(asked.options.facility, Facility::Daemon);
-    assert!(!asked.options.dont_fork && !asked.options.config_id.contains('.'));
+    let parsed = run("");
+    assert_eq!(parsed.action, Action::Run);
+    assert_eq!(parsed.options.file, PathBuf::from("/etc/keepalived/keepalived.conf"));
+    assert_eq!(parsed.options.facility, Facility::Daemon);
+    assert!(!parsed.options.dont_fork && !parsed.options.config_id.contains('.'));
 }
 
 #[test]
@@ -83,31 +90,37 @@ fn a_config_test_takes_its_log_only_attached() {
     assert_eq!(run("--config-test=/log").action, test(Some("/log")));
     assert_eq!(run("--config-test=").action, test(None));
     assert_eq!(run("-t=/log").action, test(Some("=/log")));
-    let asked = run("-t FILE");
-    assert_eq!((asked.action, asked.warnings), (test(None), vec!["Unexpected argument(s): FILE".to_owned()]));
+    let parsed = run("-t FILE");
+    assert_eq!(
+        (parsed.action, parsed.warnings),
+        (test(None), vec!["Unexpected argument(s): FILE".to_owned()])
+    );
     let implied = run("-t").options;
     assert!(implied.no_syslog && implied.dont_fork && implied.dont_respawn);
 }
 
 #[test]
+//=> a_misspelt_subcommand_starts_no_daemon
 fn a_verb_that_is_misspelt_starts_no_daemon() {
     let outcome = stopped("-n stauts");
     assert_eq!(outcome.err, "there is no `stauts`; did you mean `vrrpd status`?\n");
-    assert_eq!(outcome.status, exit::WRONG_WORDS);
+    assert_eq!(outcome.status, Exit::Usage.code());
     assert_eq!(run("-n FILE").action, Action::Run, "as with keepalived");
 }
 
 #[test]
+//=> the_fenced_option_takes_one_node_and_no_subcommand
 fn the_option_that_confirms_a_fenced_node_takes_one_and_no_verb_beside_it() {
-    assert!(matches!(run("--fenced node1").action, Action::Ask(_)));
+    assert!(matches!(run("--fenced node1").action, Action::Command { .. }));
     for more in ["--fenced node2", "status", "node2"] {
         let outcome = stopped(&format!("--fenced node1 {more}"));
-        assert_eq!(outcome.status, exit::WRONG_WORDS, "{more}");
+        assert_eq!(outcome.status, Exit::Usage.code(), "{more}");
         assert!(outcome.err.contains("vrrpd fenced NODE..."), "{}", outcome.err);
     }
 }
 
 #[test]
+//=> check_config_takes_files_as_operands_and_defaults_to_f
 fn check_config_takes_files_as_words_and_falls_back_to_that_of_f() {
     let check = |files: &[&str]| Action::CheckConfig { files: files.iter().map(PathBuf::from).collect() };
     assert_eq!(run("--check-config a b").action, check(&["a", "b"]));
@@ -117,26 +130,27 @@ fn check_config_takes_files_as_words_and_falls_back_to_that_of_f() {
 }
 
 #[test]
+//=> every_invalid_option_is_reported_with_status_1
 fn all_faults_are_named_and_exit_1() {
     let outcome = stopped("-Z --bogus -n -f");
     assert_eq!(outcome.err, "Unknown option -Z\nUnknown option --bogus\nMissing parameter for option -f\n");
-    assert_eq!((outcome.out.as_str(), outcome.status), ("", exit::FATAL));
+    assert_eq!((outcome.out.as_str(), outcome.status), ("", Exit::Failure.code()));
 }
 
 #[test]
 fn a_mistyped_long_option_gets_a_suggestion() {
-    for (typed, meant) in [
+    for (typed, expected) in [
         ("--chek-config a.conf", Some("--check-config")),
         ("--check_config", Some("--check-config")),
         ("--log-consol=x", None),
         ("--use-fiel=a.conf", Some("--use-file")),
         ("--bogus", None),
     ] {
-        let said = stopped(typed).err;
-        assert!(said.starts_with("Unknown option --"), "{said}");
+        let message = stopped(typed).err;
+        assert!(message.starts_with("Unknown option --"), "{message}");
         let suggestion =
-            said.trim_end().split_once("; did you mean ").map(|(_, rest)| rest.trim_end_matches('?'));
-        assert_eq!(suggestion, meant, "{typed}");
+            message.trim_end().split_once("; did you mean ").map(|(_, rest)| rest.trim_end_matches('?'));
+        assert_eq!(suggestion, expected, "{typed}");
     }
 }
 
@@ -150,26 +164,30 @@ fn signum_prints_the_numbers_that_scripts_send() {
     }
     for name in ["data", "TDUMP", "1"] {
         let outcome = stopped(&format!("--signum={name}"));
-        assert_eq!((outcome.err, outcome.status), (format!("Unknown sigfunc {name}\n"), exit::FATAL));
+        assert_eq!(
+            (outcome.err, outcome.status),
+            (format!("Unknown sigfunc {name}\n"), Exit::Failure.code())
+        );
     }
     assert_eq!(stopped("--signum").err, "Missing parameter for option --signum\n");
 }
 
 #[test]
+//=> version_and_help_options_print_to_stderr_and_end_parsing
 fn version_and_help_answer_on_stderr_and_read_no_further() {
     let version = stopped("-v -Z");
     assert!(version.err.starts_with(concat!("vrrpd v", env!("CARGO_PKG_VERSION"), "\n")), "{}", version.err);
-    assert_eq!((version.out.as_str(), version.status), ("", exit::OK));
+    assert_eq!((version.out.as_str(), version.status), ("", Exit::Success.code()));
     let after_fault = stopped("-Zv");
     assert!(after_fault.err.starts_with("Unknown option -Z\nvrrpd v"), "{}", after_fault.err);
-    assert_eq!(after_fault.status, exit::OK);
+    assert_eq!(after_fault.status, Exit::Success.code());
     let help = stopped("-nh");
     assert!(
         help.err.contains("-f, --use-file <FILE>") && help.err.contains("--check-config"),
         "{}",
         help.err
     );
-    assert_eq!((help.out.as_str(), help.status), ("", exit::OK));
+    assert_eq!((help.out.as_str(), help.status), ("", Exit::Success.code()));
 }
 
 #[test]
@@ -197,15 +215,16 @@ fn the_version_lists_features_in_keepalived_s_words() {
 }
 
 #[test]
+//=> genhash_has_its_own_options
 fn behind_genhash_stand_options_of_its_own() {
-    let asked = |line: &str| match run(line).action {
-        Action::Genhash(asked) => *asked,
+    let parsed = |line: &str| match run(line).action {
+        Action::Genhash(parsed) => *parsed,
         action => panic!("{line}: {action:?}"),
     };
-    let page = asked("-T -s 192.0.2.1 -p 80 -u /x");
+    let page = parsed("-T -s 192.0.2.1 -p 80 -u /x");
     assert_eq!((page.target.port, &*page.probe.url.path, page.probe.tls), (80, "/x", false));
     let all = "-SI -V a.example -P 1.1 -m 5 -t 9 -v --server=2001:db8::1 --port 443 --url /";
-    let page = asked(&format!("--genhash {all}"));
+    let page = parsed(&format!("--genhash {all}"));
     assert!(page.verbose && page.probe.tls && page.probe.sni.as_deref() == Some("a.example"));
     assert_eq!((page.target.fwmark, page.target.timeout.as_secs()), (5, 9));
     assert_eq!(page.probe.virtualhost.as_deref(), Some("a.example"));
@@ -215,6 +234,7 @@ fn behind_genhash_stand_options_of_its_own() {
 }
 
 #[test]
+//=> genhash_errors_have_keepalived_s_wording
 fn what_genhash_cannot_take_is_named_as_keepalived_names_it() {
     for (line, want) in [
         ("-T", "Print"),
@@ -233,19 +253,20 @@ fn what_genhash_cannot_take_is_named_as_keepalived_names_it() {
         let outcome = stopped(line);
         assert!(outcome.err.starts_with(want), "{line}: {}", outcome.err);
         assert!(outcome.err.contains("Usage: vrrpd --genhash"), "{line}: {}", outcome.err);
-        assert_eq!(outcome.status, exit::FATAL, "{line}");
+        assert_eq!(outcome.status, Exit::Failure.code(), "{line}");
     }
 }
 
 #[test]
 fn options_of_a_stop_and_of_roles_reach_the_daemon() {
-    let asked = run("-VXI -C");
-    assert_eq!((asked.options.keep_at_stop, asked.options.without_vrrp), (true, true));
-    assert!(asked.warnings.is_empty(), "{:?}", asked.warnings);
+    let parsed = run("-VXI -C");
+    assert_eq!((parsed.options.keep_at_stop, parsed.options.without_vrrp), (true, true));
+    assert!(parsed.warnings.is_empty(), "{:?}", parsed.warnings);
     assert!(!run("-C --all").options.without_vrrp);
 }
 
 #[test]
+//=> the_log_file_is_attached_to_its_option_or_has_a_default
 fn a_log_file_is_attached_or_the_usual_one() {
     let file = |line: &str| run(line).options.log_file;
     assert_eq!(file("-g/var/log/x.log --flush-log-file"), Some("/var/log/x.log".into()));
@@ -256,26 +277,26 @@ fn a_log_file_is_attached_or_the_usual_one() {
 #[test]
 fn a_network_namespace_is_for_starts_and_checks() {
     for line in ["-s blue", "-t -s blue"] {
-        let asked = run(line);
-        assert_eq!((asked.options.namespace.as_deref(), asked.warnings.len()), (Some("blue"), 0), "{line}");
+        let parsed = run(line);
+        assert_eq!((parsed.options.namespace.as_deref(), parsed.warnings.len()), (Some("blue"), 0), "{line}");
     }
 }
 
 #[test]
 fn an_option_without_effect_warns_once() {
-    let asked = run("-n -a -a -x -A /s -m -Mcore --ignore-sigint");
+    let parsed = run("-n -a -a -x -A /s -m -Mcore --ignore-sigint");
     let want = ["address-monitoring", "core-dump", "core-dump-pattern"];
     let named: Vec<&str> =
-        asked.warnings.iter().map(|line| line.split(':').next().unwrap().trim_start_matches('-')).collect();
+        parsed.warnings.iter().map(|line| line.split(':').next().unwrap().trim_start_matches('-')).collect();
     assert_eq!(named, [&want[..], &["ignore-sigint"]].concat());
 }
 
 #[test]
 fn a_bad_facility_or_mask_is_named_and_the_daemon_starts_with_the_default() {
-    let asked = run("-S local9 -u abc");
-    assert_eq!(asked.warnings, ["Invalid log facility 'local9'", "Invalid --umask option abc"]);
-    assert_eq!((asked.options.facility, asked.options.umask), (Facility::Daemon, None));
-    assert_eq!((asked.options_status, run("-u abc").options_status), (exit::REPORTED, exit::OK));
+    let parsed = run("-S local9 -u abc");
+    assert_eq!(parsed.warnings, ["Invalid log facility 'local9'", "Invalid --umask option abc"]);
+    assert_eq!((parsed.options.facility, parsed.options.umask), (Facility::Daemon, None));
+    assert_eq!((parsed.options_status, run("-u abc").options_status), (Exit::Reported, Exit::Success));
 }
 
 #[test]
@@ -294,8 +315,8 @@ fn the_list_of_keywords_is_json_on_stdout() {
     };
     assert_eq!(of("vrrp_instance", "priority")["status"], "works");
     assert!(of("/", "bfd_instance")["refusal"].is_null());
-    assert_eq!((outcome.err.as_str(), outcome.status), ("", exit::OK));
-    assert_eq!(stopped("--list-keywords yaml").status, exit::FATAL);
+    assert_eq!((outcome.err.as_str(), outcome.status), ("", Exit::Success.code()));
+    assert_eq!(stopped("--list-keywords yaml").status, Exit::Failure.code());
 }
 
 #[test]
@@ -303,22 +324,26 @@ fn the_format_of_messages_is_one_of_three() {
     assert_eq!(run("--check-config --message-format json").options.message_format, Some(MessageFormat::Json));
     assert_eq!(run("-t --message-format=human").options.message_format, Some(MessageFormat::Human));
     assert_eq!(run("-t").options.message_format, None);
-    assert_eq!(stopped("-t --message-format xml").status, exit::FATAL);
+    assert_eq!(stopped("-t --message-format xml").status, Exit::Failure.code());
 }
 
 #[test]
 fn each_code_that_a_check_prints_is_explained() {
     for code in ["weight-too-small", "unknown-keyword"] {
         let answer = stopped(&format!("--explain {code}"));
-        assert!(answer.out.starts_with(&format!("{code}: ")) && answer.status == exit::OK, "{answer:?}");
+        assert!(
+            answer.out.starts_with(&format!("{code}: ")) && answer.status == Exit::Success.code(),
+            "{answer:?}"
+        );
     }
-    assert_eq!(stopped("--explain nothing").status, exit::FATAL);
+    assert_eq!(stopped("--explain nothing").status, Exit::Failure.code());
 }
 
 #[test]
+//=> format_config_takes_files_as_operands_and_defaults_to_f
 fn files_to_format_stand_behind_the_option_or_are_that_of_f() {
     let file = |line: &str| match run(line).action {
-        Action::Format(asked) => format!("{asked:?}"),
+        Action::Format(parsed) => format!("{parsed:?}"),
         other => panic!("{line}: {other:?}"),
     };
     assert!(file("-f /a.conf --format-config --check").contains("/a.conf"));

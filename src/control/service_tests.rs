@@ -10,8 +10,8 @@ use vrrpd_proto::engine::{Engine, GaveUp, Remark, TakeoverStatus};
 use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
 use vrrpd_proto::vrrp::State;
 
-use super::board::Board;
-use super::{Description, metrics, page, text};
+use crate::state::{Board, Description};
+use crate::{metrics, text, web};
 
 const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
                       vrrp_instance wan {\ninterface eth1\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.1.100/24\n}\n}\n\
@@ -121,7 +121,7 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
     assert_eq!((&service["state"], &service["failure_count"]), (&"failed".into(), &3.into()));
     assert_eq!(service["last_failure"]["exit_reason"], "no disk");
 
-    let page = page::document(&board, true, Utc::now());
+    let page = web::document(&board, true, Utc::now());
     for words in [">db<", ">FAILED<", "\"Failures\">3<", "no disk"] {
         assert_eq!(page.matches(words).count(), 1, "{words} in {page}");
     }
@@ -147,7 +147,7 @@ fn an_exit_reason_cannot_break_out_of_any_output() {
     let node = board.node(None).unwrap();
     let (line, _) = check(&board);
     assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
-    let page = page::document(&board, true, Utc::now());
+    let page = web::document(&board, true, Utc::now());
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
     let metrics = metrics::text(&board, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");

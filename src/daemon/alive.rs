@@ -1,9 +1,9 @@
 //! Questions to a running daemon: whether it runs (`--alive`, for the probes of containers), how it is.
 
+use std::path::PathBuf;
+
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
-use vrrpd_control as control;
-use vrrpd_control::Verb;
 
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
@@ -24,10 +24,9 @@ pub fn alive(options: &Options) -> Outcome {
     Outcome::default()
 }
 
-/// Asks the running daemon something and shows its answer; answers the exit status.
-pub fn ask(options: &Options, verb: &Verb) -> u8 {
-    let global = CommandLine::alone(options);
-    control::run(verb, &PidPaths::of_running(options, &global).control_socket())
+/// Returns the path of the running daemon's read-only control socket.
+pub fn control_socket(options: &Options) -> PathBuf {
+    PidPaths::of_running(options, &CommandLine::alone(options)).control_socket()
 }
 
 /// A process that we may not signal runs too.

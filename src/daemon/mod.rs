@@ -14,7 +14,7 @@ mod supervisor;
 mod systemd;
 mod workers;
 
-pub use alive::{alive, ask};
+pub use alive::{alive, control_socket};
 pub use process::role::{has_role, run_role};
 pub use process::signals::{hold_back as hold_signals_back, let_through as let_signals_through};
 pub use startup::run;

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 
 use clap::builder::PossibleValuesParser;
-use clap::{Command, ValueHint};
+use clap::{Arg, Command, ValueHint};
 use clap_complete::{Shell, generate};
-use vrrpd::cli::{ProgramName, parse};
+use vrrpd::cli::{ProgramName, definition, parse};
 
 use crate::fresh;
 
@@ -21,13 +21,16 @@ const WORDS: &[(&str, &[&str])] = &[
 /// Returns the command line definition with completion hints: fixed values, file names where a file is
 /// expected, and otherwise none.
 fn command() -> Command {
-    let with_words = WORDS.iter().fold(vrrpd::cli::command(), |command, (id, words)| {
+    let with_words = WORDS.iter().fold(definition(ProgramName::Vrrpd), |command, (id, words)| {
         command.mut_arg(id, |arg| arg.value_parser(PossibleValuesParser::new(*words)))
     });
-    with_words.mut_args(|arg| match arg.get_value_hint() {
+    let without_file_names = |arg: Arg| match arg.get_value_hint() {
         ValueHint::Unknown if arg.get_action().takes_values() => arg.value_hint(ValueHint::Other),
         _ => arg,
-    })
+    };
+    with_words
+        .mut_args(without_file_names)
+        .mut_subcommands(|subcommand| subcommand.mut_args(without_file_names))
 }
 
 #[test]

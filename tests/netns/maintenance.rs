@@ -82,7 +82,7 @@ fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
         let node = alone(&lab);
         let (status, output) = ask(&node, &["maintenance", "on", "web"]);
         assert_eq!(status, Some(1));
-        assert!(output.contains("nobody took over") && output.contains("still MASTER"), "{output}");
+        assert!(output.contains("no node took over") && output.contains("still MASTER"), "{output}");
         assert!(node.has(VIP));
         // A directory in place of the temporary file makes the write fail, as a full disk would.
         let file = node.directory().join("vrrp.pid.d/maintenance.new");

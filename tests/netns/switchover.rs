@@ -94,7 +94,7 @@ fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
         pair.lab.wait(LIMIT, "node 1 holds the VIP again", || pair.master.has(vip));
         let (status, output) = ask(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(1), "{output}");
-        assert!(output.contains("nobody took over"), "{output}");
+        assert!(output.contains("no node took over"), "{output}");
         pair.lab.wait(LIMIT, "without a peer, node 1 keeps the VIP", || pair.master.has(vip));
     });
 }

@@ -1,12 +1,12 @@
 //! Renders configuration problems in the formats of `--message-format`.
 
+mod ci;
+#[cfg(test)]
+mod common_errors_tests;
 mod human;
 mod json;
 mod log;
-mod pipelines;
 mod short;
-#[cfg(test)]
-mod usual_faults_tests;
 
 use std::ffi::OsStr;
 
@@ -61,8 +61,8 @@ pub fn told(problems: &[Problem], format: MessageFormat, colours: bool) -> Strin
         MessageFormat::Short => problems.iter().map(short::told).collect(),
         MessageFormat::Json => problems.iter().map(json::told).collect(),
         MessageFormat::Log => problems.iter().map(log::told).collect(),
-        MessageFormat::Sarif => pipelines::sarif(problems),
-        MessageFormat::GitHub => pipelines::github(problems),
-        MessageFormat::GitLab => pipelines::gitlab(problems),
+        MessageFormat::Sarif => ci::sarif(problems),
+        MessageFormat::GitHub => ci::github(problems),
+        MessageFormat::GitLab => ci::gitlab(problems),
     }
 }

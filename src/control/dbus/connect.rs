@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWri
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::answers::{DAEMON, INSTANCE};
+use super::dispatch::{DAEMON, INSTANCE};
 use super::message::{self, HEAD, Kind, LONGEST, Message};
 
 /// Address of the system bus if `DBUS_SYSTEM_BUS_ADDRESS` is not set.
@@ -66,7 +66,7 @@ async fn begin(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream, bo
         }
     }
     if !answer.starts_with(b"OK ") {
-        return Err(io::Error::new(io::ErrorKind::PermissionDenied, "it does not believe who we are"));
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the bus rejected the authentication"));
     }
     stream.write_all(b"BEGIN\r\n").await?;
     ask(&mut stream, Message { serial: 1, ..Message::to_bus("Hello") }).await?;

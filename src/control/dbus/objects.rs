@@ -3,11 +3,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use vrrpd_model::config::Place;
 use vrrpd_model::units::Family;
 
-use crate::Identity;
-use crate::description::DescribedInstance;
+use super::path::element;
+use crate::state::{DescribedInstance, Identity};
 
 /// What a D-Bus object path refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,18 +22,6 @@ pub(super) struct Objects {
     root: String,
     by_path: BTreeMap<String, Object>,
     instance_paths: HashMap<Identity, String>,
-}
-
-/// Returns the path prefix of a daemon's objects. The network namespace and `instance` name distinguish
-/// several daemons on one bus.
-pub(crate) fn root(place: &Place) -> String {
-    let names = place.net_namespace.iter().chain(&place.instance);
-    names.fold("/org/keepalived/Vrrp1".to_owned(), |path, name| format!("{path}/{}", element(name)))
-}
-
-/// Converts a name to an object path element by replacing illegal characters with `_`.
-fn element(name: &str) -> String {
-    name.chars().map(|character| if character.is_ascii_alphanumeric() { character } else { '_' }).collect()
 }
 
 impl Objects {
@@ -98,8 +85,11 @@ mod tests {
     use vrrpd_model::config::{Model, VrrpInstance};
     use vrrpd_model::units::{AdvertInterval, IfName, Seconds, Vrid};
 
+    use vrrpd_model::config::Place;
+
     use super::*;
-    use crate::Description;
+    use crate::dbus::root;
+    use crate::state::Description;
 
     /// The expected paths were recorded from keepalived 2.4.3.
     #[test]

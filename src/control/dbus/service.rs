@@ -13,15 +13,14 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 use vrrpd_model::units::Backoff;
-use vrrpd_proto::vrrp::State;
 
-use super::BusOrder;
-use super::answers::{Answer, DAEMON, INSTANCE, answer, state};
 use super::connect::{USED, next};
+use super::dispatch::{Answer, BusOrder, DAEMON, INSTANCE, answer, state};
+use super::event::InstanceEvent;
 use super::message::{Kind, Message};
 use super::objects::Objects;
-use crate::description::{DescribedInstance, OnBus};
-use crate::{Identity, Service};
+use crate::server::Service;
+use crate::state::{DescribedInstance, OnBus};
 
 /// A connection that lasted at least this long resets the reconnect backoff.
 //=> STABLE_CONNECTION
@@ -30,24 +29,6 @@ const LASTING: Duration = Duration::from_secs(60);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// keepalived's status for every instance when the daemon stops.
 const STOPPED: u32 = 98;
-/// keepalived's status for an instance with `notify_deleted` that a reload removed.
-const DELETED: u32 = 97;
-
-/// An event that is announced by a `VrrpStatusChange` signal.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum InstanceEvent {
-    /// The instance entered this state.
-    Entered(Identity, State),
-    /// A reload removed the instance; its last signal has this status.
-    Removed(Identity, u32),
-}
-
-impl InstanceEvent {
-    pub(crate) fn removed(instance: &DescribedInstance) -> Self {
-        let status = if instance.reports_deleted { DELETED } else { state(State::Fault).0 };
-        Self::Removed(instance.identity, status)
-    }
-}
 
 /// A request from the D-Bus service to the supervisor.
 #[derive(Debug)]
@@ -76,7 +57,7 @@ enum Left {
 pub async fn serve_bus(
     service: Rc<Service>,
     requests: mpsc::Sender<BusAsks>,
-    mut connections: mpsc::Receiver<Result<UnixStream, String>>,
+    mut connections: mpsc::Receiver<io::Result<UnixStream>>,
 ) {
     let (mut generation, mut backoff, mut last_error) = (service.runs(), Backoff::RETRY, String::new());
     loop {
@@ -95,7 +76,7 @@ pub async fn serve_bus(
         }
         let problem = match connections.recv().await {
             None => return,
-            Some(Err(problem)) => problem,
+            Some(Err(error)) => error.to_string(),
             Some(Ok(stream)) => {
                 let started = Instant::now();
                 match Connection::new(&service, on_bus, stream, &requests).serve().await {

@@ -2,8 +2,8 @@
 
 use vrrpd_proto::vrrp::Counters;
 
-use super::Known;
 use super::exposition::{Exposition, Kind};
+use super::series::Known;
 
 /// Writes all metrics of that exporter except `keepalived_up`.
 pub(super) fn write(out: &mut Exposition, instances: &[Known<'_>]) {

@@ -3,8 +3,8 @@
 use vrrpd_proto::vrrp::{Counters, State};
 
 use super::exposition::{Exposition, Kind};
-use super::{Held, Known};
-use crate::board::Board;
+use super::series::{Held, Known};
+use crate::state::Board;
 
 /// Writes all metrics of that exporter except `keepalived_up`.
 pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
@@ -98,7 +98,8 @@ fn states(out: &mut Exposition, instances: &[Known<'_>], addresses: &[Held<'_>])
         for held in addresses.iter().filter(|held| held.is_excluded == excluded) {
             sample(held.instance, &held.instance.0.device(held.interface), as_dumped(held.address));
         }
-        for instance in instances.iter().filter(|(described, _)| !excluded && described.plain_addresses == 0) {
+        for instance in instances.iter().filter(|(described, _)| !excluded && described.plain_addresses == 0)
+        {
             sample(*instance, instance.0.speaks_on(), "");
         }
     }

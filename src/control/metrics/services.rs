@@ -5,10 +5,10 @@ use std::fmt::Display;
 
 use vrrpd_proto::takeover::services::ServiceState;
 
-use super::Known;
 use super::exposition::{Exposition, Kind};
-use crate::board::Board;
-use crate::service_view::{STATES, Service, Takeover, word};
+use super::series::Known;
+use crate::api::{SERVICE_STATES, Service, Takeover, service_state_name};
+use crate::state::Board;
 
 /// Writes the service and takeover metrics. Writes nothing on a node without services.
 pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
@@ -20,8 +20,9 @@ pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]
     let help = "1 for the state of a service on this node, 0 for the other states.";
     let mut family = out.family("vrrpd_service_state", Kind::Gauge, help);
     for ([takeover, name], service) in services(&takeovers) {
-        for state in STATES {
-            family.sample(&[takeover, name, ("state", word(state))], u8::from(service.is(state)));
+        for state in SERVICE_STATES {
+            family
+                .sample(&[takeover, name, ("state", service_state_name(state))], u8::from(service.is(state)));
         }
     }
     let help = "Whether a service has failed and not run since.";

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use vrrpd_config::{Request, read};
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Instant, Priority};
+use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{Counters, Reason, State};
 
 use super::*;
-use crate::{AdvertDelays, Changed, CheckStatus, Daemon, Description, Overall};
+use crate::metrics::series::OF_ALL;
+use crate::state::{AdvertDelays, Changed, CheckStatus, Daemon, Description, Overall};
 
 const FILE: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
                     virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101 dev eth1\n}\n\
@@ -87,7 +89,7 @@ fn board() -> Board {
 #[test]
 fn series_keep_their_names_labels_and_values() {
     let text = text(&board(), &MetricNames::WORDS.map(|(_, names)| names));
-    let expected = include_str!("known.txt").replace("VERSION", env!("CARGO_PKG_VERSION"));
+    let expected = include_str!("expected.txt").replace("VERSION", env!("CARGO_PKG_VERSION"));
     let difference = text.lines().zip(expected.lines()).find(|(is, was)| is != was);
     assert!(text == expected, "{difference:?} in\n{text}");
 }

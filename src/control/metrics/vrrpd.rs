@@ -10,16 +10,15 @@ use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{Counters, Duty, State};
 
 use super::exposition::{Exposition, Kind};
-use super::{Held, Known};
-use crate::board::{Board, word};
-use crate::told::AdvertDelays;
-use crate::view::Timestamp;
+use super::series::{Held, Known};
+use crate::api::Timestamp;
+use crate::state::{AdvertDelays, Board, word};
 
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 
 /// Help text of `vrrpd_up`.
 //=> UP_HELP
-pub(super) const UP: &str = "Whether the daemon answers; without it nothing else is told.";
+pub(super) const UP: &str = "Whether the daemon answers; if not, all other metrics are omitted.";
 
 /// Writes the metrics of the daemon, its instances, sync groups and track scripts.
 pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>], addresses: &[Held<'_>]) {
@@ -31,7 +30,9 @@ pub(super) fn write(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]
     groups(out, instances);
     let mut passes = out.family("vrrpd_script_ok", Kind::Gauge, "Whether a check passes.");
     for check in &cache.overall().checks {
-        if let Some(ok) = check.passes { passes.sample(&[("script", &check.name)], u8::from(ok)); }
+        if let Some(ok) = check.passes {
+            passes.sample(&[("script", &check.name)], u8::from(ok));
+        }
     }
     delays(out, &cache.overall().delays);
 }
@@ -65,7 +66,9 @@ fn each<T: Display>(
 ) {
     let mut family = out.family(name, kind, help);
     for instance_view in instances {
-        if let Some(value) = value(instance_view) { family.sample(&[("name", &instance_view.0.name)], value); }
+        if let Some(value) = value(instance_view) {
+            family.sample(&[("name", &instance_view.0.name)], value);
+        }
     }
 }
 
@@ -111,7 +114,7 @@ fn states(out: &mut Exposition, cache: &Board, instances: &[Known<'_>]) {
     let mut conflict = out.family(
         "vrrpd_instance_conflict",
         Kind::Gauge,
-        "1 while somebody does not agree with an instance.",
+        "1 while an instance is in conflict with another host.",
     );
     for (described, status) in instances {
         for (_, what) in &status.conflicts {
@@ -192,12 +195,12 @@ fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
     type Getter = fn(&Counters) -> u64;
     let families: [(_, _, Getter); 6] = [
         ("vrrpd_adverts_sent_total", "Adverts sent; those for several peers count once.", |c| c.sent),
-        ("vrrpd_adverts_received_total", "Adverts that were believed.", |c| c.received),
+        ("vrrpd_adverts_received_total", "Adverts that were accepted.", |c| c.received),
         ("vrrpd_releases_sent_total", "Adverts of priority 0 sent: the addresses were given up.", |c| {
             c.release_sent
         }),
         ("vrrpd_releases_received_total", "Adverts of priority 0 received.", |c| c.release_received),
-        ("vrrpd_packets_rejected_total", "Packets that were not believed.", |c| {
+        ("vrrpd_packets_rejected_total", "Packets that were rejected.", |c| {
             refused(c).iter().map(|(_, count)| count).sum()
         }),
         (
@@ -209,7 +212,7 @@ fn packets(out: &mut Exposition, instances: &[Known<'_>]) {
     for (name, help, count) in families {
         each(out, (name, Kind::Counter, help), instances, |(_, status)| Some(count(&status.counters)));
     }
-    let help = "Packets that were not believed, by what was wrong with them.";
+    let help = "Packets that were rejected, by what was wrong with them.";
     let mut family = out.family("vrrpd_packets_rejected_by_reason_total", Kind::Counter, help);
     for (described, status) in instances {
         for (reason, count) in refused(&status.counters).into_iter().filter(|(_, count)| *count > 0) {

@@ -10,12 +10,12 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval, timeout};
 
-use super::answer::{answer, unknown};
 use super::message::{HEADER, Header, Kind, Label, Message, Request};
 use super::notifications::{Told, lacks_address, notifications};
+use super::response::{answer, unknown};
 use super::value::Oid;
-use crate::board::Board;
 use crate::server::Service;
+use crate::state::Board;
 
 /// Cached status older than this triggers a background poll. VRRP states are pushed, so they are always
 /// current.
@@ -51,7 +51,7 @@ pub struct Agent {
     changes: mpsc::Receiver<Told>,
     /// When the status was last polled to fill in a trap.
     //=> polled_at
-    time: Option<Instant>,
+    looked: Option<Instant>,
 }
 
 impl Agent {
@@ -59,7 +59,7 @@ impl Agent {
     pub fn new(service: Rc<Service>) -> Self {
         let (sender, changes) = mpsc::channel(WAITING);
         service.tell_of_changes(sender);
-        Self { service, changes, time: None }
+        Self { service, changes, looked: None }
     }
 
     /// Opens an AgentX session on `stream` and registers the enabled MIBs.
@@ -156,7 +156,7 @@ impl Agent {
     /// thousands of instances is not delayed: the master agent drops a subagent that takes more than a
     /// second.
     //=> ensure_status
-    async fn has_status(&self) -> bool {
+    async fn knows(&self) -> bool {
         if self.service.has_known_for(OLD) {
             self.service.look_unless_known_for(FRESH);
             return true;

@@ -1,9 +1,9 @@
 //! Invariants that hold for any bytes from an AgentX master agent. Only property tests and the fuzz target
 //! compile this module.
 
-use super::answer::answer;
 use super::message::{HEADER, Header, Request};
 use super::objects::{Fact, Objects, Table};
+use super::response::answer;
 use super::value::Value;
 
 /// Decodes `bytes` as an AgentX header and payload, and checks the response.

@@ -280,7 +280,7 @@ impl Message {
 
     /// Appends a variable binding that carries an exception instead of a value.
     //=> exception
-    pub(super) fn exception(self, name: &[u32], exception: Nothing) -> Self {
+    pub(super) fn nothing(self, name: &[u32], exception: Nothing) -> Self {
         self.short(exception as u16).short(0).name(name)
     }
 

@@ -1,26 +1,27 @@
-//! What managers find of this node by SNMP. We are a subagent (AgentX, RFC 2741) of the agent of this host.
+//! An AgentX subagent (RFC 2741) that serves KEEPALIVED-MIB, VRRP-MIB and VRRPV3-MIB read-only and sends their traps.
 //!
-//! In: what a configuration says, the state of instances, requests of the agent. Out: answers, and notifications of changes.
-//! Never here: values that may be set, passwords, the connection itself, for which one must be root.
+//! The supervisor opens the connection to the master agent, because that needs root.
 
 mod agent;
-mod answer;
-mod counts;
-mod facts;
+mod interfaces;
 #[cfg(any(test, fuzzing))]
 pub mod invariants;
-mod links;
 mod message;
+mod mibs;
 mod notifications;
 mod objects;
-mod pool_facts;
+mod resolve;
+mod response;
 mod server_traps;
+mod server_values;
+mod statistics;
 mod tables;
+mod trap;
 mod value;
 
 pub use agent::Agent;
-pub(super) use links::Links;
-pub(super) use notifications::{Told, group_changed};
-pub(super) use objects::Objects;
-pub(super) use tables::objects;
-pub(super) use value::Oid;
+pub(crate) use interfaces::Links;
+pub(crate) use notifications::{Told, group_changed};
+pub(crate) use objects::Objects;
+pub(crate) use tables::objects;
+pub(crate) use value::Oid;

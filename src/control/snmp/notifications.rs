@@ -9,18 +9,13 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::Turn;
 use vrrpd_proto::vrrp::{Mistake, Rejection, State};
 
-use super::facts::{address, master_reason, state};
-use super::message::Message;
+use super::mibs::{VRRP_V2, VRRP_V3};
+use super::resolve::{address, master_reason, state};
 use super::server_traps::{self, of_turn};
-use super::tables::{KEEPALIVED, VRRP_V2, VRRP_V3};
-use super::value::{Oid, Value};
-use crate::Changed;
-use crate::board::{Board, word};
-use crate::description::DescribedInstance;
+use super::trap::{Notification, of, router_id};
+use super::value::Value;
+use crate::state::{Board, Changed, DescribedInstance, word};
 
-/// `snmpTrapOID.0`, the variable that identifies a trap.
-//=> SNMP_TRAP_OID
-const WHAT: [u32; 11] = [1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0];
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
 //=> MAX_TRAP_AGE
 const LATE: Duration = Duration::from_secs(60);
@@ -48,30 +43,6 @@ pub(crate) enum Told {
     InstancesStopped,
     /// The daemon has removed its virtual servers. The state cache has their last status.
     ServersStopped,
-}
-
-/// An SNMP trap: its OID and its variable bindings.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Notification {
-    //=> oid
-    pub(super) what: Oid,
-    pub(super) objects: Vec<(Oid, Value)>,
-}
-
-impl Notification {
-    //=> append_to
-    pub(super) fn written(&self, message: Message) -> Message {
-        let what = Value::Name(self.what.clone());
-        self.objects
-            .iter()
-            .fold(message.value(&WHAT, &what), |message, (name, value)| message.value(name, value))
-    }
-}
-
-/// Returns the OID `rest` below KEEPALIVED-MIB. keepalived's traps name columns without a row index.
-//=> keepalived_oid
-pub(super) fn of(rest: &[u32]) -> Oid {
-    [&KEEPALIVED[..], rest].concat()
 }
 
 /// Returns the traps for an event, in the order in which they are sent.
@@ -194,9 +165,14 @@ fn of_instance(cache: &Board, changed: &Changed, group: Option<&str>) -> Vec<Not
 fn instances_at_shutdown(cache: &Board) -> Vec<Notification> {
     let instances = &cache.description().instances;
     let mut seen = HashSet::new();
-    let groups = instances.iter().filter_map(|instance| instance.group.as_deref()).filter(|group| seen.insert(*group));
+    let groups =
+        instances.iter().filter_map(|instance| instance.group.as_deref()).filter(|group| seen.insert(*group));
     let group_traps = groups.filter_map(|group| group_trap(cache, group, SHUTDOWN));
-    instances.iter().filter_map(|instance| instance_trap(cache, instance, SHUTDOWN)).chain(group_traps).collect()
+    instances
+        .iter()
+        .filter_map(|instance| instance_trap(cache, instance, SHUTDOWN))
+        .chain(group_traps)
+        .collect()
 }
 
 /// Returns `vrrpInstanceStateChange`, if it is enabled.
@@ -226,8 +202,4 @@ fn group_trap(cache: &Board, name: &str, state: i32) -> Option<Notification> {
             router_id(cache),
         ],
     })
-}
-
-pub(super) fn router_id(cache: &Board) -> (Oid, Value) {
-    (of(&[1, 2, 0]), Value::from(cache.name()))
 }

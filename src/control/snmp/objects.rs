@@ -3,10 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::counts::Count;
 use super::message::Nothing;
-use super::pool_facts::OfServer;
-use super::tables::MIBS;
+use super::mibs::MIBS;
+use super::server_values::OfServer;
+use super::statistics::Count;
 use super::value::{Oid, Value};
 
 /// A reference to a value that changes at run time. Each `u32` is the index of an instance, server or tracker
@@ -164,7 +164,9 @@ impl Table {
                 Some(Value::Integer(number)) => number.cast_unsigned(),
                 _ => 0,
             };
-            if let Some(first) = row.index.first_mut() { *first = number; }
+            if let Some(first) = row.index.first_mut() {
+                *first = number;
+            }
         }
         self.rows.sort_by(|one, other| one.index.cmp(&other.index));
     }
@@ -190,7 +192,9 @@ impl Writing<'_> {
     fn put(&mut self, column: u8, cell: &Cell) {
         // Encoding to memory cannot fail.
         let packed = postcard::to_stdvec(&(column, cell)).unwrap_or_default();
-        if let Some(row) = self.0.rows.last_mut() { row.cells.extend(&packed); }
+        if let Some(row) = self.0.rows.last_mut() {
+            row.cells.extend(&packed);
+        }
         self.0.columns |= (1 << column) & !1;
     }
 

@@ -2,9 +2,9 @@
 
 use vrrpd_proto::balancer::{Serving, Turn};
 
-use super::notifications::{Notification, of, router_id};
+use super::trap::{Notification, of, router_id};
 use super::value::{Oid, Value};
-use crate::board::Board;
+use crate::state::Board;
 
 /// `virtualServerProtocol` of a virtual server without a protocol.
 const NO_PROTOCOL: i32 = 4;

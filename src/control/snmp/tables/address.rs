@@ -3,9 +3,9 @@
 use vrrpd_model::config::{Model, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
 
-use super::super::objects::{Fact, Table};
-use super::super::value::Value;
-use super::{counted, holds, prefix, scope, vrrp};
+use super::columns::{counted, holds, prefix, scope, vrrp};
+use crate::snmp::objects::{Fact, Table};
+use crate::snmp::value::Value;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(6);
@@ -14,7 +14,8 @@ pub(super) fn table(model: &Model) -> Table {
     }
     for (index, instance) in counted(&model.instances) {
         for (position, address) in counted(instance.all_addresses()) {
-            let is_advertised = usize::try_from(position).is_ok_and(|position| position <= instance.addresses.len());
+            let is_advertised =
+                usize::try_from(position).is_ok_and(|position| position <= instance.addresses.len());
             write(&mut table, [index, position], address, instance.device_of(address), is_advertised);
         }
     }

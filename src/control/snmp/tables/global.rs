@@ -2,9 +2,10 @@
 
 use vrrpd_model::config::{DynamicInterfaces, Model, TableAtStop};
 
-use super::super::objects::Table;
-use super::super::value::Value;
-use super::{KEEPALIVED, counted, family};
+use super::columns::{counted, family};
+use crate::snmp::mibs::KEEPALIVED;
+use crate::snmp::objects::Table;
+use crate::snmp::value::Value;
 
 pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     let at = |rest: &[u32]| Table::new(&[&KEEPALIVED[..], rest].concat());

@@ -5,10 +5,10 @@ use vrrpd_model::config::{
 };
 use vrrpd_model::units::{AdvertInterval, Version};
 
-use super::super::objects::{Fact, Table, Writing};
-use super::super::value::Value;
+use super::columns::{counted, family, groups, has_hooks, hook, vrrp};
 use super::tracked::Own;
-use super::{counted, family, groups, has_hooks, hook, vrrp};
+use crate::snmp::objects::{Fact, Table, Writing};
+use crate::snmp::value::Value;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(3);

@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use vrrpd_model::config::{Authentication, Model, Preemption};
 use vrrpd_model::units::{AdvertInterval, Family};
 
-use super::super::counts::Count;
-use super::super::objects::{Fact, Table};
-use super::{VRRP_V2, counted, is_of_interface};
+use super::columns::{counted, is_of_interface};
+use crate::snmp::mibs::VRRP_V2;
+use crate::snmp::objects::{Fact, Table};
+use crate::snmp::statistics::Count;
 
 /// The statistics in the column order of `vrrpRouterStatsTable`.
 const COUNTS: [Count; 12] = [

@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
 use vrrpd_model::units::{Family, Version};
 
-use super::super::counts::Count;
-use super::super::objects::{Fact, Table, Writing};
-use super::{VRRP_V3, counted, is_of_interface};
+use super::columns::{counted, is_of_interface};
+use crate::snmp::mibs::VRRP_V3;
+use crate::snmp::objects::{Fact, Table, Writing};
+use crate::snmp::statistics::Count;
 
 pub(super) fn tables(model: &Model) -> Vec<Table> {
     let at = |rest: &[u32]| Table::new(&[&VRRP_V3[..], rest].concat());

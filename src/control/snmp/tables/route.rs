@@ -4,9 +4,9 @@
 use vrrpd_model::config::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
 use vrrpd_model::units::IfName;
 
-use super::super::objects::{Fact, Table, Writing};
-use super::super::value::Value;
-use super::{counted, family, holds, prefix, scope, vrrp};
+use super::columns::{counted, family, holds, prefix, scope, vrrp};
+use crate::snmp::objects::{Fact, Table, Writing};
+use crate::snmp::value::Value;
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut routes, mut hops) = (vrrp(7), vrrp(11));

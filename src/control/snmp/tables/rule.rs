@@ -3,10 +3,10 @@
 use vrrpd_model::config::{Model, Prefix, Rule, RuleAction};
 use vrrpd_model::units::Family;
 
-use super::super::objects::{Table, Writing};
-use super::super::pool_facts::{Form, number};
-use super::super::value::Value;
-use super::{counted, holds, prefix, vrrp};
+use super::columns::{counted, holds, prefix, vrrp};
+use crate::snmp::objects::{Table, Writing};
+use crate::snmp::server_values::{Form, number};
+use crate::snmp::value::Value;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(8);

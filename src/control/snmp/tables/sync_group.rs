@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use vrrpd_model::config::Model;
 
-use super::super::objects::{Fact, Table};
-use super::{counted, has_hooks, hook, vrrp};
+use super::columns::{counted, has_hooks, hook, vrrp};
+use crate::snmp::objects::{Fact, Table};
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut groups, mut members) = (vrrp(1), vrrp(2));

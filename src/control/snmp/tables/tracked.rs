@@ -6,9 +6,9 @@ use vrrpd_model::config::{
     VrrpInstance, VrrpScript,
 };
 
-use super::super::objects::{Fact, Table};
-use super::super::value::Value;
-use super::{command, counted, groups, vrrp};
+use super::columns::{command, counted, groups, vrrp};
+use crate::snmp::objects::{Fact, Table};
+use crate::snmp::value::Value;
 
 /// The objects that an instance tracks itself, excluding those inherited from its sync group.
 //=> OwnTrackers

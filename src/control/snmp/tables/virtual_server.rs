@@ -11,10 +11,11 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::units::Family;
 
-use super::super::objects::{Fact, Table, Writing};
-use super::super::pool_facts::{Form, OfServer};
-use super::super::value::Value;
-use super::{KEEPALIVED, counted, family, hook};
+use super::columns::{counted, family, hook};
+use crate::snmp::mibs::KEEPALIVED;
+use crate::snmp::objects::{Fact, Table, Writing};
+use crate::snmp::server_values::{Form, OfServer};
+use crate::snmp::value::Value;
 
 /// The first column of each group of counters in `realServerTable`, in the order that [`statistics`] expects.
 const REAL_SERVER_STATISTICS: [u8; 7] = [14, 18, 20, 22, 27, 30, 58];
@@ -87,6 +88,7 @@ fn groups(groups: &[VirtualServerGroup]) -> [Table; 2] {
     [names, members]
 }
 
+//=> service_columns
 fn what<'t>(row: Writing<'t>, server: &VirtualServer, groups: &[VirtualServerGroup]) -> Writing<'t> {
     let row = match &server.service {
         Service::Address { address, port } => row.word(2, 2).is(6, Value::address(*address)).number(7, *port),

@@ -1,5 +1,6 @@
 //! Between the service on D-Bus and the supervisor, which connects to the bus and carries out what is ordered there.
 
+use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdUnixStream;
 use std::rc::Rc;
@@ -19,7 +20,7 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 /// The service, which does nothing while the configuration does not want it.
 pub(super) struct Bus {
     asks: mpsc::Receiver<BusAsks>,
-    made: mpsc::Sender<Result<UnixStream, String>>,
+    made: mpsc::Sender<io::Result<UnixStream>>,
     serving: JoinHandle<()>,
 }
 
@@ -42,10 +43,9 @@ impl Bus {
 
     /// What came of [`BusAsks::Connect`].
     pub(super) fn connected(&self, made: Result<OwnedFd, String>) {
-        let stream =
-            |socket| UnixStream::from_std(StdUnixStream::from(socket)).map_err(|error| error.to_string());
+        let stream = |socket| UnixStream::from_std(StdUnixStream::from(socket));
         // It waits for no more than one.
-        let _ = self.made.try_send(made.and_then(stream));
+        let _ = self.made.try_send(made.map_err(io::Error::other).and_then(stream));
     }
 
     /// The daemon ends, as the service knows.

@@ -1,0 +1,251 @@
+//! Parses the whole command line and selects what the program does.
+
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+
+use clap::{CommandFactory, FromArgMatches};
+use vrrpd_control::Order;
+use vrrpd_model::text::visible;
+
+use super::effect::{self, Effect};
+use super::flags::Flags;
+use super::getopt::{self, Item};
+use super::subcommand::{self, Query, Subcommand};
+use super::{Exit, Formatting, Genhash, Judging, MessageFormat, Options, Outcome, ProgramName, Simulation};
+use super::{format, genhash, info, nodes, simulate};
+
+/// A parsed command line.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Invocation {
+    pub action: Action,
+    pub options: Options,
+    /// Warnings about options that are invalid or have no effect, one line each.
+    pub warnings: Vec<String>,
+    /// The exit status of `-t` if the configuration has no problems: `Success`, or `Reported` for an invalid option.
+    pub options_status: Exit,
+}
+
+/// The mode that a command line selects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Run the daemon.
+    Run,
+    /// `-t`: check the configuration against this host.
+    ConfigTest {
+        /// The file that receives the problems instead of stderr.
+        log: Option<PathBuf>,
+    },
+    /// `--check-config`: check each file separately, without inspecting this host.
+    CheckConfig {
+        /// The files to check. Never empty.
+        files: Vec<PathBuf>,
+    },
+    /// `--check-config --cluster`: check the nodes' files against each other.
+    CheckCluster {
+        /// The name and configuration file of each node.
+        nodes: Vec<(String, PathBuf)>,
+    },
+    /// `--alive`: exit with status 0 if the daemon is running.
+    Alive,
+    /// A subcommand that reads the state of the running daemon.
+    Query(Query),
+    /// A subcommand that changes the state of the running daemon.
+    Command {
+        command: Order,
+        /// Print the daemon's reply as JSON.
+        json: bool,
+    },
+    /// `--genhash`: print the digest of a web page.
+    Genhash(Box<Genhash>),
+    /// `--simulate`: simulate a failure scenario.
+    Simulate(Box<Simulation>),
+    /// `--format-config`: normalize the indentation of configuration files.
+    Format(Formatting),
+}
+
+/// Returns `--genhash` if `argv0` shows that the program was started under the name `genhash`.
+//=> implied_option
+pub fn implied_by(argv0: Option<&OsStr>) -> Option<OsString> {
+    let name = argv0.map(Path::new).and_then(Path::file_name);
+    name.filter(|name| *name == getopt::GENHASH).map(|_| "--genhash".into())
+}
+
+/// Parses the arguments that follow the program name.
+///
+/// # Errors
+/// The [`Outcome`] to print if there is nothing to run: a usage error, or the output of `-v`, `help` and similar.
+pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Invocation, Outcome> {
+    let mut command = Flags::command();
+    let is_subcommand = |arg: &OsStr, before: &[Item]| {
+        // After `--check-config`, `help` and `version` are file names.
+        let has_builtins = name == ProgramName::Vrrpd && position_of("check-config", before).is_none();
+        arg.to_str().is_some_and(|arg| subcommand::exists(arg, has_builtins))
+    };
+    let (items, mut subcommand_args) = getopt::read_to_verb(&mut command, args, is_subcommand);
+    if let Some(output) = info::at_once(name, &items) {
+        return Err(output);
+    }
+    if let Some(position) = position_of(getopt::GENHASH, &items) {
+        let action = Action::Genhash(Box::new(genhash::parse(args_after(&items, position))?));
+        let ignored = "Warning -- `-T` not used as first option, previous options ignored";
+        let warnings = (position > 0).then(|| ignored.to_owned()).into_iter().collect();
+        return Ok(Invocation { warnings, ..without_options(name, action) });
+    }
+    reject_invalid_options(&items)?;
+    if let Some(position) = position_of(getopt::SIMULATE, &items) {
+        let simulation = simulate::parse(args_after(&items, position))?;
+        return Ok(without_options(name, Action::Simulate(Box::new(simulation))));
+    }
+    if let Some(position) = position_of(getopt::FORMAT, &items) {
+        let default_file = items[..position].iter().rev().find_map(|item| match item {
+            Item::Option(name, file) if name == "use-file" => file.clone(),
+            _ => None,
+        });
+        let formatting = format::parse(args_after(&items, position), default_file)?;
+        return Ok(without_options(name, Action::Format(formatting)));
+    }
+    let flags = command
+        .try_get_matches_from(getopt::canonical(&items))
+        .and_then(|matches| Flags::from_arg_matches(&matches))
+        .map_err(|error| Outcome::error(Exit::Failure, error.to_string().trim_end()))?;
+    if let Some(node) = &flags.fenced {
+        let is_fenced = |item: &&Item| matches!(item, Item::Option(name, _) if name == "fenced");
+        let is_repeated = items.iter().filter(is_fenced).count() > 1;
+        if is_repeated || !subcommand_args.is_empty() || !flags.operands.is_empty() {
+            // Dropping a node silently would leave a takeover waiting for it.
+            return Err(Outcome::usage(
+                "--fenced takes one node and nothing else; `vrrpd fenced NODE...` takes several",
+            ));
+        }
+        subcommand_args = vec!["fenced".into(), node.clone()];
+    }
+    let action =
+        (!subcommand_args.is_empty()).then(|| subcommand_action(name, &subcommand_args)).transpose()?;
+    let invocation = from_flags(name, &flags, &items)?;
+    Ok(match action {
+        Some(action) => Invocation { action, ..invocation },
+        None => invocation,
+    })
+}
+
+fn subcommand_action(name: ProgramName, args: &[OsString]) -> Result<Action, Outcome> {
+    match subcommand::parse(name, args)? {
+        Subcommand::Query(query) => Ok(Action::Query(query)),
+        Subcommand::Command(arguments) => {
+            let (command, json) = arguments.into_command()?;
+            Ok(Action::Command { command, json })
+        }
+        Subcommand::Version => Err(Outcome::output(info::version(name))),
+    }
+}
+
+fn position_of(option: &str, items: &[Item]) -> Option<usize> {
+    items.iter().position(|item| matches!(item, Item::Option(name, _) if name == option))
+}
+
+/// Returns the unparsed arguments after the option at `position`, which selects a mode with its own options.
+fn args_after(items: &[Item], position: usize) -> impl Iterator<Item = OsString> {
+    items[position + 1..].iter().filter_map(|item| match item {
+        Item::Operand(arg) => Some(arg.clone()),
+        Item::Option(..) | Item::Fault(_) => None,
+    })
+}
+
+/// Builds the invocation of a mode that ignores the daemon's options.
+fn without_options(name: ProgramName, action: Action) -> Invocation {
+    let options = Options::new(name, &Flags::default(), &mut Vec::new());
+    Invocation { action, options, warnings: Vec::new(), options_status: Exit::Success }
+}
+
+fn reject_invalid_options(items: &[Item]) -> Result<(), Outcome> {
+    let message = |item: &Item| match item {
+        Item::Fault(error) => Some(error.to_string()),
+        Item::Option(..) | Item::Operand(_) => None,
+    };
+    let messages: Vec<String> = items.iter().filter_map(message).collect();
+    if messages.is_empty() { Ok(()) } else { Err(Outcome::error(Exit::Failure, messages.join("\n"))) }
+}
+
+fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invocation, Outcome> {
+    if let Some(format) =
+        flags.message_format.as_ref().filter(|format| MessageFormat::named(format).is_none())
+    {
+        let known = "human, short, json, log, sarif, github and gitlab";
+        let message = format!("--message-format: no format `{}`; there are {known}", format.display());
+        return Err(Outcome::error(Exit::Failure, message));
+    }
+    let mut warnings = Vec::new();
+    let judging =
+        Judging::of(&flags.allow, &flags.deny).map_err(|error| Outcome::error(Exit::Failure, error))?;
+    let options = Options { judging, ..Options::new(name, flags, &mut warnings) };
+    let has_bad_facility =
+        flags.log_facility.is_some() && warnings.iter().any(|line| line.contains("facility"));
+    warn_about_ignored_options(items, &mut warnings);
+    if name == ProgramName::Vrrpd {
+        reject_unknown_subcommand(flags)?;
+    }
+    let action = select_action(flags, &options, &mut warnings)?;
+    let options = if action == Action::Run { options.with_absolute_paths() } else { options };
+    let options_status = if has_bad_facility { Exit::Reported } else { Exit::Success };
+    Ok(Invocation { action, options, warnings, options_status })
+}
+
+/// Rejects stray operands, so that `vrrpd stop` does not start a daemon, as keepalived would.
+///
+/// Service units written for keepalived must still start. With `-t` an operand is therefore only a warning, and with
+/// `--dont-fork` too unless it is a misspelt subcommand. So is an empty operand, which a quoted empty variable leaves behind.
+fn reject_unknown_subcommand(flags: &Flags) -> Result<(), Outcome> {
+    if flags.check_config || flags.config_test.is_some() {
+        return Ok(());
+    }
+    let Some(operand) = flags.operands.iter().find(|operand| !operand.is_empty()) else { return Ok(()) };
+    let operand = operand.to_string_lossy();
+    let advice = match subcommand::similar(&operand, !flags.dont_fork) {
+        Some(similar) => format!("did you mean `vrrpd {similar}`?"),
+        None if flags.dont_fork => return Ok(()),
+        None => "`vrrpd help` lists the subcommands".to_owned(),
+    };
+    Err(Outcome::error(Exit::Usage, format!("there is no `{}`; {advice}", visible(&operand))))
+}
+
+fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -> Result<Action, Outcome> {
+    if flags.check_config && flags.cluster {
+        if flags.operands.is_empty() {
+            return Err(Outcome::error(Exit::Failure, "--cluster: expected the configurations of its nodes"));
+        }
+        let nodes = nodes::named(&flags.operands)
+            .map_err(|error| Outcome::error(Exit::Failure, format!("--cluster: {error}")))?;
+        return Ok(Action::CheckCluster { nodes });
+    }
+    if flags.check_config {
+        let files: Vec<PathBuf> = flags.operands.iter().map(PathBuf::from).collect();
+        return Ok(Action::CheckConfig {
+            files: if files.is_empty() { vec![options.file.clone()] } else { files },
+        });
+    }
+    if flags.alive {
+        return Ok(Action::Alive);
+    }
+    if !flags.operands.is_empty() {
+        let operands: Vec<String> =
+            flags.operands.iter().map(|operand| operand.display().to_string()).collect();
+        warnings.push(format!("Unexpected argument(s): {}", operands.join(" ")));
+    }
+    Ok(match &flags.config_test {
+        Some(log) => {
+            Action::ConfigTest { log: log.as_ref().filter(|log| !log.is_empty()).map(PathBuf::from) }
+        }
+        None => Action::Run,
+    })
+}
+
+/// Adds one warning for each distinct option that has no effect.
+fn warn_about_ignored_options(items: &[Item], warnings: &mut Vec<String>) {
+    for item in items {
+        let Item::Option(name, _) = item else { continue };
+        let warning = format!("--{name}: understood, no effect yet");
+        if effect::of(name) == Effect::None && !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Adds lint warnings to the output of `--check-config`, and applies `--allow`, `--deny` and `# vrrpd: allow`
+//! comments.
+
+use std::collections::HashMap;
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use vrrpd_config::lint::{self, Finding};
+use vrrpd_config::{Outline, Problem, ProblemKind, Request, Severity};
+use vrrpd_model::config::{Authentication, Model};
+use vrrpd_model::text::nearest;
+
+use super::{Exit, patterns};
+
+/// The argument of `--deny` that matches every warning.
+const WARNINGS: &str = "warnings";
+/// File permissions are only checked below this directory. Elsewhere they say nothing about the installed
+/// file.
+//=> SYSTEM_CONFIG_DIR
+const INSTALLED: &str = "/etc";
+/// Starts a comment that lists the codes allowed on its own line and the next one.
+//=> ALLOW_COMMENT
+const ALLOWED_HERE: &str = "vrrpd: allow ";
+
+/// The diagnostic codes given to `--allow` and `--deny`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+//=> LintPolicy
+pub struct Judging {
+    allowed: Vec<String>,
+    denied: Vec<String>,
+}
+
+/// `--allow` or `--deny` was given a code that does not exist.
+#[derive(Debug, thiserror::Error)]
+#[error("{option}: no code `{code}`{}", similar.map(|code| format!("; did you mean {code}?")).unwrap_or_default())]
+pub(super) struct UnknownCode {
+    option: &'static str,
+    code: String,
+    similar: Option<&'static str>,
+}
+
+impl Judging {
+    /// Parses the comma-separated codes given to `--allow` and `--deny`.
+    //=> new
+    pub(super) fn of(allowed: &[OsString], denied: &[OsString]) -> Result<Self, UnknownCode> {
+        Ok(Self {
+            allowed: parse_codes("--allow", allowed, &[])?,
+            denied: parse_codes("--deny", denied, &[WARNINGS])?,
+        })
+    }
+
+    /// Runs the lints on `model` and adds their findings to `problems`. Then removes the allowed warnings.
+    //=> run_lints
+    pub(super) fn judge(&self, request: &Request<'_>, model: Option<&Model>, problems: &mut Vec<Problem>) {
+        let mut findings = model.map(lint::lint).unwrap_or_default();
+        findings.extend(model.into_iter().flat_map(patterns::findings));
+        let is_exposed = model.is_some_and(has_password) && request.file.starts_with(INSTALLED);
+        if is_exposed {
+            let outline = Outline::of(request);
+            if outline.files().any(is_readable) {
+                let text = "everybody may read this file, in which a password stands";
+                problems.extend(outline.warning("readable-password", ("", "", ""), text));
+            }
+        }
+        self.place(request, findings.iter(), problems);
+    }
+
+    /// Adds `findings` to `problems`, located in the request's files. Then removes the allowed warnings.
+    //=> add_findings
+    pub(super) fn place<'f>(
+        &self,
+        request: &Request<'_>,
+        findings: impl Iterator<Item = &'f Finding>,
+        problems: &mut Vec<Problem>,
+    ) {
+        problems.extend(placed(request, findings));
+        let mut files = HashMap::new();
+        problems.retain(|problem| {
+            let is_allowed =
+                self.allowed.iter().any(|code| code == problem.code) || is_allowed_at(problem, &mut files);
+            problem.severity == Severity::Error || !is_allowed
+        });
+    }
+
+    /// Returns the exit status after `--deny`: 5 if `status` is 0 and a denied problem is present, else
+    /// `status`.
+    pub(super) fn status(&self, status: u8, problems: &[Problem]) -> u8 {
+        let is_denied = |problem: &Problem| {
+            let is_warning = problem.severity == Severity::Warning;
+            self.denied.iter().any(|code| code == problem.code || (is_warning && code == WARNINGS))
+        };
+        if status == Exit::Success.code() && problems.iter().any(is_denied) {
+            Exit::Reported.code()
+        } else {
+            status
+        }
+    }
+}
+
+/// Splits the arguments of `option` into codes. `extra` lists what it accepts besides diagnostic and lint codes.
+fn parse_codes(
+    option: &'static str,
+    args: &[OsString],
+    extra: &[&'static str],
+) -> Result<Vec<String>, UnknownCode> {
+    let known =
+        || ProblemKind::CODES.iter().chain(extra).copied().chain(lint::ALL.iter().map(|lint| lint.code));
+    let mut codes = Vec::new();
+    for arg in args {
+        codes.extend(arg.to_string_lossy().split(',').map(str::to_owned));
+    }
+    match codes.iter().find(|code| known().all(|known| known != *code)) {
+        Some(code) => Err(UnknownCode { option, code: code.clone(), similar: nearest(code, known()) }),
+        None => Ok(codes),
+    }
+}
+
+/// Converts lint findings to warnings with file and line.
+//=> locate
+pub(super) fn placed<'f>(request: &Request<'_>, findings: impl Iterator<Item = &'f Finding>) -> Vec<Problem> {
+    let mut findings = findings.peekable();
+    if findings.peek().is_none() {
+        return Vec::new();
+    }
+    let outline = Outline::of(request);
+    let warning = |one: &Finding| outline.warning(one.code, (one.block, &one.name, one.keyword), &one.text);
+    findings.filter_map(warning).collect()
+}
+
+fn has_password(model: &Model) -> bool {
+    let is_secret = |instance: &Arc<vrrpd_model::config::VrrpInstance>| {
+        matches!(instance.authentication, Authentication::Pass(_) | Authentication::Ah(_))
+    };
+    // Fence agents use several names for the password parameter. `password_script` does not contain one.
+    let is_password = |(name, _): &(String, String)| name.ends_with("password") || name.ends_with("passwd");
+    let fences = model.takeovers.iter().filter_map(|one| one.fence.as_ref());
+    model.instances.iter().any(is_secret)
+        || fences.flat_map(|fences| &fences.nodes).any(|node| node.params.iter().any(is_password))
+}
+
+fn is_readable(file: &Path) -> bool {
+    fs::metadata(file).is_ok_and(|found| found.permissions().mode() & 0o004 != 0)
+}
+
+/// Whether a comment on the problem's line, or on the line before, allows its code.
+fn is_allowed_at(problem: &Problem, files: &mut HashMap<Arc<Path>, Vec<String>>) -> bool {
+    let lines = files.entry(problem.file.clone()).or_insert_with(|| {
+        // A file that is not valid UTF-8 is treated as having no comments.
+        fs::read_to_string(&problem.file).unwrap_or_default().lines().map(str::to_owned).collect()
+    });
+    let allows = |number: usize| {
+        let line = number.checked_sub(1).and_then(|index| lines.get(index));
+        let codes = line.and_then(|line| line.split_once(ALLOWED_HERE)).map(|(_, codes)| codes);
+        codes.is_some_and(|codes| codes.split([' ', ',']).any(|code| code == problem.code))
+    };
+    let line = problem.line as usize;
+    allows(line) || allows(line.saturating_sub(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_config::read;
+
+    use super::*;
+
+    const FILE: &str = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 3\n advert_int 0.01\n \
+                        virtual_ipaddress {\n 10.0.0.1/24\n }\n}\n";
+
+    //=> check
+    fn judged(text: &str, allowed: &str, denied: &str) -> (Vec<String>, u8) {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("keepalived.conf");
+        fs::write(&file, text).unwrap();
+        let words = |words: &str| {
+            words.split(' ').filter(|word| !word.is_empty()).map(OsString::from).collect::<Vec<_>>()
+        };
+        let judging = Judging::of(&words(allowed), &words(denied)).unwrap();
+        let request = Request::offline(&file);
+        let reading = read(&request);
+        let mut problems = reading.problems.clone();
+        judging.judge(&request, reading.model.as_ref(), &mut problems);
+        let places =
+            problems.iter().map(|problem| format!("{}:{}:{}", problem.line, problem.column, problem.code));
+        (places.collect(), judging.status(reading.exit_status(), &problems))
+    }
+
+    #[test]
+    //=> lints_point_at_their_keyword_and_fail_the_check_when_denied
+    fn lints_stand_at_their_keywords_and_count_when_they_are_denied() {
+        let found = vec!["5:2:short-interval".to_owned()];
+        assert_eq!(judged(FILE, "", ""), (found.clone(), 0));
+        assert_eq!(judged(FILE, "", "short-interval"), (found.clone(), 5));
+        assert_eq!(judged(FILE, "", "warnings"), (found.clone(), 5));
+        assert_eq!(judged(FILE, "", "address-twice"), (found, 0));
+        assert_eq!(judged(FILE, "short-interval", "warnings"), (vec![], 0));
+    }
+
+    #[test]
+    //=> a_bmc_password_counts_as_a_password
+    fn the_password_of_a_management_board_is_one() {
+        for (param, is_secret) in [
+            ("password secret", true),
+            ("passwd secret", true),
+            ("snmp_priv_passwd secret", true),
+            ("password_script /bin/secret", false),
+        ] {
+            let fence = |node| {
+                format!(
+                    "fence node{node} {{\n agent fence_x\n params {{\n ip 10.9.0.{node}\n {param}\n }}\n }}\n"
+                )
+            };
+            let text = FILE.replace("interface", "state BACKUP\n nopreempt\n interface")
+                + "vrrp_service fs {\n agent /bin/true\n }\nvrrp_takeover a {\n services {\n fs\n }\n lease {\n \
+                   etcd http://127.0.0.1:2379\n on_store_loss release\n }\n"
+                + &fence(1)
+                + &fence(2)
+                + "}\n";
+            let file = tempfile::NamedTempFile::new().unwrap();
+            fs::write(file.path(), text).unwrap();
+            let model = read(&Request::offline(file.path())).model.unwrap();
+            assert_eq!(model.takeovers[0].fence.as_ref().map(|fences| fences.nodes.len()), Some(2));
+            assert_eq!(has_password(&model), is_secret, "{param}");
+        }
+    }
+
+    #[test]
+    //=> a_comment_allows_a_lint_on_its_line_and_the_next
+    fn a_comment_allows_them_at_its_line_and_below() {
+        for comment in [
+            " advert_int 0.01 # vrrpd: allow short-interval",
+            " # vrrpd: allow short-interval, address-twice\n advert_int 0.01",
+        ] {
+            assert_eq!(
+                judged(&FILE.replace(" advert_int 0.01", comment), "", "warnings"),
+                (vec![], 0),
+                "{comment}"
+            );
+        }
+    }
+
+    #[test]
+    //=> an_invalid_regex_is_reported_at_its_real_server
+    fn a_regex_that_nothing_can_match_stands_at_its_real_server() {
+        let file = |regex: &str| {
+            let check = format!("HTTP_GET {{\n url {{\n path /\n regex {regex}\n }}\n }}");
+            let server =
+                "virtual_server 10.0.0.1 80 {\n delay_loop 9\n lb_algo rr\n lb_kind NAT\n protocol TCP\n";
+            format!("{server} real_server 10.0.1.1 80 {{\n {check}\n }}\n}}\n")
+        };
+        assert_eq!(judged(&file("a(b"), "", ""), (vec!["6:2:unusable-regex".to_owned()], 0));
+        assert_eq!(judged(&file("a(b)"), "", ""), (vec![], 0));
+    }
+
+    #[test]
+    //=> an_unknown_code_gets_a_suggestion
+    fn a_code_that_nothing_has_is_named() {
+        let wrong = Judging::of(&[], &["short-intervall".into()]).unwrap_err();
+        assert_eq!(wrong.to_string(), "--deny: no code `short-intervall`; did you mean short-interval?");
+    }
+}

@@ -1,0 +1,249 @@
+//! Tests of subcommand parsing.
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use vrrpd_control::{Order, ServerDuty, ServerWish};
+
+use super::ProgramName::{Keepalived, Vrrpd};
+use super::{Action, Invocation, Outcome, ProgramName, Query, definition, parse};
+
+fn parse_as(name: ProgramName, line: &str) -> Result<Invocation, Outcome> {
+    parse(name, line.split(' ').map(OsString::from))
+}
+
+fn action(line: &str) -> Action {
+    parse_as(Vrrpd, line).unwrap_or_else(|outcome| panic!("{line}: {outcome:?}")).action
+}
+
+fn command(line: &str) -> Order {
+    match action(line) {
+        Action::Command { command, .. } => command,
+        other => panic!("{line}: {other:?}"),
+    }
+}
+
+/// Asserts that `line` is a usage error, and returns the message.
+fn usage_error(line: &str) -> String {
+    let outcome = parse_as(Vrrpd, line).expect_err(line);
+    assert_eq!((outcome.status, outcome.out.as_str()), (2, ""), "{line}: {}", outcome.err);
+    outcome.err
+}
+
+/// Asserts that `line` succeeds without running anything, and returns its stdout.
+fn output(line: &str) -> String {
+    let outcome = parse_as(Vrrpd, line).expect_err(line);
+    assert_eq!((outcome.status, outcome.err.as_str()), (0, ""), "{line}");
+    outcome.out
+}
+
+#[test]
+fn the_clap_definitions_are_consistent() {
+    definition(Vrrpd).debug_assert();
+    definition(Keepalived).debug_assert();
+}
+
+#[test]
+fn an_unknown_subcommand_does_not_start_the_daemon() {
+    for line in
+        ["stop", "check", "start", "-G -f a.conf stop", "stop -D", "-- stop", "--alive stop", "a.conf"]
+    {
+        assert!(usage_error(line).contains("`vrrpd help`"), "{line}");
+    }
+    assert!(usage_error("verison").contains("did you mean `vrrpd version`?"));
+    assert!(!usage_error("\x1b[2J").contains('\x1b'));
+}
+
+#[test]
+fn a_stray_operand_is_only_a_warning_in_service_units() {
+    for line in ["--dont-fork stop", "stop -n", "-t stop", "-n hell", "-D "] {
+        let invocation = parse_as(Vrrpd, line).unwrap();
+        assert!(matches!(invocation.action, Action::Run | Action::ConfigTest { .. }), "{line}");
+        assert!(invocation.warnings[0].starts_with("Unexpected argument(s): "), "{line}");
+    }
+}
+
+#[test]
+fn under_keepalived_s_name_stray_arguments_are_still_accepted() {
+    for operand in ["stop", "check", "help", "version", "stauts"] {
+        let invocation = parse_as(Keepalived, operand).unwrap();
+        assert_eq!(invocation.action, Action::Run);
+        assert_eq!(invocation.warnings, [format!("Unexpected argument(s): {operand}")]);
+    }
+    for line in ["status", "status --expect web=backup", "why web --check --timeout 3", "metrics --json"] {
+        assert!(matches!(parse_as(Keepalived, line).unwrap().action, Action::Query(_)), "{line}");
+    }
+}
+
+#[test]
+fn help_and_version_print_to_stdout() {
+    let help = output("help");
+    assert!(help.contains("--use-file"), "{help}");
+    for subcommand in definition(Vrrpd).get_subcommands().map(clap::Command::get_name) {
+        assert!(help.contains(&format!("\n  {subcommand} ")), "{subcommand}: {help}");
+        for line in [format!("help {subcommand}"), format!("{subcommand} --help"), format!("{subcommand} -h")]
+        {
+            assert!(
+                output(&line).contains(&format!("Usage: vrrpd {subcommand}")),
+                "{line}: {}",
+                output(&line)
+            );
+        }
+    }
+    assert_eq!(output("version"), parse_as(Vrrpd, "-v").unwrap_err().err);
+    usage_error("help stop");
+    assert_eq!(action("--check-config help"), Action::CheckConfig { files: vec!["help".into()] });
+}
+
+#[test]
+fn options_that_would_be_ignored_are_usage_errors() {
+    assert!(usage_error("status --expect web=backup").contains("--check"));
+    for line in [
+        "status --timeout 3",
+        "status --output file",
+        "status --check --expect web",
+        "why web --check",
+        "why",
+        "why web db",
+        "watch --expect web=master",
+        "wait web master --check",
+        "wait web",
+        "wait web leader",
+        "wait web master --timeout 86401",
+        "wait web master --timeout NaN",
+        "metrics --json",
+        "metrics web",
+    ] {
+        usage_error(line);
+    }
+}
+
+#[test]
+fn queries_accept_options_in_any_position_and_states_in_any_case() {
+    let expect = vec![("web".to_owned(), "master".to_owned()), ("db".to_owned(), "backup".to_owned())];
+    assert_eq!(
+        action("status web --expect web=MASTER --json --check db --expect=db=backup --check"),
+        Action::Query(Query::Status {
+            names: vec!["web".into(), "db".into()],
+            check: true,
+            expect,
+            json: true
+        })
+    );
+    let wait = |millis| {
+        let timeout = Duration::from_millis(millis);
+        Action::Query(Query::Wait { name: "web".into(), state: "master".into(), timeout, json: false })
+    };
+    assert_eq!(action("wait web master"), wait(30_000));
+    assert_eq!(action("wait --timeout 9 web MASTER --timeout=0.5"), wait(500));
+}
+
+#[test]
+fn daemon_options_come_before_the_subcommand_and_may_be_abbreviated() {
+    let invocation = parse_as(Vrrpd, "--vrrp_p /run/a.pid -sblue status help").unwrap();
+    assert_eq!(invocation.options.vrrp_pid_file, Some("/run/a.pid".into()));
+    assert_eq!(invocation.options.namespace.as_deref(), Some("blue"));
+    assert!(matches!(invocation.action, Action::Query(Query::Status { names, .. }) if names == ["help"]));
+    usage_error("status -r /run/a.pid");
+}
+
+#[test]
+fn commands_round_trip_through_their_requests() {
+    for line in [
+        "reload",
+        "upgrade",
+        "announce web db",
+        "announce --all",
+        "fenced node1 node2",
+        "switchover web",
+        "switchover web --release --for 2h",
+        "switchover web --force",
+        "switchover --back web",
+        "maintenance on web --reason kernel --for=30m",
+        "maintenance on --all --until-boot --force",
+        "maintenance --all --reason -x on",
+        "maintenance on web --json db",
+        "maintenance off web",
+        "server fwmark:3 10.0.0.5:80 drain --for 2h",
+        "server fwmark:3 10.0.0.5:80 weight 5",
+        "service db cleanup",
+        "service db restart --json",
+        "service db unmanage --for 1h",
+        "service restart manage",
+    ] {
+        let command = command(line);
+        let (path, body) = command.request();
+        let name = path.strip_prefix("/v1/").unwrap();
+        assert!(line.starts_with(name));
+        assert_eq!(Order::of_request(name, body.as_bytes()), Ok(command));
+    }
+}
+
+#[test]
+fn a_plain_switchover_has_no_field_that_the_released_daemon_rejects() {
+    assert!(!command("switchover web").request().1.contains("force"));
+}
+
+#[test]
+fn incomplete_or_contradictory_commands_are_usage_errors() {
+    for line in [
+        "reload web",
+        "announce",
+        "announce web --all",
+        "announce --al",
+        "announce --release web",
+        "fenced",
+        "fenced --all",
+        "switchover web --back --for 2h",
+        "switchover web --back --force",
+        "switchover web --for",
+        "switchover web --for 0",
+        "switchover web --for 2x",
+        "switchover web --release=yes",
+        "maintenance web",
+        "maintenance on",
+        "maintenance off web --force",
+        "maintenance on web --for 2h --until-boot",
+        "service",
+        "service db",
+        "service restart db",
+        "service db web restart",
+        "service db restart --for 1h",
+        "service db manage --for 1h",
+        "service db unmanage --for 1",
+        "service db cleanup --force",
+        "service --all cleanup",
+    ] {
+        usage_error(line);
+    }
+    assert!(usage_error("service db restrat").contains("did you mean `restart`?"));
+}
+
+#[test]
+fn server_takes_an_action_and_names_what_is_wrong() {
+    let server = |arguments: &str| match command(&format!("server {arguments}")) {
+        Order::Server(command) => command,
+        other => panic!("{arguments}: {other:?}"),
+    };
+    let drain = server("10.0.0.100:80 10.0.0.5:80 drain --for 2h --reason=disk");
+    assert_eq!(
+        (drain.task, drain.seconds, drain.reason.as_deref()),
+        (ServerDuty::Drain, Some(7200), Some("disk"))
+    );
+    assert_eq!(server("fwmark:3 10.0.0.5:80 weight 7").task, ServerDuty::Weight(7));
+    for (line, message) in [
+        ("server", "<VIRTUAL_SERVER>"),
+        ("server fwmark:3 drain", "<ACTION>"),
+        ("server fwmark:3 10.0.0.5:80 explode", "invalid value 'explode'"),
+        ("server fwmark:3 10.0.0.5:80 weight", "<N>"),
+        ("server fwmark:3 10.0.0.5:80 weight -1", "unexpected argument '-1'"),
+        ("server fwmark:3 10.0.0.5:80 weight 65536", "a weight is a number from 0 to 65535"),
+        ("server fwmark:3 10.0.0.5:80 drain 5", "only `weight` takes a number"),
+        ("server fwmark:3 10.0.0.5:80 ready --for 2h", "`ready` has no end"),
+        ("server fwmark:3 10.0.0.5:80 drain --for 2", "expected a time such as 90s"),
+        ("server fwmark:3 10.0.0.5:80 drain --reson x", "did you mean `--reason`?"),
+    ] {
+        assert!(usage_error(line).contains(message), "{line}: {}", usage_error(line));
+    }
+    assert!(Order::Server(ServerWish { reason: Some("a\nb".to_owned()), ..drain }).check().is_err());
+}

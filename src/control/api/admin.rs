@@ -1,0 +1,54 @@
+//! The JSON type for administrative states.
+
+use chrono::DateTime;
+use serde::{Deserialize, Serialize};
+use vrrpd_proto::engine::{InstanceStatus, Remark};
+use vrrpd_proto::vrrp::Duty;
+
+use super::timestamp::Timestamp;
+
+/// An administrative state set by an operator: maintenance, the hold after a switchover, or an unmanaged
+/// service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> AdminStatus
+pub struct Standing {
+    /// When the operator set the state.
+    pub since: Timestamp,
+    /// The user who set the state.
+    pub by: String,
+    /// The text given with `--reason`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+    /// When the state expires, if it does.
+    pub until: Option<Timestamp>,
+    /// Whether a reboot ends the state.
+    pub until_boot: bool,
+}
+
+impl From<&Remark> for Standing {
+    fn from(Remark { at, by, reason, until, until_boot }: &Remark) -> Self {
+        Self {
+            since: time(*at),
+            by: by.clone(),
+            reason: reason.clone(),
+            until: until.map(time),
+            until_boot: *until_boot,
+        }
+    }
+}
+
+impl Standing {
+    /// Returns the instance's administrative state if it is of the kind `duty`.
+    pub(crate) fn of(status: &InstanceStatus, duty: Duty) -> Option<Box<Self>> {
+        let ordered = status.ordered.as_ref().filter(|ordered| ordered.duty == duty)?;
+        let mut standing = Self::from(&*ordered.remark);
+        // A hold always ends with a reboot.
+        standing.until_boot |= duty == Duty::Hold;
+        Some(Box::new(standing))
+    }
+}
+
+fn time(seconds: u64) -> Timestamp {
+    let seconds = i64::try_from(seconds).unwrap_or(i64::MAX);
+    Timestamp(DateTime::from_timestamp(seconds, 0).unwrap_or_default())
+}

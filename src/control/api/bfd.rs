@@ -1,0 +1,28 @@
+//! Why BFD sessions are not up, as `vrrpd why` shows it for the instances and real servers that track them.
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
+
+use super::timestamp::Timestamp;
+
+/// Something that keeps a BFD session from coming up. The BFD process reports it with an [`Instant`], and JSON output has a
+/// [`Timestamp`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BfdProblem<Time = Instant> {
+    /// The name of the `bfd_instance`.
+    pub session: String,
+    /// The reason code, such as `ttl` or `authentication`.
+    pub reason: String,
+    /// What is wrong, and what to do about it.
+    pub detail: String,
+    /// When the last packet was dropped, or when the interface problem was found.
+    pub at: Time,
+}
+
+impl BfdProblem {
+    //=> with_timestamp
+    pub(crate) fn shown_at(&self, at: Timestamp) -> BfdProblem<Timestamp> {
+        let Self { session, reason, detail, .. } = self.clone();
+        BfdProblem { session, reason, detail, at }
+    }
+}

@@ -1,0 +1,231 @@
+//! The JSON types for the status of a node and its instances. Within a schema version, fields are only ever
+//! added.
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_proto::engine::Tracked;
+
+use super::admin::Standing;
+use super::bfd::BfdProblem;
+use super::change::Change;
+use super::services::Takeover;
+use super::timestamp::Timestamp;
+use super::virtual_servers::{VirtualServer, WhyServer};
+
+/// The reply to `vrrpd status`: a node with its instances and virtual servers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Node {
+    /// Version of the JSON schema.
+    pub schema: u8,
+    /// The node name: `router_id`, or the host name if that is not set.
+    pub node: String,
+    /// Version of the daemon.
+    pub version: String,
+    /// The result of the last reload, or `None` if there has been none.
+    pub reload: Option<Reload>,
+    /// The VRRP instances in configuration order.
+    pub instances: Vec<Instance>,
+    /// The virtual servers in configuration order.
+    #[serde(default)]
+    pub virtual_servers: Vec<VirtualServer>,
+    /// Why the status of the virtual servers is unavailable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub balancing_fault: Option<String>,
+}
+
+/// The result of a configuration reload.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reload {
+    /// When the reload finished.
+    pub at: Timestamp,
+    /// Whether the new configuration was applied. If not, the previous one is still running.
+    pub applied: bool,
+}
+
+/// The status of a VRRP instance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Instance {
+    pub name: String,
+    /// The VRRP state: `init`, `backup`, `master` or `fault`.
+    pub state: String,
+    /// When the instance entered its state.
+    pub since: Timestamp,
+    /// The reason code for the last state change.
+    pub reason: String,
+    /// The configured `interface`.
+    pub interface: Option<String>,
+    /// The configured `virtual_router_id`.
+    pub vrid: u8,
+    /// The address family: `ipv4` or `ipv6`.
+    pub family: String,
+    /// The sync group that the instance belongs to.
+    pub group: Option<String>,
+    /// The effective priority, including the weights of tracked objects.
+    pub priority: u8,
+    /// The `priority` in the configuration.
+    pub configured_priority: u8,
+    /// Whether the instance preempts a lower-priority master.
+    pub preempt: bool,
+    /// The current master, if this node knows of one.
+    pub master: Option<Master>,
+    /// The master down interval in seconds, if this node would take over when it expires.
+    pub takes_over_after: Option<f64>,
+    /// The VIPs.
+    pub addresses: Vec<Address>,
+    /// The conditions that keep the instance in FAULT.
+    pub faults: Vec<String>,
+    /// The tracked objects that currently change the priority.
+    pub weights: Vec<Weight>,
+    /// Set after a switchover: the instance leaves its VIPs to the other node until that node stops
+    /// advertising or resigns.
+    #[serde(default)]
+    pub hold: Option<Box<Standing>>,
+    /// Set in maintenance: the instance does not become MASTER, even if no other node does.
+    #[serde(default)]
+    pub maintenance: Option<Box<Standing>>,
+    /// Conflicts with other hosts, such as split brain.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conflicts: Vec<Conflict>,
+    /// The service that must start or stop before the takeover can continue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<Box<PendingService>>,
+    /// The instance's `vrrp_takeover`, with its services.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub takeover: Option<Box<Takeover>>,
+    /// Whether the instance needs an etcd lease to hold its VIPs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_lease: bool,
+    /// Set while the instance is waiting for its lease, or is MASTER without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lacks_lease: Option<Box<NoLease>>,
+    /// An etcd error. A backup probes etcd, so this can be set before the lease is needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_fault: Option<Box<NoLease>>,
+    /// The node that must be fenced before services can start here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for_fence: Option<Box<FenceRemark>>,
+    /// Why other nodes may be unable to fence this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fence_fault: Option<Box<FenceRemark>>,
+    /// Whether notify scripts of the instance are queued or running.
+    #[serde(default)]
+    pub has_hooks: bool,
+}
+
+/// A service start or stop that is in progress.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingService {
+    /// Name of the `vrrp_service` block.
+    pub service: String,
+    /// The action: `start` or `stop`.
+    pub task: String,
+    /// When the action began.
+    pub since: Timestamp,
+    /// When the action times out.
+    pub until: Timestamp,
+}
+
+/// Why a node does not have its etcd lease, or would not get it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NoLease {
+    /// A description that names the lease holder or the etcd error.
+    pub detail: String,
+    /// When the node first requested the lease or detected the error.
+    pub since: Timestamp,
+    /// This node has won the election and receives no adverts, so the VIP is probably on no node.
+    #[serde(default)]
+    pub no_master: bool,
+}
+
+/// A pending or failed fencing operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> FenceProblem
+pub struct FenceRemark {
+    /// Name of the node to be fenced.
+    pub node: String,
+    /// A description for the operator.
+    pub detail: String,
+    /// When the condition began.
+    pub since: Timestamp,
+}
+
+/// A conflict between an instance and another host, about which node is MASTER or about their settings.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Conflict {
+    /// The conflict type: `second_master`, `address_claimed`, `foreign_router` or `disagreement`.
+    pub kind: String,
+    /// IP address of the other router, or MAC address of the other host.
+    pub with: String,
+    /// When the conflict was detected.
+    pub since: Timestamp,
+    /// A description for the operator.
+    pub detail: String,
+}
+
+/// The current master of a virtual router.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Master {
+    /// The source address of the master's adverts. `None` if this node is MASTER and has no source address.
+    pub address: Option<IpAddr>,
+    /// The master's priority.
+    pub priority: u8,
+    /// Whether this node is the master.
+    #[serde(default, rename = "self")]
+    pub is_self: bool,
+}
+
+/// A VIP of an instance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Address {
+    /// The address with its prefix length.
+    pub address: String,
+    /// The interface to which the VIP is added.
+    pub interface: Option<String>,
+    /// Whether this node holds the VIP.
+    pub served: bool,
+}
+
+/// The current effect of a tracked object on an instance's priority.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Weight {
+    /// The type and name of the tracked object, such as `"script": "nginx"`.
+    #[serde(flatten)]
+    pub tracked: Tracked,
+    /// The amount added to the priority.
+    pub weight: i64,
+}
+
+/// The reply to `vrrpd why` for an instance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> InstanceExplanation
+pub struct Why {
+    /// Version of the JSON schema.
+    pub schema: u8,
+    /// The current status.
+    pub instance: Instance,
+    /// Recent state changes, newest first.
+    pub changes: Vec<Change>,
+    /// Why BFD sessions that the instance tracks are not up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bfd_problems: Vec<BfdProblem<Timestamp>>,
+}
+
+/// The reply to `vrrpd why`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+//=> Explanation
+pub enum Explained {
+    /// The name refers to a VRRP instance.
+    Instance(Why),
+    /// The name refers to a virtual server.
+    Server(WhyServer),
+}
+
+/// Iterates over the distinct takeovers of `instances`.
+pub(crate) fn takeovers(instances: &[Instance]) -> impl Iterator<Item = &Takeover> {
+    let mut seen = HashSet::new();
+    let all = instances.iter().filter_map(|instance| instance.takeover.as_deref());
+    all.filter(move |takeover| seen.insert(&takeover.name))
+}

@@ -1,0 +1,31 @@
+//! The conditions of `vrrpd wait` and `/v1/wait`.
+
+/// A condition that `vrrpd wait` can wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> WaitCondition
+pub enum Awaited {
+    /// The instance is in the VRRP state with this name.
+    State(&'static str),
+    /// This node is MASTER, or receives adverts from a MASTER.
+    Served,
+    /// As `Served`, and no maintenance, switchover hold or notify script is pending.
+    Settled,
+}
+
+impl Awaited {
+    /// The names of all conditions.
+    //=> NAMES
+    pub const WORDS: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
+
+    //=> from_name
+    pub(crate) fn named(word: &str) -> Option<Self> {
+        match Self::WORDS.into_iter().find(|known| *known == word)? {
+            "served" => Some(Self::Served),
+            "settled" => Some(Self::Settled),
+            state => Some(Self::State(state)),
+        }
+    }
+}
+
+/// Longest accepted timeout of `/v1/wait`, in seconds.
+pub const MAX_WAIT_SECONDS: f64 = 86_400.0;

@@ -1,0 +1,65 @@
+//! `vrrpd metrics`: prints the Prometheus metrics, or writes them to a file for node_exporter's textfile collector.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use vrrpd_model::config::MetricNames;
+
+use super::connection::{Response, get};
+use crate::metrics;
+
+/// What [`write_metrics`] wrote.
+#[derive(Debug)]
+pub enum Written {
+    /// The daemon's metrics.
+    Metrics,
+    /// Only the `up` gauges, set to 0, because the daemon did not respond.
+    DaemonDown,
+}
+
+/// Fetches the metrics from the daemon at `socket`, and writes them to the file `output` or else to `out`.
+pub fn write_metrics(socket: &Path, output: Option<&Path>, out: &mut dyn Write) -> io::Result<Written> {
+    let (text, written) = match get(socket, "/metrics", Duration::ZERO).and_then(Response::into_text) {
+        Ok((200, text)) => (text, Written::Metrics),
+        // If the old file stayed, it would report this node as MASTER forever.
+        _ => (metrics::silence(&[MetricNames::Vrrpd, MetricNames::Mehdy]), Written::DaemonDown),
+    };
+    match output {
+        Some(file) => replace(file, &text)?,
+        None => out.write_all(text.as_bytes())?,
+    }
+    Ok(written)
+}
+
+/// Replaces `file` atomically, so that the collector never reads a partial file.
+fn replace(file: &Path, text: &str) -> io::Result<()> {
+    let name = file.file_name().ok_or(io::ErrorKind::InvalidInput)?;
+    let temporary = file.with_file_name(format!(".{}.{}", name.display(), std::process::id()));
+    let replaced = fs::write(&temporary, text).and_then(|()| fs::rename(&temporary, file));
+    if replaced.is_err() {
+        drop(fs::remove_file(&temporary));
+    }
+    replaced
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_daemon_no_old_state_stays_in_the_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("vrrpd.prom");
+        fs::write(&file, "vrrpd_instance_state{name=\"web\",state=\"master\"} 1\n").unwrap();
+        let socket = directory.path().join("read.sock");
+        assert!(matches!(write_metrics(&socket, Some(&file), &mut io::sink()), Ok(Written::DaemonDown)));
+        let text = fs::read_to_string(&file).unwrap();
+        assert!(text.ends_with("\nkeepalived_up 0\n") && text.contains("\nvrrpd_up 0\n"), "{text}");
+        assert!(!text.contains("web"));
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1, "no temporary file is left");
+        let missing = directory.path().join("missing").join("vrrpd.prom");
+        assert!(write_metrics(&socket, Some(&missing), &mut io::sink()).is_err());
+    }
+}

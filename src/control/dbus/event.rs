@@ -1,0 +1,25 @@
+//! The instance events that are announced on D-Bus.
+
+use vrrpd_proto::vrrp::State;
+
+use super::dispatch::state;
+use crate::state::{DescribedInstance, Identity};
+
+/// keepalived's status for an instance with `notify_deleted` that a reload removed.
+const DELETED: u32 = 97;
+
+/// An event that is announced by a `VrrpStatusChange` signal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum InstanceEvent {
+    /// The instance entered this state.
+    Entered(Identity, State),
+    /// A reload removed the instance; its last signal has this status.
+    Removed(Identity, u32),
+}
+
+impl InstanceEvent {
+    pub(crate) fn removed(instance: &DescribedInstance) -> Self {
+        let status = if instance.reports_deleted { DELETED } else { state(State::Fault).0 };
+        Self::Removed(instance.identity, status)
+    }
+}

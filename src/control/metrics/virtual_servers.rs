@@ -1,0 +1,123 @@
+//! The `vrrpd_*` metrics of virtual servers and real servers.
+
+use std::collections::HashSet;
+
+use super::exposition::{Exposition, Kind};
+use super::series::OF_ALL;
+use crate::api::{RealServer, VirtualServer};
+
+/// Writes the metrics of all virtual servers. Returns the number of real servers omitted because of the
+/// series limit.
+pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Option<&str>) -> usize {
+    if servers.is_empty() && error.is_none() {
+        return 0;
+    }
+    let help = "Whether virtual servers are served; if not, their other metrics are omitted.";
+    out.single("vrrpd_balancing_up", Kind::Gauge, help, u8::from(error.is_none()));
+    type Getter = fn(&VirtualServer) -> u64;
+    let families: [(_, _, Getter); 4] = [
+        ("vrrpd_virtual_server_up", "Whether it has quorum and is in the IPVS table.", |one| {
+            (one.state == "up").into()
+        }),
+        ("vrrpd_virtual_server_weight", "Weight of the real servers that are up.", |one| one.quorum.weight),
+        ("vrrpd_virtual_server_quorum", "Weight that has to be up.", |one| one.quorum.needed),
+        ("vrrpd_virtual_server_sorry", "Whether the sorry server gets its traffic.", |one| {
+            one.sorry_server.as_ref().is_some_and(|sorry| sorry.used).into()
+        }),
+    ];
+    for (name, help, value) in families {
+        let mut family = out.family(name, Kind::Gauge, help);
+        for server in servers {
+            family.sample(&[("virtual_server", &server.name)], value(server));
+        }
+    }
+    let mut seen = HashSet::new();
+    let all = servers.iter().flat_map(|server| server.real_servers.iter().map(move |real| (server, real)));
+    let all: Vec<_> = all.filter(|(server, real)| seen.insert((&server.name, &real.address))).collect();
+    let shown = &all[..all.len().min(OF_ALL)];
+    let up = |real: &RealServer| (real.state != "unchecked").then(|| u32::from(real.state == "up"));
+    let weight = |real: &RealServer| Some(real.weight.unwrap_or(0));
+    let mut write = |name, help, value: &dyn Fn(&RealServer) -> Option<u32>| {
+        let mut family = out.family(name, Kind::Gauge, help);
+        for (server, real) in shown {
+            let labels = [("virtual_server", server.name.as_str()), ("real_server", &real.address)];
+            if let Some(value) = value(real) {
+                family.sample(&labels, value);
+            }
+        }
+    };
+    write("vrrpd_real_server_up", "Whether a real server passes its checks and is not drained.", &up);
+    write(
+        "vrrpd_real_server_weight",
+        "Its weight in the kernel's table; 0 also when it is not there.",
+        &weight,
+    );
+    all.len() - shown.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::Timestamp;
+    use crate::api::{Quorum, SorryServer};
+
+    #[test]
+    //=> lost_quorum_and_a_failed_real_server_are_exported
+    fn a_pool_without_quorum_and_a_real_server_that_is_down_are_told() {
+        let since = Timestamp(chrono::DateTime::default());
+        let real = |address: &str, state: &str, weight| RealServer {
+            address: address.to_owned(),
+            state: state.to_owned(),
+            since,
+            weight,
+            configured_weight: 2,
+            forwarding: "nat".to_owned(),
+            order: None,
+            checks: Vec::new(),
+        };
+        let server = VirtualServer {
+            name: "10.0.0.100:80/tcp".to_owned(),
+            state: "down".to_owned(),
+            since,
+            scheduler: "rr".to_owned(),
+            forwarding: "nat".to_owned(),
+            quorum: Quorum { reached: false, weight: 2, needed: 3, hysteresis: 0 },
+            suspended: false,
+            sorry_server: Some(SorryServer { address: "10.0.0.9:80".to_owned(), used: true }),
+            ipvs_error: None,
+            real_servers: vec![
+                real("a", "up", Some(2)),
+                real("b", "down", None),
+                real("c", "unchecked", None),
+            ],
+        };
+        let mut out = Exposition::default();
+        assert_eq!(write(&mut out, &[server], None), 0);
+        let text = out.text();
+        let samples: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
+        let pool = |name: &str, value| {
+            format!("vrrpd_virtual_server_{name}{{virtual_server=\"10.0.0.100:80/tcp\"}} {value}")
+        };
+        let real = |name: &str, real: &str, value| {
+            format!(
+                "vrrpd_real_server_{name}{{virtual_server=\"10.0.0.100:80/tcp\",real_server=\"{real}\"}} {value}"
+            )
+        };
+        let expected = [
+            "vrrpd_balancing_up 1".to_owned(),
+            pool("up", 0),
+            pool("weight", 2),
+            pool("quorum", 3),
+            pool("sorry", 1),
+            real("up", "a", 1),
+            real("up", "b", 0),
+            real("weight", "a", 2),
+            real("weight", "b", 0),
+            real("weight", "c", 0),
+        ];
+        assert_eq!(samples, expected);
+        let mut out = Exposition::default();
+        write(&mut out, &[], Some("no ip_vs"));
+        assert!(out.text().ends_with("\nvrrpd_balancing_up 0\n"));
+    }
+}

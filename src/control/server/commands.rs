@@ -1,0 +1,88 @@
+//! Reads operator commands from the command socket and sends their outcomes. Each connection carries one command, whose size
+//! and duration are limited.
+
+use tokio::io::AsyncReadExt;
+use tokio::net::UnixStream;
+use tokio::time::timeout;
+
+use super::http::{self, Answer, REQUEST};
+use crate::api::{Fault, Order, Outcome, Refusal, Refused, Report, SCHEMA};
+
+/// File name of the command socket, which is in the same directory as the read-only socket.
+//=> COMMAND_SOCKET
+pub const STEERING: &str = "steer.sock";
+/// Size limit for a request body, in bytes.
+//=> MAX_BODY_LEN
+const BODY: usize = 65_536;
+/// Limit on the number of request headers.
+//=> MAX_HEADERS
+const LINES: usize = 64;
+
+/// Reads one command from a client.
+///
+/// # Errors
+/// The request is invalid or too slow. The error is the outcome to send back.
+//=> read_command
+pub async fn hear_order(stream: &mut UnixStream) -> Result<Order, Outcome> {
+    let refused = |message: &str| Outcome::refused(Refused::Malformed, message);
+    match timeout(REQUEST, read(stream)).await {
+        Err(_) => Err(refused("the request took too long")),
+        Ok(Err(message)) => Err(refused(message)),
+        Ok(Ok((subcommand, body))) => {
+            Order::of_request(&subcommand, &body).map_err(|error| refused(&error.to_string()))
+        }
+    }
+}
+
+/// Reads a POST request, and returns the command name from its path and its body.
+async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), &'static str> {
+    const NO_REQUEST: &str = "this is no request of HTTP";
+    let text = http::head(stream).await.map_err(|_| NO_REQUEST)?;
+    let mut lines = [httparse::EMPTY_HEADER; LINES];
+    let mut request = httparse::Request::new(&mut lines);
+    let Ok(httparse::Status::Complete(head)) = request.parse(&text) else { return Err(NO_REQUEST) };
+    let subcommand = request.path.and_then(|path| path.strip_prefix("/v1/")).unwrap_or_default().to_owned();
+    if request.method != Some("POST") {
+        return Err("orders are given by POST");
+    }
+    let header = |name: &str| request.headers.iter().find(|line| line.name.eq_ignore_ascii_case(name));
+    if header("transfer-encoding").is_some() {
+        return Err("a request says how long it is, by Content-Length");
+    }
+    let length =
+        header("content-length").map_or(Some(0), |line| str::from_utf8(line.value).ok()?.parse().ok());
+    let length: usize = length.filter(|length| *length <= BODY).ok_or("an order has at most 65536 bytes")?;
+    let mut body = text.get(head..).unwrap_or_default().to_vec();
+    if let Some(missing) = length.checked_sub(body.len()) {
+        let mut rest = vec![0; missing];
+        stream.read_exact(&mut rest).await.map_err(|_| "the request has an end before its end")?;
+        body.extend(rest);
+    }
+    body.truncate(length);
+    Ok((subcommand, body))
+}
+
+/// Sends the outcome of a command. Errors are ignored, because the client may have disconnected.
+//=> write_outcome
+pub async fn tell_outcome(stream: &mut UnixStream, outcome: Outcome) {
+    drop(http::write(stream, &response_for(outcome)).await);
+}
+
+fn response_for(outcome: Outcome) -> Answer {
+    let report = |done, message| http::json(200, &Report { schema: SCHEMA, done, message });
+    match outcome {
+        Outcome::Done(message) => report(true, message),
+        Outcome::NotDone(message) => report(false, message),
+        Outcome::Refused { why, message, did_you_mean } => {
+            let (status, code) = match why {
+                Refused::Malformed => (400, "bad_request"),
+                Refused::NotPermitted => (403, "not_permitted"),
+                Refused::UnknownName => (404, "unknown_name"),
+                Refused::Busy => (409, "busy"),
+                Refused::Unanswered => (503, "worker_silent"),
+            };
+            let error = Fault { code: code.to_owned(), message, did_you_mean };
+            http::json(status, &Refusal { error })
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! The subset of HTTP/1.1 that `curl`, Prometheus and browsers need. Each connection carries one request and
+//! is closed after the response.
+
+use std::fmt::Write;
+use std::io;
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::time::timeout;
+
+use crate::api::{Fault, Refusal, json_line};
+
+/// Size limit for the request line and headers, in bytes.
+//=> MAX_HEAD_LEN
+const HEAD: usize = 8192;
+/// Limit on the number of request headers.
+//=> MAX_HEADERS
+const LINES: usize = 64;
+/// Timeout for receiving a complete request.
+//=> REQUEST_TIMEOUT
+pub(crate) const REQUEST: Duration = Duration::from_secs(5);
+/// A client that accepts no bytes of a response for this long is disconnected.
+//=> WRITE_TIMEOUT
+const PROGRESS: Duration = Duration::from_secs(10);
+
+/// A parsed HTTP request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Request {
+    pub(crate) method: String,
+    /// The percent-decoded path segments.
+    pub(crate) path: Vec<String>,
+    /// The percent-decoded query parameters, as name and value.
+    pub(crate) query: Vec<(String, String)>,
+}
+
+/// An HTTP response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+//=> Response
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    //=> content_type
+    pub(crate) kind: &'static str,
+    /// Additional header lines, each terminated by CRLF.
+    //=> extra_headers
+    pub(crate) policy: &'static str,
+    pub(crate) body: String,
+}
+
+/// Reads a request, which must arrive completely `within` the given time. The error is the response to send.
+pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin), within: Duration) -> Result<Request, Answer> {
+    let refused = |status, message: &str| refusal(status, "bad_request", message);
+    match timeout(within, head(stream)).await {
+        Err(_) => Err(refused(408, "the request took too long")),
+        Ok(Err(error)) if error.kind() == io::ErrorKind::FileTooLarge => {
+            Err(refused(431, "the head of a request has at most 8192 bytes"))
+        }
+        Ok(Err(_)) => Err(refused(400, "this is no request of HTTP")),
+        Ok(Ok(head)) => parse(&head).ok_or_else(|| refused(400, "this is no request of HTTP")),
+    }
+}
+
+/// Reads until the end of the request headers. The result may include the start of the body.
+//=> read_head
+pub(crate) async fn head(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+    let mut head = Vec::with_capacity(512);
+    while !head.windows(4).any(|end| end == b"\r\n\r\n") {
+        if head.len() >= HEAD {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        let mut part = [0; 512];
+        match stream.read(&mut part).await? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            read => head.extend_from_slice(&part[..read]),
+        }
+    }
+    Ok(head)
+}
+
+fn parse(head: &[u8]) -> Option<Request> {
+    let mut headers = [httparse::EMPTY_HEADER; LINES];
+    let mut request = httparse::Request::new(&mut headers);
+    if !request.parse(head).ok()?.is_complete() {
+        return None;
+    }
+    let (path, query) = request.path?.split_once('?').unwrap_or((request.path?, ""));
+    let path = path.strip_prefix('/')?;
+    let parts = path.split('/').filter(|part| !part.is_empty()).map(decoded).collect::<Option<_>>()?;
+    let pair = |pair: &str| {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        Some((decoded(name)?, decoded(value)?))
+    };
+    let query = query.split('&').filter(|pair| !pair.is_empty()).map(pair).collect::<Option<_>>()?;
+    Some(Request { method: request.method?.to_owned(), path: parts, query })
+}
+
+/// Percent-decodes a path segment or query part. Returns `None` for an invalid escape or invalid UTF-8.
+//=> percent_decode
+fn decoded(part: &str) -> Option<String> {
+    let mut bytes = Vec::with_capacity(part.len());
+    let mut rest = part.as_bytes();
+    while let [first, after @ ..] = rest {
+        if *first == b'%' {
+            let digits = std::str::from_utf8(after.get(..2)?).ok()?;
+            bytes.push(u8::from_str_radix(digits, 16).ok()?);
+            rest = &after[2..];
+        } else {
+            bytes.push(*first);
+            rest = after;
+        }
+    }
+    String::from_utf8(bytes).ok()
+}
+
+/// Percent-encodes a name for use as a path segment.
+//=> percent_encode
+pub(crate) fn encoded(part: &str) -> String {
+    part.bytes().fold(String::with_capacity(part.len()), |mut text, byte| {
+        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
+            text.push(byte.into());
+        } else {
+            let _ = write!(text, "%{byte:02X}");
+        }
+        text
+    })
+}
+
+/// Writes a complete response.
+pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
+    write_head(stream, answer).await?;
+    send(stream, answer.body.as_bytes()).await
+}
+
+/// Writes only the status line and headers, as the response to HEAD.
+pub(crate) async fn write_head(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Result<()> {
+    let head = head_of(answer.status, answer.kind, answer.policy, Some(answer.body.len()));
+    send(stream, head.as_bytes()).await
+}
+
+/// Writes the headers of a streamed response, whose body ends when the connection closes.
+//=> start_stream
+pub(crate) async fn begin(stream: &mut (impl AsyncWrite + Unpin), kind: &str) -> io::Result<()> {
+    send(stream, head_of(200, kind, "", None).as_bytes()).await
+}
+
+/// Writes all of `bytes`. Fails if the client stops reading for longer than the write timeout.
+pub(crate) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8]) -> io::Result<()> {
+    while !bytes.is_empty() {
+        match timeout(PROGRESS, stream.write(bytes)).await.map_err(|_| io::ErrorKind::TimedOut)?? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            written => bytes = &bytes[written..],
+        }
+    }
+    Ok(())
+}
+
+//=> format_head
+fn head_of(status: u16, kind: &str, policy: &str, length: Option<usize>) -> String {
+    let phrase = match status {
+        200 => "OK",
+        400 => "Bad Request",
+        404 => "Not Found",
+        405 => "Method Not Allowed",
+        408 => "Request Timeout",
+        429 => "Too Many Requests",
+        431 => "Request Header Fields Too Large",
+        503 => "Service Unavailable",
+        _ => "Error",
+    };
+    let length = length.map_or(String::new(), |length| format!("Content-Length: {length}\r\n"));
+    format!(
+        "HTTP/1.1 {status} {phrase}\r\nContent-Type: {kind}\r\n{length}{policy}Cache-Control: no-store\r\nConnection: close\r\n\r\n"
+    )
+}
+
+//=> error_response
+pub(crate) fn refusal(status: u16, code: &str, message: &str) -> Answer {
+    let error = Fault { code: code.to_owned(), message: message.to_owned(), did_you_mean: None };
+    json(status, &Refusal { error })
+}
+
+/// Creates a response whose body is one line of JSON.
+pub(crate) fn json(status: u16, value: &impl Serialize) -> Answer {
+    Answer { status, kind: "application/json", policy: "", body: json_line(value) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(text: &str) -> Option<Request> {
+        parse(text.as_bytes())
+    }
+
+    #[test]
+    //=> names_survive_percent_encoding
+    fn names_of_any_letters_find_their_way() {
+        for name in ["web", "a b", "ü/%?&=#", "100%"] {
+            let parsed = request(&format!("GET /v1/status/{} HTTP/1.1\r\n\r\n", encoded(name))).unwrap();
+            assert_eq!(parsed.path, ["v1", "status", name]);
+        }
+        let parsed = request("GET /v1/wait/web/master?timeout=3&x HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+        assert_eq!(parsed.query, [("timeout".to_owned(), "3".to_owned()), ("x".to_owned(), String::new())]);
+    }
+
+    #[test]
+    //=> malformed_requests_are_rejected
+    fn what_is_no_request_is_none() {
+        for text in
+            ["", "GET", "GET / HTTP/9\r\n\r\n", "GET /%zz HTTP/1.1\r\n\r\n", "GET /%ff HTTP/1.1\r\n\r\n"]
+        {
+            assert_eq!(request(text), None, "{text}");
+        }
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    //=> an_incomplete_request_gets_an_error_response
+    async fn who_never_ends_a_request_gets_an_answer_all_the_same() {
+        let status = async |sent: &[u8], ends: bool| {
+            let (mut theirs, mut ours) = tokio::io::duplex(1 << 16);
+            theirs.write_all(sent).await.unwrap();
+            if ends {
+                theirs.shutdown().await.unwrap();
+            }
+            read(&mut ours, Duration::from_millis(50)).await.map_err(|answer| answer.status)
+        };
+        assert_eq!(status(b"GET / HT", false).await, Err(408));
+        assert_eq!(status(b"GET / HT", true).await, Err(400));
+        assert_eq!(status(&[b'x'; 20_000], false).await, Err(431));
+    }
+}

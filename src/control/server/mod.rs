@@ -1,0 +1,18 @@
+//! The server side of the HTTP API: the read-only socket, the metrics port and the command socket.
+
+mod commands;
+mod http;
+mod limits;
+mod listener;
+mod outcome;
+mod queries;
+mod routes;
+mod service;
+mod service_outcome;
+
+pub use commands::{STEERING, hear_order, tell_outcome};
+pub(crate) use http::encoded;
+pub use listener::{serve, serve_privileged, serve_remote};
+pub use outcome::outcome_of;
+pub use queries::Sought;
+pub use service::Service;

@@ -1,0 +1,117 @@
+//! Resolves the dynamic SNMP values of virtual servers and real servers.
+
+use serde::{Deserialize, Serialize};
+use vrrpd_proto::balancer::{RealStatus, ServerStatus, Serving, Traffic};
+
+use super::value::Value;
+use crate::state::Pools;
+
+/// A dynamic value of a virtual server or real server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerVariable
+pub(crate) enum OfServer {
+    /// Whether any real server is up.
+    IsAlive,
+    /// The number of real servers that are up.
+    Up,
+    /// Whether the virtual server has quorum.
+    HasQuorum,
+    /// Whether this real server is up.
+    RealIsUp,
+    /// The real server's weight in the IPVS table.
+    Weight,
+    /// The number of the real server's health checks that have failed.
+    Failed,
+    /// The number of the real server's health checks that have no result yet.
+    NotRun,
+    /// One of [`Traffic::counts`].
+    Count(u8, Form),
+    /// One of [`Traffic::connections`].
+    Connections(u8),
+    /// One of the sorry server's [`Traffic::counts`].
+    SorryCount(u8, Form),
+    /// One of the sorry server's [`Traffic::connections`].
+    SorryConnections(u8),
+}
+
+/// The SNMP type in which a 64-bit counter is exported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Form {
+    /// `Gauge32`, saturating.
+    Gauge,
+    /// `Counter32`, wrapping.
+    Counter,
+    /// `Counter64`.
+    Long,
+    /// The lower 32 bits, as `Gauge32`.
+    Low,
+    /// The upper 32 bits, as `Gauge32`.
+    High,
+}
+
+fn is_up(real: &RealStatus) -> bool {
+    real.serving != Serving::Down
+}
+
+/// Resolves a value of the virtual server at `index`. Returns `None` if its status has not been reported.
+//=> server_value
+pub(super) fn of_server(
+    pools: &Pools,
+    index: usize,
+    real: Option<usize>,
+    variable: OfServer,
+) -> Option<Value> {
+    let (server, reals) = pools.at(index)?;
+    let up = || reals.iter().filter(|real| is_up(real)).count();
+    let one = real.and_then(|index| reals.get(index));
+    Some(match variable {
+        OfServer::IsAlive => Value::truth(up() > 0),
+        OfServer::Up => Value::gauge(up()),
+        OfServer::HasQuorum => Value::truth(server.has_quorum),
+        OfServer::RealIsUp => Value::truth(is_up(one?)),
+        OfServer::Weight => {
+            let weight = one?.weight.unwrap_or(one?.configured);
+            Value::Integer(i32::try_from(weight).unwrap_or(i32::MAX))
+        }
+        OfServer::Failed => Value::gauge(one?.checks.iter().filter(|check| !check.is_up).count()),
+        OfServer::NotRun => Value::gauge(one?.checks.iter().filter(|check| check.last.is_none()).count()),
+        OfServer::Count(which, form) => {
+            let counts = traffic(server, real, one)?.counts;
+            number(*counts.get(usize::from(which))?, form)
+        }
+        OfServer::Connections(which) => {
+            Value::Gauge(*traffic(server, real, one)?.connections.get(usize::from(which))?)
+        }
+        OfServer::SorryCount(which, form) => {
+            number(*sorry_traffic(server)?.counts.get(usize::from(which))?, form)
+        }
+        OfServer::SorryConnections(which) => {
+            Value::Gauge(*sorry_traffic(server)?.connections.get(usize::from(which))?)
+        }
+    })
+}
+
+/// Returns the traffic counters of a virtual or real server. A real server that is not in the IPVS table has
+/// zeros.
+fn traffic(server: &ServerStatus, real: Option<usize>, one: Option<&RealStatus>) -> Option<Traffic> {
+    match (real, one) {
+        (None, _) => server.traffic,
+        (Some(_), one) => one?.traffic.or(server.traffic.map(|_| Traffic::default())),
+    }
+}
+
+/// Returns the sorry server's counters, which are zero while it is not in the IPVS table.
+fn sorry_traffic(server: &ServerStatus) -> Option<Traffic> {
+    server.sorry_traffic.or(server.traffic.map(|_| Traffic::default()))
+}
+
+/// Converts a 64-bit number to the given SNMP type.
+pub(super) fn number(number: u64, form: Form) -> Value {
+    match form {
+        Form::Gauge => Value::gauge(number),
+        Form::Counter => Value::counter(number),
+        Form::Long => Value::Counter64(number),
+        Form::Low => Value::gauge(number & u64::from(u32::MAX)),
+        Form::High => Value::gauge(number >> 32),
+    }
+}

@@ -1,0 +1,600 @@
+//! The control process's cache of the node's state: its configuration, the status of each instance, and
+//! recent state changes.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::DateTime;
+use vrrpd_model::config::MetricNames;
+use vrrpd_model::text::nearest;
+use vrrpd_model::units::{self, Family, master_down};
+use vrrpd_proto::balancer::Turn;
+use vrrpd_proto::engine::{Contribution, InstanceStatus, TakeoverStatus};
+use vrrpd_proto::takeover::fence::Remark;
+use vrrpd_proto::vrrp::{self, Duty, Reason, State};
+
+use super::description::{DescribedInstance, Description};
+use super::identity::Identity;
+use super::servers::{self, Pools};
+use super::updates::{Changed, Daemon, Overall, Slice, Status};
+use crate::api::{
+    Address, BfdProblem, Change, Conflict, Explained, Fault, FenceRemark, Instance, Master, NoLease, Node,
+    PendingService, Refusal, Reload, SCHEMA, Standing, Takeover, Timestamp, VirtualServer, Weight, Why,
+    WhyServer,
+};
+use crate::snmp::{Links, Objects, Oid};
+
+/// Number of state changes kept for each instance.
+//=> MAX_CHANGES
+pub(crate) const CHANGES: usize = 32;
+/// Limit on state changes that wait for a reload to complete: a few for each of thousands of new instances.
+const MAX_DEFERRED: usize = 16 * 1024;
+
+/// The latest known state of the node. Status replies, metrics, SNMP and D-Bus are all served from it.
+#[derive(Debug, Default)]
+//=> StateCache
+pub struct Board {
+    description: Description,
+    /// Index into `description.instances`. The maps below are keyed by the names in `description`.
+    by_identity: HashMap<Identity, usize>,
+    /// State changes of instances that the VRRP process already runs, but that `description` lacks until the reload completes.
+    deferred: Vec<Changed>,
+    daemon: Daemon,
+    //=> global
+    overall: Overall,
+    statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
+    /// Recent state changes of each instance, oldest first.
+    changes: HashMap<Arc<str>, VecDeque<Change>>,
+    /// Status of the virtual servers.
+    //=> virtual_servers
+    pub pools: Pools,
+    bfd_problems: Vec<BfdProblem>,
+    /// Interfaces of this host, for SNMP.
+    pub(crate) links: Links,
+    /// Number of state changes, keyed by instance name, new state and reason.
+    transitions: BTreeMap<(Arc<str>, &'static str, &'static str), u64>,
+    /// Unix time at which the VRRP process's monotonic clock was zero.
+    unix_at_zero: Duration,
+}
+
+impl Board {
+    /// Switches to another configuration and returns the instances that it removes. An instance that stays keeps its status,
+    /// history and counters under its new name.
+    //=> set_description
+    pub(crate) fn describe(&mut self, description: Description) -> Vec<DescribedInstance> {
+        let previous = std::mem::replace(&mut self.description, description).instances;
+        let instances = &self.description.instances;
+        self.by_identity = instances.iter().enumerate().map(|(index, one)| (one.identity, index)).collect();
+        let mut new_names: HashMap<String, Arc<str>> = HashMap::new();
+        let mut removed = Vec::new();
+        for one in previous {
+            match self.by_identity.get(&one.identity) {
+                Some(index) => drop(new_names.insert(one.name, instances[*index].name.as_str().into())),
+                None => removed.push(one),
+            }
+        }
+        let rename = |name: &str| new_names.get(name).cloned();
+        let statuses = self.statuses.drain().filter_map(|(name, status)| Some((rename(&name)?, status)));
+        self.statuses = statuses.collect();
+        let changes = self.changes.drain().filter_map(|(name, changes)| Some((rename(&name)?, changes)));
+        self.changes = changes.collect();
+        for (name, changes) in &mut self.changes {
+            for change in changes.iter_mut().filter(|change| *change.name != **name) {
+                change.name = name.to_string();
+            }
+        }
+        self.transitions = std::mem::take(&mut self.transitions)
+            .into_iter()
+            .filter_map(|((name, to, reason), count)| Some(((rename(&name)?, to, reason), count)))
+            .collect();
+        // The new SNMP rows have no ifIndex yet. Emptying the cache makes `update_if_indexes` assign them.
+        self.links = Links::default();
+        if !self.balances() {
+            self.pools = Pools::default();
+        }
+        removed
+    }
+
+    /// Returns the state changes that were waiting for the current description, oldest first.
+    pub(crate) fn take_deferred(&mut self) -> Vec<Changed> {
+        let mut deferred = std::mem::take(&mut self.deferred);
+        deferred.retain(|changed| self.subject_of(changed).is_some());
+        deferred
+    }
+
+    /// Returns the instance whose state changed, with its position in the configuration.
+    //=> instance_of
+    pub(crate) fn subject_of(&self, changed: &Changed) -> Option<(usize, &DescribedInstance)> {
+        let instances = &self.description.instances;
+        let index = match changed.identity {
+            Some(identity) => *self.by_identity.get(&identity)?,
+            None => instances.iter().position(|one| *one.name == *changed.name)?,
+        };
+        Some((index, instances.get(index)?))
+    }
+
+    /// Gives the instances of `slice` the names that they have in the current description, and drops those
+    /// that it lacks. During a reload the VRRP process is one configuration ahead.
+    pub fn use_described_names(&self, slice: &mut Slice) {
+        let mut identities = std::mem::take(&mut slice.identities).into_iter();
+        slice.instances.retain_mut(|(name, ..)| {
+            let Some(index) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
+                return false;
+            };
+            *name = self.description.instances[*index].name.as_str().into();
+            true
+        });
+    }
+
+    /// Whether the configuration has virtual servers.
+    //=> has_virtual_servers
+    pub fn balances(&self) -> bool {
+        self.description.balances
+    }
+
+    /// Whether the control process must keep running while no client is connected, as it must for SNMP and
+    /// D-Bus.
+    //=> is_always_needed
+    pub fn always_answers(&self) -> bool {
+        self.description.always_answers
+    }
+
+    /// Number of instances in the configuration.
+    //=> instance_count
+    pub fn instances_described(&self) -> usize {
+        self.description.instances.len()
+    }
+
+    /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns
+    /// `None` if there is no match, or so many that polling all instances is as cheap.
+    //=> find_instances
+    pub(crate) fn places(&self, name: &str) -> Option<Vec<(usize, String)>> {
+        const MAX_MATCHES: usize = 16;
+        let all = self.description.instances.iter().enumerate();
+        let matching = all.filter(|(_, one)| one.name == name || one.group.as_deref() == Some(name));
+        let found: Vec<_> =
+            matching.map(|(index, one)| (index, one.name.clone())).take(MAX_MATCHES + 1).collect();
+        (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
+    }
+
+    /// Stores the status reported by the supervisor.
+    //=> set_daemon_status
+    pub fn note_daemon(&mut self, daemon: Daemon) {
+        self.daemon = daemon;
+    }
+
+    /// Stores the part of the VRRP process's status that belongs to no instance.
+    //=> set_global_status
+    pub fn note_overall(&mut self, overall: Overall) {
+        self.overall = overall;
+    }
+
+    /// Replaces the problems of all BFD sessions.
+    pub fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
+        self.bfd_problems = problems;
+    }
+
+    /// Sets the offset used to convert monotonic times to wall-clock times.
+    pub fn set_clock(&mut self, unix_at_zero: Duration) {
+        self.unix_at_zero = unix_at_zero;
+    }
+
+    /// Stores the status of the given instances.
+    //=> set_statuses
+    pub fn note(&mut self, statuses: Vec<Status>) {
+        for (name, status, contributions) in statuses {
+            self.statuses.insert(name, (status, contributions));
+        }
+    }
+
+    /// Records a state change and returns it for display. Returns `None` if the state is the same as before, or if the change
+    /// is deferred until a reload completes.
+    //=> record_change
+    pub fn change(&mut self, changed: &Changed) -> Option<Change> {
+        let Some((_, subject)) = self.subject_of(changed) else {
+            if self.deferred.len() < MAX_DEFERRED {
+                self.deferred.push(changed.clone());
+            }
+            return None;
+        };
+        let name: Arc<str> = subject.name.as_str().into();
+        let to = word(changed.state).to_owned();
+        let at = self.time(changed.at);
+        let before = self.changes.entry(name.clone()).or_default();
+        let from = before.back().map(|last| last.to.clone());
+        if from.as_ref() == Some(&to) {
+            // A restarted VRRP process reports the state in which it resumes.
+            return None;
+        }
+        self.count(changed, 1);
+        let change = Change {
+            at,
+            name: name.to_string(),
+            real_server: None,
+            from,
+            to,
+            reason: changed.reason.word().to_owned(),
+            detail: changed.reason.to_string(),
+        };
+        let before = self.changes.entry(name).or_default();
+        before.push_back(change.clone());
+        if before.len() > CHANGES {
+            before.pop_front();
+        }
+        Some(change)
+    }
+
+    /// Converts a state change of a real server or quorum to its API form.
+    //=> server_change
+    pub fn turned(&self, turn: &Turn) -> Change {
+        servers::change(turn, |at| self.time(at))
+    }
+
+    /// Adds `times` to the counter for this instance, state and reason, without storing the change itself.
+    //=> count_changes
+    pub fn count(&mut self, changed: &Changed, times: u64) {
+        let Some((_, subject)) = self.subject_of(changed) else { return };
+        let key = (subject.name.as_str().into(), word(changed.state), changed.reason.word());
+        *self.transitions.entry(key).or_default() += times;
+    }
+
+    /// Returns the status of the whole node, or of the instance, sync group or virtual server `name`.
+    ///
+    /// # Errors
+    /// Nothing is called `name`.
+    pub fn node(&self, name: Option<&str>) -> Result<Node, Refusal> {
+        let wanted = |one: &&DescribedInstance| {
+            name.is_none_or(|name| one.name == name || one.group.as_deref() == Some(name))
+        };
+        let instances: Vec<Instance> =
+            self.description.instances.iter().filter(wanted).filter_map(|one| self.instance(one)).collect();
+        let virtual_servers = self.pools.shown(name, |at| self.time(at));
+        if let Some(name) = name
+            && instances.is_empty()
+            && virtual_servers.is_empty()
+        {
+            return Err(self.unknown(name));
+        }
+        Ok(Node {
+            schema: SCHEMA,
+            node: self.description.node.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.time(at), applied }),
+            instances,
+            virtual_servers,
+            balancing_fault: self.pools.fault().filter(|_| name.is_none()),
+        })
+    }
+
+    /// Returns the status and recent state changes of an instance or virtual server.
+    ///
+    /// # Errors
+    /// No instance or virtual server is called `name`.
+    //=> explain
+    pub fn explained(&self, name: &str) -> Result<Explained, Refusal> {
+        let server = || {
+            let why = self.pools.why(name, |at| self.time(at))?;
+            let bfd_problems = self.bfd_problems(|session| is_checked_by(&why.virtual_server, session));
+            Some(WhyServer { bfd_problems, ..why })
+        };
+        self.why(name)
+            .map(Explained::Instance)
+            .or_else(|refusal| server().map(Explained::Server).ok_or(refusal))
+    }
+
+    /// Returns the status and recent state changes of an instance.
+    ///
+    /// # Errors
+    /// No instance is called `name`.
+    //=> explain_instance
+    pub fn why(&self, name: &str) -> Result<Why, Refusal> {
+        let described = self.description.instances.iter().find(|one| one.name == name);
+        let instance = described.and_then(|one| self.instance(one)).ok_or_else(|| {
+            let members = self.description.instances.iter().filter(|one| one.group.as_deref() == Some(name));
+            let members: Vec<&str> = members.map(|one| one.name.as_str()).collect();
+            match &members[..] {
+                [] => self.unknown(name),
+                [first, ..] => Refusal {
+                    error: Fault {
+                        code: "sync_group".to_owned(),
+                        message: format!("{name} is a sync group; its instances are {}", members.join(", ")),
+                        did_you_mean: Some((*first).to_owned()),
+                    },
+                },
+            }
+        })?;
+        let changes = self.changes.get(name).into_iter().flatten().rev().cloned().collect();
+        let tracked = described.map_or(&[][..], |one| &one.bfd_sessions);
+        let bfd_problems = self.bfd_problems(|session| tracked.iter().any(|name| name == session));
+        Ok(Why { schema: SCHEMA, instance, changes, bfd_problems })
+    }
+
+    fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem<Timestamp>> {
+        let tracked = self.bfd_problems.iter().filter(|problem| is_tracked(&problem.session));
+        tracked.map(|problem| problem.shown_at(self.time(problem.at))).collect()
+    }
+
+    //=> unknown_name
+    fn unknown(&self, name: &str) -> Refusal {
+        let instances = self.description.instances.iter();
+        let names = instances.flat_map(|one| [Some(one.name.as_str()), one.group.as_deref()]).flatten();
+        let names = names.chain(self.pools.names());
+        let suggestion = nearest(name, names).map(ToOwned::to_owned);
+        let message = format!("no instance, sync group or virtual server \"{name}\"");
+        Refusal { error: Fault { code: "unknown_name".to_owned(), message, did_you_mean: suggestion } }
+    }
+
+    /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
+    fn instance(&self, described: &DescribedInstance) -> Option<Instance> {
+        let (status, contributions) = self.statuses.get(described.name.as_str())?;
+        let is_master = status.state == State::Master;
+        let master = if is_master {
+            Some(Master { address: status.source, priority: status.priority.get(), is_self: true })
+        } else {
+            let followed = status.master.filter(|_| status.state == State::Backup);
+            followed.map(|(from, priority)| Master {
+                address: Some(from),
+                priority: priority.get(),
+                is_self: false,
+            })
+        };
+        let master_down_interval =
+            master_down(status.priority, status.master_interval, described.down_timer_adverts);
+        let maintenance = Standing::of(status, Duty::Maintenance);
+        let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
+        let may_take_over = status.state == State::Backup && maintenance.is_none() && !abstains;
+        let address = |(address, interface): &(String, Option<String>)| Address {
+            address: address.clone(),
+            interface: interface.clone(),
+            served: is_master,
+        };
+        let (since, reason) = self.entered(&described.name, status);
+        let weight = |one: &Contribution| Weight { tracked: one.tracked.clone(), weight: one.weight };
+        Some(Instance {
+            name: described.name.clone(),
+            state: word(status.state).to_owned(),
+            since,
+            reason: reason.to_owned(),
+            interface: described.interface.clone(),
+            vrid: described.vrid,
+            family: match described.family {
+                Family::V4 => "ipv4",
+                Family::V6 => "ipv6",
+            }
+            .to_owned(),
+            group: described.group.clone(),
+            priority: status.priority.get(),
+            configured_priority: described.priority,
+            preempt: described.preempt,
+            master,
+            takes_over_after: (may_take_over && !status.needs_lease)
+                .then_some(master_down_interval.as_secs_f64()),
+            addresses: described.addresses.iter().map(address).collect(),
+            faults: status.faults.iter().map(ToString::to_string).collect(),
+            weights: contributions.iter().map(weight).collect(),
+            hold: Standing::of(status, Duty::Hold),
+            maintenance,
+            conflicts: status.conflicts.iter().map(|(since, what)| self.conflict(*since, *what)).collect(),
+            waits_for: status.pending.as_ref().map(|pending| {
+                Box::new(PendingService {
+                    service: pending.service.clone(),
+                    task: pending.task.to_string(),
+                    since: self.time(pending.since),
+                    until: self.time(pending.until),
+                })
+            }),
+            takeover: status.takeover.as_ref().map(|takeover| Box::new(self.takeover(takeover))),
+            needs_lease: status.needs_lease,
+            lacks_lease: status
+                .lacks
+                .as_ref()
+                .map(|(since, why)| self.no_lease(status, *since, why.to_string())),
+            store_fault: status
+                .store_fault
+                .as_ref()
+                .map(|(since, why)| self.no_lease(status, *since, why.clone())),
+            waits_for_fence: status.waits_for_fence.as_ref().map(|remark| self.of_fence(remark)),
+            fence_fault: status.fence_fault.as_ref().map(|remark| self.of_fence(remark)),
+            has_hooks: status.has_hooks,
+        })
+    }
+
+    /// Converts a takeover's status to its API form, with wall-clock times.
+    pub(crate) fn takeover(&self, status: &TakeoverStatus) -> Takeover {
+        Takeover::of(status, |at| self.time(at))
+    }
+
+    fn no_lease(&self, status: &InstanceStatus, since: units::Instant, detail: String) -> Box<NoLease> {
+        let no_master = status.lacks.is_some() && status.state != State::Master && !status.is_preempting;
+        Box::new(NoLease { detail, since: self.time(since), no_master })
+    }
+
+    //=> fence_problem
+    fn of_fence(&self, Remark { since, node, detail }: &Remark) -> Box<FenceRemark> {
+        let (node, detail) = (node.clone(), detail.clone());
+        Box::new(FenceRemark { node, detail, since: self.time(*since) })
+    }
+
+    fn conflict(&self, since: units::Instant, what: vrrp::Conflict) -> Conflict {
+        let (kind, detail) = (what.word().to_owned(), what.to_string());
+        Conflict { kind, with: what.with(), since: self.time(since), detail }
+    }
+
+    /// Returns when and why an instance entered its state. The history takes precedence, because a restarted
+    /// VRRP process only knows its own start time.
+    pub(crate) fn entered(&self, name: &str, status: &InstanceStatus) -> (Timestamp, &str) {
+        let is_the_same = |last: &&Change| status.reason == Reason::Start && last.to == word(status.state);
+        let before = self.last_change(name).filter(is_the_same);
+        before.map_or((self.time(status.since), status.reason.word()), |last| (last.at, &last.reason))
+    }
+
+    /// Iterates over the instances in configuration order, skipping those whose status has not been reported
+    /// yet.
+    pub(crate) fn instances(&self) -> impl Iterator<Item = (&DescribedInstance, &InstanceStatus)> {
+        let instances = self.description.instances.iter();
+        instances.filter_map(|one| Some((one, &self.statuses.get(one.name.as_str())?.0)))
+    }
+
+    /// Returns the status of the instance at this index in the configuration.
+    pub(crate) fn status_at(&self, index: usize) -> Option<&InstanceStatus> {
+        let name = &self.description.instances.get(index)?.name;
+        self.statuses.get(name.as_str()).map(|(status, _)| status)
+    }
+
+    /// Whether SNMP is enabled.
+    //=> has_snmp
+    pub fn has_objects(&self) -> bool {
+        self.description.objects.is_some()
+    }
+
+    /// Returns the SNMP tables, or `None` if SNMP is disabled.
+    //=> snmp_objects
+    pub(crate) fn objects(&self) -> Option<&Objects> {
+        self.description.objects.as_ref()
+    }
+
+    /// Takes the SNMP tables out of the cache, so that their rows can be sorted with data from the cache.
+    pub(crate) fn take_objects(&mut self) -> Option<Objects> {
+        self.description.objects.take()
+    }
+
+    /// Puts the SNMP tables back after sorting.
+    pub(crate) fn put_objects(&mut self, objects: Option<Objects>) {
+        self.description.objects = objects;
+    }
+
+    /// Returns the VRRP state of the instance at this index. Unlike the polled status, the state is always
+    /// current.
+    pub(crate) fn state_at(&self, index: usize) -> Option<State> {
+        self.told_state(&self.description.instances.get(index)?.name)
+    }
+
+    /// Returns since when an instance has been BACKUP or MASTER without interruption, or `None` if it is
+    /// neither.
+    //=> participating_since
+    pub(crate) fn takes_part_since(&self, index: usize) -> Option<Timestamp> {
+        let takes_part = |state: &str| state == word(State::Backup) || state == word(State::Master);
+        let name = &self.description.instances.get(index)?.name;
+        let changes = self.changes.get(name.as_str())?.iter().rev();
+        changes.take_while(|change| takes_part(&change.to)).last().map(|change| change.at)
+    }
+
+    /// Returns when the daemon loaded the current configuration.
+    //=> configured_at
+    pub(crate) fn began(&self) -> DateTime<chrono::Utc> {
+        self.time(self.daemon.configured).0
+    }
+
+    /// Returns the OID subtrees to register with the SNMP master agent.
+    pub(crate) fn subtrees(&self) -> Vec<Oid> {
+        self.objects().map(Objects::subtrees).unwrap_or_default()
+    }
+
+    /// Whether SNMP traps are enabled.
+    //=> has_traps
+    pub(crate) fn notifies(&self) -> bool {
+        self.description.notifies
+    }
+
+    /// Returns the time that has passed since `at`.
+    pub(crate) fn age(&self, at: units::Instant) -> Duration {
+        let unix = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+        unix.saturating_sub(self.unix(at))
+    }
+
+    /// Returns the status of all virtual servers, and the error if that status is unavailable.
+    //=> virtual_server_statuses
+    pub(crate) fn virtual_servers(&self) -> (Vec<VirtualServer>, Option<String>) {
+        (self.pools.shown(None, |at| self.time(at)), self.pools.fault())
+    }
+
+    /// Returns the name of the node.
+    pub(crate) fn name(&self) -> &str {
+        &self.description.node
+    }
+
+    /// Returns the most recent state change of an instance.
+    pub(crate) fn last_change(&self, name: &str) -> Option<&Change> {
+        self.changes.get(name)?.back()
+    }
+
+    /// Returns the last reported state of an instance, or INIT if none has been reported.
+    pub(crate) fn state(&self, name: &str) -> State {
+        self.told_state(name).unwrap_or(State::Init)
+    }
+
+    /// Prefers the last state change, which arrives before the polled status that reflects it.
+    //=> reported_state
+    fn told_state(&self, name: &str) -> Option<State> {
+        let last = self.last_change(name).and_then(|last| state(&last.to));
+        last.or_else(|| Some(self.statuses.get(name)?.0.state))
+    }
+
+    pub(crate) fn description(&self) -> &Description {
+        &self.description
+    }
+
+    /// Returns the latest state changes of all instances, newest first.
+    pub(crate) fn last_changes(&self, limit: usize) -> Vec<Change> {
+        let mut all: Vec<&Change> = self.changes.values().flatten().collect();
+        all.sort_by_key(|change| std::cmp::Reverse(change.at));
+        all.into_iter().take(limit).cloned().collect()
+    }
+
+    pub(crate) fn metric_names(&self) -> &[MetricNames] {
+        &self.description.metric_names
+    }
+
+    pub(crate) fn daemon(&self) -> &Daemon {
+        &self.daemon
+    }
+
+    //=> global
+    pub(crate) fn overall(&self) -> &Overall {
+        &self.overall
+    }
+
+    /// Iterates over the state change counters as (instance name, new state, reason, count).
+    pub(crate) fn transitions(&self) -> impl Iterator<Item = (&str, &'static str, &'static str, u64)> {
+        self.transitions.iter().map(|((name, to, reason), count)| (&**name, *to, *reason, *count))
+    }
+
+    /// Converts a monotonic time to the time since the Unix epoch.
+    pub(crate) fn unix(&self, at: units::Instant) -> Duration {
+        self.unix_at_zero + at.since(units::Instant::ZERO)
+    }
+
+    //=> timestamp
+    fn time(&self, at: units::Instant) -> Timestamp {
+        let unix = self.unix(at);
+        let seconds = i64::try_from(unix.as_secs()).unwrap_or(i64::MAX);
+        Timestamp(DateTime::from_timestamp(seconds, unix.subsec_nanos()).unwrap_or_default())
+    }
+}
+
+/// Returns the name of a VRRP state in JSON and in metric labels.
+//=> state_name
+pub(crate) fn word(state: State) -> &'static str {
+    match state {
+        State::Init => "init",
+        State::Backup => "backup",
+        State::Master => "master",
+        State::Fault => "fault",
+    }
+}
+
+/// Parses the JSON name of a VRRP state.
+pub(crate) fn state(text: &str) -> Option<State> {
+    [State::Init, State::Backup, State::Master, State::Fault].into_iter().find(|state| word(*state) == text)
+}
+
+/// Whether a real server of `server` has a `BFD_CHECK` for `session`.
+fn is_checked_by(server: &VirtualServer, session: &str) -> bool {
+    let mut checks = server.real_servers.iter().flat_map(|real| &real.checks);
+    checks.any(|check| check.check == "BFD_CHECK" && check.target == session)
+}
+
+#[cfg(test)]
+#[path = "cache_tests.rs"]
+mod tests;

@@ -1,0 +1,173 @@
+//! The part of the configuration that any local user may see. It has no passwords, scripts or mail addresses.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::{
+    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, VrrpInstance,
+};
+use vrrpd_model::units::Family;
+
+use super::identity::Identity;
+use crate::dbus;
+use crate::snmp::{self, Objects};
+
+/// The configuration as the unprivileged control process receives it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Description {
+    /// The node name: `router_id`, or the host name if that is not set.
+    pub node: String,
+    /// The metric naming schemes to export unless a request selects others.
+    pub(crate) metric_names: Vec<MetricNames>,
+    pub(crate) instances: Vec<DescribedInstance>,
+    /// Whether the configuration has virtual servers.
+    //=> has_virtual_servers
+    pub(crate) balances: bool,
+    /// Real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
+    pub(crate) removes_real_servers_at_stop: bool,
+    /// The SNMP tables, or `None` if SNMP is disabled.
+    pub(crate) objects: Option<Objects>,
+    /// Whether SNMP traps are enabled.
+    //=> traps
+    pub(crate) notifies: bool,
+    /// KEEPALIVED-MIB's traps for instances and sync groups are enabled.
+    pub(crate) instance_traps: bool,
+    /// Whether the control process must keep running without clients, because it sends events on its own.
+    //=> is_always_needed
+    pub(crate) always_answers: bool,
+    /// The D-Bus settings, or `None` if D-Bus is disabled.
+    pub(crate) message_bus: Option<OnBus>,
+}
+
+/// The name and object paths of the daemon on D-Bus.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> BusSettings
+pub(crate) struct OnBus {
+    /// The well-known bus name to own.
+    pub(crate) name: String,
+    /// The common prefix of all object paths.
+    pub(crate) root: String,
+    /// The path element used for instances without an interface.
+    pub(crate) no_interface: String,
+}
+
+/// The non-secret settings of one VRRP instance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> InstanceDescription
+pub(crate) struct DescribedInstance {
+    pub(crate) identity: Identity,
+    pub(crate) name: String,
+    pub(crate) interface: Option<String>,
+    pub(crate) vrid: u8,
+    pub(crate) family: Family,
+    pub(crate) group: Option<String>,
+    pub(crate) priority: u8,
+    pub(crate) preempt: bool,
+    pub(crate) initial_state: InitialState,
+    /// `notify_deleted`: removal by a reload is reported as DELETED instead of FAULT.
+    pub(crate) reports_deleted: bool,
+    pub(crate) down_timer_adverts: u8,
+    /// Each VIP with its prefix length, and its interface.
+    pub(crate) addresses: Vec<(String, Option<String>)>,
+    /// Number of leading `addresses` that come from `virtual_ipaddress`. The rest are from
+    /// `virtual_ipaddress_excluded`.
+    //=> advertised_addresses
+    pub(crate) plain_addresses: usize,
+    pub(crate) version: u8,
+    /// `garp_master_delay`, in seconds.
+    pub(crate) garp_delay: u64,
+    /// Name and parent of each macvlan or ipvlan interface that the daemon creates for the instance. If
+    /// adverts use one, it is the first.
+    pub(crate) own_interfaces: Vec<(String, String)>,
+    //=> advertises_on_own_interface
+    pub(crate) speaks_on_own: bool,
+    /// The BFD sessions that the instance or its sync group tracks.
+    pub(crate) bfd_sessions: Vec<String>,
+}
+
+impl Description {
+    /// Sets whether the node has virtual servers, for a description made from a model that does not contain them.
+    #[must_use]
+    pub fn with_balancing(self, balances: bool) -> Self {
+        Self { balances, ..self }
+    }
+
+    /// Extracts the description from `model`. `node` is the host name.
+    pub fn of(model: &Model, node: &str) -> Self {
+        let mut groups = HashMap::new();
+        for group in &model.sync_groups {
+            for name in &group.members {
+                groups.entry(name.as_str()).or_insert(&group.name);
+            }
+        }
+        let identified = model.instances.iter().zip(Identity::of_all(&model.instances));
+        let instances = identified.map(|(instance, identity)| DescribedInstance {
+            group: groups.get(instance.name.as_str()).map(|name| (*name).clone()),
+            ..DescribedInstance::of(instance, identity)
+        });
+        let node = model.global.router_id.as_deref().unwrap_or(node);
+        let bus = &model.global.message_bus;
+        let on_bus = || OnBus {
+            name: bus.service_name.clone(),
+            root: dbus::root(&model.global.place),
+            no_interface: bus.no_interface.clone(),
+        };
+        Self {
+            node: node.to_owned(),
+            metric_names: model.global.metrics.names.clone(),
+            instances: instances.collect(),
+            balances: !model.virtual_servers.is_empty(),
+            removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
+            objects: snmp::objects(model, node),
+            notifies: model.global.snmp.traps,
+            instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
+            always_answers: model.global.always_answers(),
+            message_bus: bus.enabled.then(on_bus),
+        }
+    }
+}
+
+impl DescribedInstance {
+    fn of(instance: &VrrpInstance, identity: Identity) -> Self {
+        let address = |address| {
+            let device = instance.device_of(address).map(ToString::to_string);
+            (address.prefix.to_string(), device)
+        };
+        let own = |own: &OwnInterface| (own.name.to_string(), own.parent.to_string());
+        Self {
+            identity,
+            name: instance.name.clone(),
+            interface: instance.interface.as_ref().map(ToString::to_string),
+            vrid: instance.vrid.get(),
+            family: instance.family,
+            group: None,
+            priority: instance.priority.get(),
+            preempt: instance.preemption != Preemption::Never,
+            initial_state: instance.initial_state,
+            reports_deleted: instance.notify.reports_deleted,
+            down_timer_adverts: instance.down_timer_adverts,
+            addresses: instance.all_addresses().map(address).collect(),
+            plain_addresses: instance.addresses.len(),
+            version: instance.version().number(),
+            garp_delay: instance.announce.delay.as_secs(),
+            own_interfaces: instance.own_interfaces().map(own).collect(),
+            speaks_on_own: instance.own_interface.is_some(),
+            bfd_sessions: instance.track_bfds.iter().map(|tracked| tracked.name.clone()).collect(),
+        }
+    }
+
+    /// Formats an interface name as in `keepalived.data`: `NAME@PARENT` for interfaces that the daemon
+    /// creates.
+    pub(crate) fn device<'n>(&self, name: &'n str) -> Cow<'n, str> {
+        let own = self.own_interfaces.iter().find(|(own, _)| own == name);
+        own.map_or(name.into(), |(_, parent)| format!("{name}@{parent}").into())
+    }
+
+    /// Returns the interface on which the instance sends adverts.
+    //=> advert_interface
+    pub(crate) fn speaks_on(&self) -> &str {
+        let own = self.own_interfaces.first().filter(|_| self.speaks_on_own).map(|(name, _)| name);
+        own.or(self.interface.as_ref()).map_or("", String::as_str)
+    }
+}

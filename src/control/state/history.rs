@@ -1,0 +1,210 @@
+//! A compact record of recent state changes. The supervisor keeps it for a control process that starts later.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::VrrpInstance;
+
+use super::cache::CHANGES;
+use super::identity::Identity;
+use super::updates::Changed;
+
+/// Size limit in bytes, enough for some ten thousand changes. The oldest changes are dropped beyond it.
+//=> MAX_BYTES
+const MOST: usize = 256 * 1024;
+/// Below this size in bytes, the history is not worth compacting.
+//=> MIN_COMPACT_BYTES
+const LEAST: usize = 64 * 1024;
+
+/// Recent state changes of all instances, encoded with postcard, which takes a third of their size in memory.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct History {
+    /// The encoded changes, oldest first.
+    packed: Vec<u8>,
+    /// For each instance, state and reason: one dropped change and the number of dropped changes. This keeps
+    /// the transition counters monotonic.
+    //=> dropped
+    forgotten: Vec<u8>,
+    /// Length of `packed` that triggers the next compaction.
+    full: usize,
+}
+
+impl Default for History {
+    fn default() -> Self {
+        Self { packed: Vec::new(), forgotten: Vec::new(), full: LEAST }
+    }
+}
+
+impl History {
+    /// Appends state changes. Returns whether that triggered a compaction, which briefly allocates a lot of
+    /// memory.
+    pub fn add(&mut self, changes: &[Changed]) -> bool {
+        changes.iter().for_each(|change| pack(change, &mut self.packed));
+        let is_full = self.packed.len() > self.full;
+        if is_full {
+            self.compact();
+            self.full = (2 * self.packed.len()).clamp(LEAST, MOST);
+        }
+        is_full
+    }
+
+    /// Iterates over the stored changes, oldest first.
+    pub fn changes(&self) -> impl Iterator<Item = Changed> {
+        unpack(&self.packed).map(|(change, _)| change)
+    }
+
+    /// Iterates over the dropped changes: one for each instance, state and reason, with their number.
+    //=> dropped
+    pub fn forgotten(&self) -> impl Iterator<Item = (Changed, u64)> {
+        unpack(&self.forgotten).map(|(counted, _)| counted)
+    }
+
+    /// Switches to another configuration: drops the changes of removed instances, and gives the others their new names.
+    //=> apply_reload
+    pub fn follow(&mut self, instances: &[Arc<VrrpInstance>]) {
+        let names = instances.iter().map(|instance| instance.name.as_str());
+        let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
+        let identities: HashMap<&str, Identity> =
+            names.iter().map(|(identity, name)| (*name, *identity)).collect();
+        let update = |change: Changed| {
+            let identity = change.identity.or_else(|| identities.get(&*change.name).copied())?;
+            Some(Changed { name: (*names.get(&identity)?).into(), identity: Some(identity), ..change })
+        };
+        let (mut packed, mut forgotten) = (Vec::new(), Vec::new());
+        for change in self.changes().filter_map(update) {
+            pack(&change, &mut packed);
+        }
+        for counted in self.forgotten().filter_map(|(change, count)| Some((update(change)?, count))) {
+            pack(&counted, &mut forgotten);
+        }
+        self.packed = packed;
+        self.forgotten = forgotten;
+        self.compact();
+    }
+
+    /// Keeps the latest changes of each instance, up to half of the size limit in total, and only counts the
+    /// others.
+    fn compact(&mut self) {
+        let entries: Vec<(Changed, &[u8])> = unpack(&self.packed).collect();
+        let mut states = HashMap::new();
+        // A restarted VRRP process reports the state in which it resumes, which is not a change.
+        let is_new = |(change, _): &&(Changed, _)| {
+            states.insert((change.identity, change.name.clone()), change.state) != Some(change.state)
+        };
+        let changes: Vec<_> = entries.iter().filter(is_new).collect();
+        let mut counts: HashMap<_, (Changed, u64)> = HashMap::new();
+        let mut count = |change: &Changed, more| {
+            let key = (change.identity, change.name.clone(), change.state, change.reason.word());
+            counts.entry(key).or_insert_with(|| (change.clone(), 0)).1 += more;
+        };
+        self.forgotten().for_each(|(change, more)| count(&change, more));
+        let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MOST / 2, Vec::new());
+        for (change, bytes) in changes.into_iter().rev() {
+            let seen = per_instance.entry(&change.name).or_insert(0);
+            if *seen < CHANGES && bytes.len() <= bytes_left {
+                *seen += 1;
+                bytes_left -= bytes.len();
+                kept.push(*bytes);
+            } else {
+                count(change, 1);
+            }
+        }
+        let packed = kept.into_iter().rev().flatten().copied().collect();
+        let mut forgotten = Vec::new();
+        counts.values().for_each(|counted| pack(counted, &mut forgotten));
+        forgotten.shrink_to_fit();
+        self.packed = packed;
+        self.forgotten = forgotten;
+    }
+}
+
+fn pack(value: &impl Serialize, bytes: &mut Vec<u8>) {
+    // postcard values are self-delimiting, and encoding to memory cannot fail.
+    if let Ok(packed) = postcard::to_stdvec(value) {
+        bytes.extend(packed);
+    }
+}
+
+/// Decodes consecutive values, and returns each with its encoded bytes.
+fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = (T, &[u8])> {
+    std::iter::from_fn(move || {
+        let (value, after) = postcard::take_from_bytes(rest).ok()?;
+        let bytes = &rest[..rest.len() - after.len()];
+        rest = after;
+        Some((value, bytes))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
+    use vrrpd_proto::vrrp::{Reason, State};
+
+    use super::*;
+
+    fn change(name: &str, at: u64) -> Changed {
+        let state = if at.is_multiple_of(2) { State::Backup } else { State::Master };
+        Changed {
+            name: name.into(),
+            identity: None,
+            at: Instant::from_nanos(at),
+            state,
+            reason: Reason::Recovered,
+        }
+    }
+
+    fn instance(name: &str, vrid: u8) -> Arc<VrrpInstance> {
+        let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
+        Arc::new(VrrpInstance::with_defaults(name, Vrid::new(vrid).unwrap(), interval))
+    }
+
+    fn times(history: &History, name: &str) -> Vec<u64> {
+        let own = history.changes().filter(|change| &*change.name == name);
+        own.map(|change| change.at.as_nanos()).collect()
+    }
+
+    #[test]
+    //=> a_flapping_instance_does_not_evict_the_changes_of_others
+    fn one_that_changes_all_the_time_takes_nothing_away_from_others() {
+        let mut history = History::default();
+        history.add(&[change("quiet", 1)]);
+        (0..100_000).for_each(|at| _ = history.add(&[change("busy", at)]));
+        assert_eq!(times(&history, "quiet"), [1]);
+        let busy = times(&history, "busy");
+        assert!(busy.len() >= CHANGES && busy.last() == Some(&99_999), "{busy:?}");
+        assert!(busy.is_sorted());
+        let forgotten: u64 = history.forgotten().map(|(_, count)| count).sum();
+        assert_eq!(forgotten + busy.len() as u64, 100_000);
+        assert_eq!(history.forgotten().count(), 2, "one for each state");
+        assert!(history.packed.len() < 2 * LEAST);
+    }
+
+    #[test]
+    fn changes_follow_their_instance_when_names_are_swapped_or_reused() {
+        let mut history = History::default();
+        history.add(&[change("a", 1), change("b", 2), change("c", 3)]);
+        history.follow(&[instance("a", 1), instance("b", 2), instance("c", 3)]);
+        history.follow(&[instance("b", 1), instance("a", 2), instance("c", 4)]);
+        assert_eq!(["a", "b", "c"].map(|name| times(&history, name)), [vec![2], vec![1], vec![]]);
+    }
+
+    #[test]
+    //=> the_size_stays_bounded_with_many_instances
+    fn however_many_there_are_they_have_their_room() {
+        let mut history = History::default();
+        for at in 0..50 {
+            let all: Vec<Changed> =
+                (0..10_000).map(|index| change(&format!("instance {index}"), at)).collect();
+            history.add(&all);
+            assert!(history.packed.capacity() <= 4 * MOST, "{}", history.packed.capacity());
+        }
+        assert_eq!(times(&history, "instance 9999").last(), Some(&49));
+        history.follow(&[instance("instance 9999", 1)]);
+        assert_eq!(
+            history.forgotten().map(|(_, count)| count).sum::<u64>() + history.changes().count() as u64,
+            50
+        );
+    }
+}

@@ -1,0 +1,235 @@
+//! Tests of how virtual servers are cached, formatted and graded.
+
+use chrono::{DateTime, TimeDelta, Utc};
+use vrrpd_proto::balancer::{Cause, Finding, Serving};
+
+use super::*;
+use crate::api::Node;
+use crate::text::{self, virtual_servers};
+
+fn at(seconds: u64) -> Instant {
+    Instant::from_nanos(seconds * 1_000_000_000)
+}
+
+fn time(at: Instant) -> Timestamp {
+    Timestamp(DateTime::from_timestamp_nanos(i64::try_from(at.as_nanos()).unwrap()))
+}
+
+fn real(name: &str, is_up: bool, words: &str) -> Piece {
+    let last = Finding { at: Some(at(1000)), passed: Some(is_up), words: words.to_owned() };
+    let check = CheckStatus {
+        keyword: "TCP_CHECK".to_owned(),
+        target: name.to_owned(),
+        is_up,
+        is_unproven: false,
+        last: Some(last),
+    };
+    Piece::Real(RealStatus {
+        name: name.to_owned(),
+        serving: if is_up { Serving::Up } else { Serving::Down },
+        since: at(900),
+        is_checked: true,
+        inhibits: false,
+        weight: is_up.then_some(1),
+        is_missing: false,
+        traffic: None,
+        configured: 1,
+        forwarding: Forwarding::Nat,
+        order: None,
+        checks: vec![check],
+    })
+}
+
+fn server(name: &str, has_quorum: bool) -> Piece {
+    Piece::Server(ServerStatus {
+        name: name.to_owned(),
+        scheduler: "rr".to_owned(),
+        forwarding: Forwarding::Nat,
+        has_quorum,
+        since: at(500),
+        weight: has_quorum.into(),
+        quorum: 1,
+        hysteresis: 0,
+        traffic: None,
+        rests: false,
+        sorry: Some(("10.0.0.9:80".to_owned(), !has_quorum)),
+        sorry_traffic: None,
+        is_missing: false,
+        ipvs_error: None,
+    })
+}
+
+fn pools(pieces: Vec<Piece>) -> Pools {
+    let mut pools = Pools::default();
+    assert_eq!(pools.note(Part { is_first: true, pieces, ..Part::default() }), None);
+    pools
+}
+
+fn node(pools: &Pools, name: Option<&str>) -> Node {
+    Node {
+        schema: SCHEMA,
+        node: "node1".to_owned(),
+        version: "0".to_owned(),
+        reload: None,
+        instances: Vec::new(),
+        virtual_servers: pools.shown(name, time),
+        balancing_fault: pools.fault(),
+    }
+}
+
+fn now() -> DateTime<Utc> {
+    time(at(1000)).0 + TimeDelta::seconds(3)
+}
+
+const NAMES: [&str; 4] = ["10.0.0.100:80/tcp", "[fd00::1]:80/udp", "fwmark:3", "group:web"];
+
+#[test]
+//=> the_table_shows_real_servers_and_check_results
+fn a_table_says_who_gets_traffic_and_what_each_check_found() {
+    let pools = pools(vec![
+        server("10.0.0.100:80/tcp", true),
+        real("10.0.0.5:80", true, ""),
+        real("10.0.0.6:80", false, "connection refused"),
+        server("fwmark:3", false),
+        real("10.0.0.7:0", false, "no answer \x1b[2J"),
+    ]);
+    insta::assert_snapshot!(text::table(&node(&pools, None), now()), @r"
+    VIRTUAL SERVER     STATE  SINCE     WEIGHT
+    10.0.0.100:80/tcp  UP     00:08:23  1 of 1  rr nat, sorry server 10.0.0.9:80 not in use
+      10.0.0.5:80      UP     00:01:43  1       TCP_CHECK 10.0.0.5:80: passed, 3 s ago
+      10.0.0.6:80      DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.6:80: connection refused, 3 s ago
+    fwmark:3           DOWN   00:08:23  0 of 1  rr nat, no quorum, sorry server 10.0.0.9:80 in use
+      10.0.0.7:0       DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.7:0: no answer \u{1b}[2J, 3 s ago
+    ");
+}
+
+#[test]
+//=> names_match_in_any_notation
+fn a_name_may_be_written_as_people_write_it() {
+    let pools = pools(NAMES.iter().map(|name| server(name, true)).collect());
+    for (query, found) in [
+        ("10.0.0.100:80/tcp", Some(0)),
+        ("10.0.0.100:80/TCP", Some(0)),
+        ("10.0.0.100:80", Some(0)),
+        ("10.0.0.100:80/udp", None),
+        ("[FD00:0::1]:80", Some(1)),
+        ("fwmark:3", Some(2)),
+        ("group:web", Some(3)),
+        ("web", None),
+    ] {
+        let shown = pools.shown(Some(query), time);
+        let names: Vec<&str> = shown.iter().map(|server| &*server.name).collect();
+        assert_eq!(names, found.map(|place: usize| NAMES[place]).into_iter().collect::<Vec<_>>(), "{query}");
+    }
+}
+
+#[test]
+//=> the_check_line_lists_lost_quorum_first_and_stays_short
+fn a_monitoring_system_hears_of_quorums_first_and_not_of_thousands() {
+    let check = |pieces| text::check(&node(&pools(pieces), None), &[]);
+    let fine = check(vec![server("fwmark:3", true), real("10.0.0.5:80", true, "")]);
+    assert_eq!(
+        fine,
+        ("OK - 1 virtual server | master=0 backup=0 fault=0 real_up=1 real_down=0\n".to_owned(), 0)
+    );
+    let dead = |id| real(&format!("10.0.0.{id}:80"), false, "refused");
+    let (line, status) = check(vec![server("fwmark:3", true), dead(5), real("10.0.0.6:80", true, "")]);
+    assert_eq!(status, 1);
+    assert!(line.starts_with("WARNING - 10.0.0.5:80 of fwmark:3 is down |"), "{line}");
+    let all = std::iter::once(server("fwmark:3", false)).chain((1..200).map(dead)).collect();
+    let (line, status) = check(all);
+    assert_eq!(status, 2);
+    assert!(line.starts_with("CRITICAL - fwmark:3 has no quorum (0 of 1); 10.0.0.1:80"), "{line}");
+    assert!(line.contains("; 190 more |") && line.len() < 1000, "{line}");
+}
+
+#[test]
+//=> why_explains_the_state_of_a_virtual_server
+fn a_virtual_server_says_how_it_came_to_be_so() {
+    let turn = |real: Option<&str>, cause, detail: &str| {
+        Piece::Turn(Turn {
+            at: at(900),
+            server: "fwmark:3".to_owned(),
+            real: real.map(ToOwned::to_owned),
+            from: Serving::Up,
+            to: Serving::Down,
+            cause,
+            detail: detail.to_owned(),
+        })
+    };
+    let pools = pools(vec![
+        server("fwmark:3", false),
+        real("10.0.0.7:80", false, "connection refused"),
+        turn(Some("10.0.0.7:80"), Cause::Check, "TCP_CHECK 10.0.0.7:80: connection refused"),
+        turn(None, Cause::Quorum, "weight 0 is up, quorum 1"),
+    ]);
+    let why = pools.why("fwmark:3", time).unwrap();
+    let shown = text::explained(&crate::api::Explained::Server(why), now());
+    // Mask the times, which depend on the local time zone.
+    let shown =
+        [500, 900].iter().fold(shown, |shown, second| shown.replace(&text::clock(&time(at(*second)).0), "X"));
+    insta::assert_snapshot!(shown, @r"
+    fwmark:3 is DOWN since X: real servers with weight 0 are up, its quorum is 1.
+    The sorry server 10.0.0.9:80 gets all of its traffic.
+    10.0.0.7:80 is DOWN: TCP_CHECK 10.0.0.7:80: connection refused, 3 s ago
+      X  fwmark:3  UP -> DOWN  quorum  weight 0 is up, quorum 1
+      X  fwmark:3  10.0.0.7:80  UP -> DOWN  check  TCP_CHECK 10.0.0.7:80: connection refused
+    ");
+}
+
+#[test]
+//=> an_interrupted_poll_is_not_mixed_with_the_next
+fn a_look_that_broke_off_is_not_mixed_with_the_next() {
+    let mut pools = Pools::default();
+    let next = Some(Place::default());
+    let part = |is_first, pieces, next| Part { is_first, pieces, next, ..Part::default() };
+    pools.note(part(true, vec![server("fwmark:1", true)], next));
+    assert!(pools.shown(None, time).is_empty(), "there is more to come");
+    pools.note(part(true, vec![server("fwmark:2", true)], next));
+    pools.note(part(false, vec![real("10.0.0.7:80", true, "")], None));
+    let [only] = &pools.shown(None, time)[..] else { panic!("one virtual server") };
+    assert_eq!((&*only.name, only.real_servers.len()), ("fwmark:2", 1));
+    pools.lose("no response");
+    assert_eq!(pools.fault().as_deref(), Some("no response"));
+}
+
+#[test]
+fn entries_that_the_kernel_lacks_are_warnings() {
+    let (Piece::Server(up), Piece::Real(passing)) = (server("fwmark:3", true), real("10.0.0.5:80", true, ""))
+    else {
+        unreachable!()
+    };
+    let rejected =
+        ServerStatus { is_missing: true, ipvs_error: Some("no scheduler".to_owned()), ..up.clone() };
+    let without_service = node(&pools(vec![Piece::Server(rejected)]), None);
+    let check = virtual_servers::check(&without_service);
+    assert_eq!((check.worst, check.troubles), (1, vec!["fwmark:3: no scheduler".to_owned()]));
+    assert_eq!(without_service.virtual_servers[0].state, "down");
+
+    let missing = RealStatus { is_missing: true, weight: None, ..passing };
+    let check = virtual_servers::check(&node(&pools(vec![Piece::Server(up), Piece::Real(missing)]), None));
+    assert_eq!((check.worst, check.troubles), (1, vec!["10.0.0.5:80 of fwmark:3 is missing".to_owned()]));
+}
+
+#[test]
+fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
+    let Piece::Real(mut checked) = real("10.0.0.1:80", false, "the session is down") else { unreachable!() };
+    checked.checks[0].keyword = "BFD_CHECK".to_owned();
+    checked.checks[0].target = "backend".to_owned();
+    let mut board = crate::state::Board::default();
+    board.pools = pools(vec![server("fwmark:3", false), Piece::Real(checked)]);
+    let problem = |session: &str| crate::BfdProblem {
+        session: session.to_owned(),
+        reason: "ttl".to_owned(),
+        detail: "the TTL is too low".to_owned(),
+        at: at(1000),
+    };
+    board.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
+    let why = board.explained("fwmark:3").unwrap();
+    let text = text::explained(&why, now());
+    assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
+    let expected = serde_json::json!([
+        { "session": "backend", "reason": "ttl", "detail": "the TTL is too low", "at": "1970-01-01T00:16:40.000Z" }
+    ]);
+    assert_eq!(serde_json::to_value(&why).unwrap()["bfd_problems"], expected);
+}

@@ -1,0 +1,141 @@
+//! The status updates that the supervisor and the VRRP process send to the control process.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Contribution, InstanceStatus};
+use vrrpd_proto::vrrp::{Reason, State};
+
+use super::identity::Identity;
+
+/// An instance's name, status and priority adjustments, as reported by the VRRP process.
+pub(crate) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
+
+/// A state change of one instance, as reported by the VRRP process.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> InstanceTransition
+pub struct Changed {
+    pub name: Arc<str>,
+    /// `None` in the history inherited from a version without identities; the name identifies the instance then.
+    #[serde(default)]
+    pub identity: Option<Identity>,
+    /// Time of the change.
+    pub at: Instant,
+    /// The new VRRP state.
+    pub state: State,
+    /// The cause of the change.
+    pub reason: Reason,
+}
+
+/// The status that the supervisor reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> DaemonStatus
+pub struct Daemon {
+    /// Number of times the VRRP process has been started.
+    pub workers: u64,
+    /// When the current configuration was loaded.
+    pub configured: Instant,
+    /// When the last reload finished, and whether its configuration was applied.
+    pub reload: Option<(Instant, bool)>,
+}
+
+impl Default for Daemon {
+    fn default() -> Self {
+        Self { workers: 1, configured: Instant::ZERO, reload: None }
+    }
+}
+
+/// The status of some consecutive instances, as reported by the VRRP process.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> StatusBatch
+pub struct Slice {
+    /// Index of the first instance in the configuration.
+    pub first: usize,
+    /// The status of each instance.
+    pub instances: Vec<Status>,
+    /// The identity of each of `instances`.
+    pub identities: Vec<Identity>,
+    /// The status that belongs to no instance. Only the last batch of a poll has it.
+    pub overall: Option<Overall>,
+}
+
+impl Slice {
+    /// Limit on the instances in one batch. Batches are small, so that building one cannot delay adverts.
+    //=> MAX_INSTANCES
+    pub const MOST: usize = 64;
+}
+
+/// The part of the VRRP process's status that belongs to no instance.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+//=> GlobalStatus
+pub struct Overall {
+    /// The status of each `vrrp_script`, in configuration order.
+    pub checks: Vec<CheckStatus>,
+    /// The histogram of how late adverts were sent.
+    pub delays: AdvertDelays,
+    /// The value of each `track_file` in configuration order, or 0 if it has not been read yet.
+    pub numbers: Vec<i32>,
+    /// For each `vrrp_track_process` in configuration order: the number of matching processes, and whether
+    /// that meets the quorum.
+    pub quorums: Vec<(u32, bool)>,
+}
+
+/// The status of a `vrrp_script`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckStatus {
+    pub name: String,
+    /// Whether the script succeeds, or `None` before its first result.
+    pub passes: Option<bool>,
+    /// Whether the result affects the instances. Some scripts only take effect after their first success.
+    pub counts: bool,
+    /// Number of termination signals sent to the running script, or `None` if it is not running.
+    pub kills: Option<u32>,
+}
+
+/// A histogram of how much later than scheduled adverts were sent, over all instances.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdvertDelays {
+    /// The number of adverts in each bucket of [`Self::LIMITS`]. The buckets are not cumulative.
+    pub counts: [u64; 5],
+    /// The number of adverts later than the highest limit.
+    pub beyond: u64,
+    /// The sum of all delays.
+    pub sum: Duration,
+}
+
+impl AdvertDelays {
+    /// The inclusive upper bound of each bucket.
+    pub const LIMITS: [Duration; 5] = [
+        Duration::from_micros(500),
+        Duration::from_millis(2),
+        Duration::from_millis(10),
+        Duration::from_millis(100),
+        Duration::from_secs(1),
+    ];
+
+    /// Records that `adverts` adverts were sent `delay` late.
+    #[inline]
+    pub fn count(&mut self, delay: Duration, adverts: u32) {
+        let bucket = Self::LIMITS.iter().position(|limit| delay <= *limit);
+        *bucket.map_or(&mut self.beyond, |index| &mut self.counts[index]) += u64::from(adverts);
+        self.sum = self.sum.saturating_add(delay.saturating_mul(adverts));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    //=> a_delay_is_counted_in_the_first_bucket_that_fits
+    fn a_delay_counts_where_it_kept_the_limit() {
+        let mut delays = AdvertDelays::default();
+        [0, 500, 501, 2_000, 900_000, 1_000_001]
+            .into_iter()
+            .for_each(|micros| delays.count(Duration::from_micros(micros), 1));
+        assert_eq!((delays.counts, delays.beyond), ([2, 2, 0, 0, 1], 1));
+        assert_eq!(delays.sum, Duration::from_micros(1_903_002));
+    }
+}

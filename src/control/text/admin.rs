@@ -1,0 +1,55 @@
+//! Formats administrative states: maintenance, the hold after a switchover, and unmanaged services.
+
+use chrono::{Local, Utc};
+
+use super::format::plain;
+use crate::api::{Instance, Standing, Timestamp};
+
+/// Formats the state, such as "`what` since 12:00, by alice, until 13:00".
+pub(crate) fn describe(state: &Standing, what: &str) -> String {
+    let mut text = format!("{what} since {}, by {}", clock(&state.since), plain(&state.by));
+    if let Some(until) = &state.until {
+        text.push_str(&format!(", until {}", clock(until)));
+    }
+    if !state.reason.is_empty() {
+        text.push_str(&format!(": {}", plain(&state.reason)));
+    }
+    text
+}
+
+/// Returns short remarks on the maintenance and switchover hold of an instance.
+pub(crate) fn remarks(instance: &Instance) -> Vec<String> {
+    let maintenance = instance.maintenance.as_ref().map(|one| describe(one, "in maintenance"));
+    let hold = instance.hold.as_ref().map(|one| describe(one, "held after a switchover"));
+    maintenance.into_iter().chain(hold).collect()
+}
+
+/// Describes the maintenance and switchover hold of an instance in sentences, with the commands that end
+/// them.
+pub(crate) fn sentences(instance: &Instance) -> String {
+    let name = plain(&instance.name);
+    let mut text = String::new();
+    if let Some(one) = &instance.maintenance {
+        let what = describe(one, "It is in maintenance");
+        text.push_str(&format!("{what}. `vrrpd maintenance off {name}` ends that.\n"));
+    }
+    if let Some(one) = &instance.hold {
+        let what = describe(one, "It leaves its addresses to the other node after a switchover");
+        let outranks_master =
+            instance.master.as_ref().is_none_or(|master| master.priority < instance.priority);
+        let command = if instance.preempt && outranks_master {
+            format!("`vrrpd switchover --back {name}`")
+        } else {
+            format!("`vrrpd switchover {name}` on that node")
+        };
+        text.push_str(&format!("{what}. {command} brings them here.\n"));
+    }
+    text
+}
+
+/// Formats a local time, with the date unless it is today.
+fn clock(at: &Timestamp) -> String {
+    let (at, today) = (at.0.with_timezone(&Local), Utc::now().with_timezone(&Local).date_naive());
+    let form = if at.date_naive() == today { "%H:%M" } else { "%Y-%m-%d %H:%M" };
+    at.format(form).to_string()
+}

@@ -1,0 +1,159 @@
+//! Formats the services of takeovers for `vrrpd status`, `vrrpd why` and `vrrpd status --check`.
+
+use std::fmt::Write;
+
+use chrono::Local;
+use vrrpd_proto::takeover::services::ServiceState;
+
+use super::admin;
+use super::format::{columns, plain};
+use crate::api::{GaveUp, Instance, Service, Takeover, Timestamp, takeovers};
+
+/// The exit statuses of a monitoring plugin.
+const WARNING: u8 = 1;
+const CRITICAL: u8 = 2;
+
+/// Formats an empty line and a table of all services, or nothing if there are no services.
+pub(crate) fn table(instances: &[Instance]) -> String {
+    const HEAD: [&str; 5] = ["SERVICE", "TAKEOVER", "STATE", "FAILURES", ""];
+    let mut rows = vec![HEAD.map(str::to_owned)];
+    for takeover in takeovers(instances) {
+        rows.extend(takeover.services.iter().map(|service| {
+            [
+                plain(&service.name),
+                plain(&takeover.name),
+                plain(&service.state).to_ascii_uppercase(),
+                service.failure_count.to_string(),
+                details(service).join("; "),
+            ]
+        }));
+    }
+    if rows.len() == 1 { String::new() } else { format!("\n{}", columns(&rows)) }
+}
+
+/// Describes whether a service is unmanaged, when it is retried, and how it last failed.
+pub(crate) fn details(service: &Service) -> Vec<String> {
+    let unmanaged = service.unmanaged.as_ref().map(|standing| admin::describe(standing, "unmanaged"));
+    let retry = service.retry_at.as_ref().map(|at| format!("next attempt at {}", time(at)));
+    let failure = service.last_failure.as_ref();
+    let failure = failure.map(|one| format!("last failure at {}: {}", time(&one.at), plain(&one.detail)));
+    [unmanaged, retry, failure].into_iter().flatten().collect()
+}
+
+/// Returns short remarks on how the services affect the instance.
+pub(crate) fn remarks(instance: &Instance) -> Vec<String> {
+    let Some(takeover) = instance.takeover.as_deref() else { return Vec::new() };
+    let mut remarks: Vec<String> = takeover_problems(takeover).into_iter().map(|(_, text)| text).collect();
+    remarks.extend(stays_out(takeover).map(|name| format!("cannot take over: {name} is unmanaged")));
+    remarks
+}
+
+/// Names the unmanaged service that keeps a backup out of the election, if there is one.
+fn stays_out(takeover: &Takeover) -> Option<String> {
+    let unmanaged = takeover.services.iter().find(|service| service.unmanaged.is_some())?;
+    takeover.abstains.then(|| format!("service {}", plain(&unmanaged.name)))
+}
+
+/// Describes the state of each service in sentences, with the command that resolves each problem.
+pub(crate) fn sentences(instance: &Instance) -> String {
+    let Some(takeover) = instance.takeover.as_deref() else { return String::new() };
+    let mut text = String::new();
+    if let Some(service) = &takeover.vip_blocked_by {
+        let _ = writeln!(text, "It won the election, but service {} keeps the VIP down.", plain(service));
+    }
+    if let Some(gave_up) = &takeover.gave_up {
+        let _ = write!(text, "This node {}", cause(gave_up));
+        if let Some(until) = &gave_up.until {
+            let _ = write!(text, ", and has the lowest priority until {}", time(until));
+        }
+        if let Some(until) = &gave_up.backoff_until {
+            let _ = write!(text, ". It stays out of the election until {}", time(until));
+        }
+        text.push_str(".\n");
+    }
+    if let Some(service) = stays_out(takeover) {
+        let _ = writeln!(text, "It cannot take over while {service} is unmanaged.");
+    }
+    if takeover.removed_service_may_run {
+        let _ = writeln!(text, "Warning: {REMOVED}. The log names it.");
+    }
+    for service in &takeover.services {
+        let name = plain(&service.name);
+        let mut parts = vec![format!("Service {name} {}", condition(service))];
+        if service.failure_count > 0 {
+            parts.push(format!("failure count {}", service.failure_count));
+        }
+        parts.extend(details(service));
+        let _ = writeln!(text, "{}.", parts.join("; "));
+        if service.unmanaged.is_some() {
+            let _ = writeln!(text, "  `vrrpd service {name} manage` resumes its monitoring.");
+        }
+        if service.failure_count > 0 {
+            let _ = writeln!(text, "  `vrrpd service {name} cleanup` clears its failures.");
+        }
+    }
+    text
+}
+
+/// Returns the service problems for `status --check`, each with its exit status.
+pub(crate) fn problems(instances: &[Instance]) -> Vec<(u8, String)> {
+    let mut found = Vec::new();
+    for takeover in takeovers(instances) {
+        let all = takeover_problems(takeover)
+            .into_iter()
+            .chain(takeover.services.iter().flat_map(service_problems));
+        found.extend(all.map(|(status, text)| (status, format!("{}: {text}", plain(&takeover.name)))));
+    }
+    found
+}
+
+const REMOVED: &str = "a service that a reload removed or changed failed to stop and may still run here";
+
+fn takeover_problems(takeover: &Takeover) -> Vec<(u8, String)> {
+    let blocked = takeover.vip_blocked_by.as_deref();
+    let blocked =
+        blocked.map(|name| (CRITICAL, format!("the VIP is down because of service {}", plain(name))));
+    let removed = takeover.removed_service_may_run.then(|| (CRITICAL, REMOVED.to_owned()));
+    let gave_up = takeover.gave_up.as_ref().map(|gave_up| (WARNING, cause(gave_up)));
+    [blocked, removed, gave_up].into_iter().flatten().collect()
+}
+
+fn service_problems(service: &Service) -> impl Iterator<Item = (u8, String)> {
+    let name = plain(&service.name);
+    let failed = service.failed.then(|| {
+        let status = if service.is(ServiceState::StopFailed) { CRITICAL } else { WARNING };
+        let detail = service.last_failure.as_ref().map(|failure| format!(" ({})", plain(&failure.detail)));
+        (status, format!("service {name} {}{}", condition(service), detail.unwrap_or_default()))
+    });
+    let unmanaged = service.unmanaged.as_ref();
+    let unmanaged =
+        unmanaged.map(|one| (WARNING, format!("service {name} is {}", admin::describe(one, "unmanaged"))));
+    failed.into_iter().chain(unmanaged)
+}
+
+/// Formats the state of a service to follow its name in a sentence, such as "has failed".
+fn condition(service: &Service) -> String {
+    if service.is(ServiceState::StopFailed) {
+        "failed to stop and may still run here".to_owned()
+    } else if service.is(ServiceState::Failed) {
+        "has failed".to_owned()
+    } else if service.is(ServiceState::Unknown) {
+        "has not been probed yet".to_owned()
+    } else if service.failed {
+        format!("has failed and is {}", plain(&service.state))
+    } else {
+        format!("is {}", plain(&service.state))
+    }
+}
+
+fn cause(gave_up: &GaveUp) -> String {
+    match &gave_up.service {
+        Some(service) => format!("gave up because service {} failed", plain(service)),
+        None => "gave up because a service failed".to_owned(),
+    }
+}
+
+/// Formats a time in the local time zone, to the second.
+fn time(at: &Timestamp) -> String {
+    at.0.with_timezone(&Local).format("%Y-%m-%d %H:%M:%S").to_string()
+}
