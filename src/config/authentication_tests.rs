@@ -88,7 +88,7 @@ fn secret_at(path: &str, text: &[u8]) -> Option<Vec<u8>> {
 
 #[test]
 fn a_key_file_that_is_not_beside_the_configuration_is_found_in_the_working_directory() {
-    let path = "tests/differential/files/scripts/hmac.key";
+    let path = "../../tests/differential/files/scripts/hmac.key";
     assert_eq!(secret_at(path, b"").unwrap(), std::fs::read(path).unwrap().trim_ascii_end());
 }
 
