@@ -1,31 +1,33 @@
-//! What the rules order.
+//! The outputs of the balancer.
 
 use std::sync::Arc;
 
 use super::{Change, CheckId, Hook, Probe, Turn};
 
-/// An order. What came of it returns as an [`super::Event`].
+/// Work that the balancer requests from the checker process. Results come back as an [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Change the kernel's table.
+    /// Change the kernel's IPVS table.
     Change(Change),
-    /// Look at a real server.
+    /// Run one health check probe against a real server.
     Check(CheckId, Arc<Probe>),
-    /// Never mind what that finds.
+    /// Abort the running probe of this check and discard its result.
     Cancel(CheckId),
-    /// Run a script when it is its turn ([`super::HookQueue`]), and do not wait for it.
+    /// Queue a notify script in the [`super::HookQueue`], without waiting for it to exit.
     Run(Hook),
     /// Start no UP script until the DOWN scripts so far have exited ([`super::HookQueue::await_down_scripts`]).
     AwaitDownScripts,
-    /// Write a line, which has its end, into `lvs_notify_fifo` and `notify_fifo`.
+    /// Write a newline-terminated line to `lvs_notify_fifo` and `notify_fifo`.
+    //=> FifoLine
     Tell(String),
-    /// Something is up or down since now: for people who watch.
+    /// Publish a state change of a real server or a quorum to event subscribers.
+    //=> Transition
     Turned(Turn),
-    /// Send a mail.
+    /// Send an email alert.
     Mail {
-        /// Its subject, without the `router_id` before it.
+        /// The subject, without the `router_id` prefix.
         subject: String,
-        /// The body: one line, unless it is about many.
+        /// The body: one line, or one line per server in a digest.
         body: String,
     },
 }

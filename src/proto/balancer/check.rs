@@ -1,4 +1,4 @@
-//! When one check of a real server runs, and what its runs say together.
+//! The state of one health check: when it runs next, and how probe results and retries make it up or down.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,109 +8,123 @@ use vrrpd_model::units::Instant;
 use super::check_plan::{CheckPlan, Subject};
 use super::{CheckId, Outcome, Probe, ProbeKind};
 
-/// Most that a file adds to a weight, or takes from it.
+/// Upper bound for the amount that a `FILE_CHECK` adds to or subtracts from a weight.
+//=> MAX_WEIGHT_ADJUSTMENT
 const MOST_MORE: i64 = 1 << 32;
 
-/// A check before its first result.
+/// How a new health check behaves until its first result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> InitialState
 pub(super) enum Birth {
-    /// Of a real server that the daemon found in the file: it gets traffic at once, and its first failure ends that.
+    /// The real server was configured at startup. It gets traffic at once, and its first failure counts
+    /// without retries.
+    //=> Provisional
     OnTrial,
-    /// Of a real server that comes with a reload: its failures are forgiven as ever.
+    /// The real server was added by a reload. Failures are retried as usual.
     Added,
-    /// Of a real server that has traffic already, which it keeps until the check fails.
+    /// The real server already gets traffic and keeps it until the check fails, even with `alpha`.
+    //=> Up
     Trusted,
-    /// Of a real server that has failed before: it must pass.
+    /// The real server was down before, and stays down until the check passes.
+    //=> Down
     Fallen,
 }
 
-/// What a result means.
+/// What the result of one probe means for its health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Verdict
 pub(super) enum News {
-    /// One look of several has passed, and the others follow.
+    /// One of several probes (URLs) has passed; the check is not complete yet.
+    //=> Partial
     Half(Arc<Probe>),
-    /// All is well.
+    /// The check has passed.
     Passed { was_up: bool, is_first: bool },
-    /// A failure that is forgiven for now.
+    /// The probe has failed, but retries remain.
+    //=> Retrying
     Forgiven(String),
     /// A failure of a check that has never succeeded and has no effect until it does.
     Ignored { why: String, is_first: bool },
-    /// It has failed.
+    /// The check has failed.
     Failed {
         why: String,
-        /// How often it was tried again before it counted.
+        /// Number of retries before the failure took effect.
         retries: u32,
         was_up: bool,
         is_first: bool,
     },
-    /// Nothing is known.
+    /// A local error prevented the probe, so the state of the check is unchanged.
     Unknown {
         why: String,
-        /// The same was said of the run before.
+        /// The previous probe ended with the same error.
         again: bool,
     },
 }
 
-/// A check with its history.
+/// One health check of a real server, with its current state.
 #[derive(Clone, Debug)]
 pub(super) struct Check {
     pub(super) id: CheckId,
     pub(super) plan: CheckPlan,
     pub(super) is_up: bool,
-    /// Its first failure counts.
+    /// The first failure takes effect without retries.
+    //=> is_provisional
     on_trial: bool,
-    /// It has never succeeded, and its failures are ignored until it does.
+    /// The check has never succeeded, and its failures are ignored until it does.
     pub(super) is_unproven: bool,
-    /// It has had a result.
+    /// The check has had at least one result.
+    //=> has_result
     pub(super) is_judged: bool,
-    /// Failures in a row.
+    /// Number of consecutive failed probes.
     pub(super) failures: u32,
-    /// Which of its looks comes next.
+    /// Index of the next probe to run.
     pub(super) step: usize,
-    /// When the run that is under way began.
+    /// Start time of the probe in progress.
     since: Option<Instant>,
-    /// When it runs next.
+    /// Start time of the next probe.
     pub(super) next: Option<Instant>,
-    /// What it adds to the weight of the real server.
+    //=> weight_effect
     says: Says,
-    /// Why nothing was known after the last run.
+    /// The local error that prevented the last probe, if any.
     unknown: Option<Box<str>>,
-    /// The last look that has ended.
+    /// The last completed probe.
     pub(super) last: Option<Look>,
 }
 
-/// A look that has ended.
+/// A completed probe.
 #[derive(Clone, Debug)]
+//=> ProbeRecord
 pub(super) struct Look {
     pub(super) began: Instant,
     pub(super) ended: Instant,
-    /// Which one of several it was.
+    /// Index of the probe within its check.
     pub(super) step: usize,
     pub(super) outcome: Outcome,
 }
 
-/// What a check says of the weight.
+/// The effect of a health check on the weight of its real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> WeightEffect
 enum Says {
     Nothing,
-    /// Instead of the configured one.
+    /// Replaces the configured weight.
     Weight(u32),
-    /// Beside the configured one.
+    /// Is added to the configured weight.
+    //=> Adjustment
     More(i64),
 }
 
 impl Check {
-    /// `is_unproven` makes it ignore failures until its first success.
+    /// Creates a check. With `is_unproven`, it ignores failures until its first success.
     pub(super) fn new(id: CheckId, plan: CheckPlan, birth: Birth, is_unproven: bool) -> Self {
         let alpha = plan.rhythm.alpha && birth != Birth::Trusted;
-        let forgives = matches!(&plan.subject, Subject::Looks { probes, .. }
+        let may_retry = matches!(&plan.subject, Subject::Looks { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Smtp { .. }));
         Self {
             id,
             // An unproven check cannot be why its server was down, and waiting for it to pass might take forever.
             is_up: (birth != Birth::Fallen || is_unproven) && !alpha,
             is_unproven,
-            on_trial: birth == Birth::OnTrial && !forgives,
+            on_trial: birth == Birth::OnTrial && !may_retry,
             is_judged: false,
             failures: 0,
             step: 0,
@@ -123,7 +137,8 @@ impl Check {
         }
     }
 
-    /// What it adds to this weight.
+    /// The amount that this check adds to the `configured` weight of its real server.
+    //=> weight_adjustment
     pub(super) fn adds_to(&self, configured: u32) -> i64 {
         match self.says {
             Says::Nothing => 0,
@@ -132,33 +147,34 @@ impl Check {
         }
     }
 
-    /// Whether a program says how much its real server gets.
+    /// Whether this is a `MISC_CHECK` with `misc_dynamic`, whose exit status sets the weight.
     pub(super) fn is_dynamic(&self) -> bool {
         matches!(&self.plan.subject, Subject::Looks { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Misc { dynamic: true, .. }))
     }
 
+    //=> is_misc_check
     pub(super) fn is_program(&self) -> bool {
         matches!(&self.plan.subject, Subject::Looks { probes, .. }
             if matches!(probes.first.kind, ProbeKind::Misc { .. }))
     }
 
-    /// What it said to a predecessor, until it says something itself.
+    /// Adopts the dynamic weight found in the IPVS table, until the check has a result of its own.
     pub(super) fn assume_weight(&mut self, weight: u32) {
         self.says = Says::Weight(weight);
     }
 
-    /// Whether a run is under way.
+    /// Whether a probe is in progress.
     pub(super) fn is_running(&self) -> bool {
         self.since.is_some()
     }
 
-    /// Nothing is planned: it has not begun, or it rests.
+    /// Whether no probe is scheduled or running: the check has not started yet, or is suspended.
     pub(super) fn is_idle(&self) -> bool {
         self.next.is_none() && !self.is_running()
     }
 
-    /// The next run begins; it is of no meaning to checks that wait for facts.
+    /// Starts the next probe. Returns `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
     pub(super) fn begin(&mut self, now: Instant) -> Option<Arc<Probe>> {
         self.next = None;
         let Subject::Looks { probes, .. } = &self.plan.subject else { return None };
@@ -166,13 +182,15 @@ impl Check {
         probes.get(self.step).cloned()
     }
 
-    /// It rests; answers whether a run is to be forgotten.
+    /// Suspends the check. Returns whether a probe was in progress and must be cancelled.
+    //=> suspend
     pub(super) fn rest(&mut self) -> bool {
         self.next = None;
         self.since.take().is_some()
     }
 
-    /// Settings that leave its history as it is. With another `delay_loop` it finds a new place in time.
+    /// Applies reloaded settings and keeps the state. A changed `delay_loop` reschedules the check.
+    //=> reconfigure
     pub(super) fn adopt(&mut self, plan: CheckPlan) {
         if self.failures == 0 && self.plan.rhythm.delay_loop != plan.rhythm.delay_loop {
             self.next = None;
@@ -181,14 +199,16 @@ impl Check {
         self.plan = plan;
     }
 
-    /// The run has ended.
+    /// Records the result of the running probe and schedules the next one. Returns `None` if no probe was
+    /// running.
+    //=> record_outcome
     pub(super) fn ended(&mut self, now: Instant, outcome: Outcome) -> Option<News> {
         let since = self.since.take()?;
-        // Programs run at even times, however long they take.
+        // A `MISC_CHECK` runs at a fixed rate, regardless of how long each run takes.
         let is_program = self.is_program();
         self.last = Some(Look { began: since, ended: now, step: self.step, outcome: outcome.clone() });
         let before = self.unknown.take();
-        let (pause, news) = match outcome {
+        let (pause, verdict) = match outcome {
             // `misc_dynamic` maps exit status 2 to weight 0, but shells and grep exit with 2 on a usage error.
             Outcome::Passed { weight: Some(0) } if self.is_unproven => self.ignore("weight 0".to_owned()),
             Outcome::Passed { weight } => self.passed(weight),
@@ -201,7 +221,7 @@ impl Check {
             }
         };
         self.next = Some(if is_program { (since + pause).max(now) } else { now + pause });
-        Some(news)
+        Some(verdict)
     }
 
     fn passed(&mut self, weight: Option<u32>) -> (Duration, News) {
@@ -211,7 +231,7 @@ impl Check {
         let recovers = !self.is_up || !self.is_judged;
         let pause = if *fast_recovery && recovers { Duration::ZERO } else { self.plan.rhythm.delay_loop };
         let probe = Arc::clone(probes.get(self.step).unwrap_or(&probes.first));
-        // What has failed is asked alone; when it passes, all of them are asked again.
+        // A failed URL is retried alone. Once it passes, all URLs are probed again.
         let had_failed = !self.is_up && self.failures > 0 && matches!(probe.kind, ProbeKind::Http(_));
         let last = self.step + 1 == probes.count();
         self.step = if last || had_failed { 0 } else { self.step + 1 };
@@ -231,6 +251,7 @@ impl Check {
         (self.plan.rhythm.delay_loop, News::Ignored { why, is_first })
     }
 
+    //=> mark_up
     fn is_well(&mut self) -> News {
         let was_unproven = std::mem::take(&mut self.is_unproven);
         let is_first = !std::mem::replace(&mut self.is_judged, true) || was_unproven;
@@ -243,23 +264,24 @@ impl Check {
             return (self.plan.rhythm.delay_loop, self.is_broken(why, 0));
         };
         let rhythm = &self.plan.rhythm;
-        // SMTP is tried again however it stood before.
-        let (forgives, http) = match probes.first.kind {
+        // `SMTP_CHECK` is retried even while the server is down.
+        let (may_retry, http) = match probes.first.kind {
             ProbeKind::Smtp { .. } => (true, false),
             ProbeKind::Http(_) => (self.is_up, true),
             _ => (self.is_up, false),
         };
         let retries = self.failures;
-        if forgives && !self.on_trial && retries < rhythm.retry {
+        if may_retry && !self.on_trial && retries < rhythm.retry {
             self.failures += 1;
             return (rhythm.delay_before_retry, News::Forgiven(why));
         }
         let pause = if http { rhythm.delay_loop.max(rhythm.delay_before_retry) } else { rhythm.delay_loop };
-        // Of those that are forgiven while they are down every round begins anew.
+        // A check that is retried while it is down gets all its retries again in each round.
         self.failures = if http { 1 } else { 0 };
         (pause, self.is_broken(why, retries))
     }
 
+    //=> mark_down
     fn is_broken(&mut self, why: String, retries: u32) -> News {
         let is_first = !std::mem::replace(&mut self.is_judged, true);
         self.on_trial = false;
@@ -267,7 +289,8 @@ impl Check {
         News::Failed { why, retries, was_up: std::mem::replace(&mut self.is_up, false), is_first }
     }
 
-    /// A number stands in a file. Answers whether that changed anything.
+    /// Applies the value of a tracked file. Returns whether the state or the weight changed.
+    //=> apply_file_value
     pub(super) fn hear_file(&mut self, path: &str, value: i32) -> bool {
         let Subject::File { path: own, factor, reverse } = &self.plan.subject else { return false };
         if own != path {
@@ -275,7 +298,7 @@ impl Check {
         }
         let product = i64::from(value) * factor;
         let is_up = if *factor == 0 { (value != 0) == *reverse } else { product > i64::from(i32::MIN) };
-        // More than any weight, and several of them can still be added.
+        // The bound exceeds any weight, yet the sum over several files cannot overflow.
         let more = product.clamp(-MOST_MORE, MOST_MORE);
         let says = if is_up { Says::More(more) } else { Says::Nothing };
         self.is_judged = true;
@@ -283,10 +306,12 @@ impl Check {
         before != (is_up, says)
     }
 
-    /// A session is up or down; `None` when it is another one's, or has been told.
+    /// Applies the state of a BFD session. Returns `None` if this check tracks another session or nothing
+    /// changed.
+    //=> apply_session_state
     pub(super) fn hear_session(&mut self, name: &str, is_up: bool) -> Option<News> {
         let own = matches!(&self.plan.subject, Subject::Session(own) if own == name);
-        let is_news = own && (!self.is_judged || self.is_up != is_up);
-        is_news.then(|| if is_up { self.is_well() } else { self.is_broken("session is down".to_owned(), 0) })
+        let has_changed = own && (!self.is_judged || self.is_up != is_up);
+        has_changed.then(|| if is_up { self.is_well() } else { self.is_broken("session is down".to_owned(), 0) })
     }
 }

@@ -1,4 +1,4 @@
-//! A check with every value settled: when it runs, and what it looks at.
+//! The resolved configuration of a health check: its timing and what it tests, with all defaults applied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,41 +11,46 @@ use vrrpd_model::config::{Command, Model};
 
 use super::{HttpProbe, Probe, ProbeKind, Target};
 
-/// A check.
+/// The resolved configuration of one health check.
 #[derive(Clone, Debug)]
 pub(super) struct CheckPlan {
+    //=> timing
     pub(super) rhythm: Rhythm,
     pub(super) subject: Subject,
 }
 
-/// When a check runs, and when it counts.
+/// The timing and retry settings of a health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Timing
 pub(super) struct Rhythm {
-    /// Failures that are forgiven.
+    /// Number of failed probes that are retried before the check fails.
     pub(super) retry: u32,
     pub(super) delay_before_retry: Duration,
-    /// The time over which first runs are spread.
+    /// The period over which the first probes of all checks are spread.
     pub(super) warmup: Duration,
     pub(super) delay_loop: Duration,
-    /// It fails until it has passed.
+    /// The check starts down and must pass before the server gets traffic.
     pub(super) alpha: bool,
     pub(super) log_all_failures: bool,
     /// Failures are ignored until the first success, because keepalived would disable the check.
     pub(super) unproven: bool,
 }
 
-/// What decides.
+/// The input that decides whether a health check is up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
-    /// Looks, one after the other; each must pass.
+    /// Probes that run in sequence and must all pass.
+    //=> Probes
     Looks { probes: Probes, fast_recovery: bool },
-    /// A number in a file, which is multiplied and added to the weight; with 0 it fails unless it is 0.
+    /// A tracked file. Its value times `factor` is added to the weight; with factor 0, a nonzero value fails
+    /// the check.
     File { path: String, factor: i64, reverse: bool },
-    /// A `bfd_instance`.
+    /// The BFD session of the `bfd_instance` with this name.
     Session(String),
 }
 
-/// At least one look. Nearly all checks have no more, and there are tens of thousands.
+/// A non-empty list of probes. The first is stored inline, since there can be tens of thousands of checks and
+/// nearly all have one probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Probes {
     pub(super) first: Arc<Probe>,
@@ -74,7 +79,8 @@ impl CheckPlan {
 }
 
 impl Subject {
-    /// Whether what was found out of one counts for the other. How long a program may take does not matter.
+    /// Whether results for `self` remain valid for `other` after a reload. The timeout of a `MISC_CHECK` is
+    /// ignored.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         match (self.program(), other.program()) {
             (Some(one), Some(other)) => one == other,
@@ -91,33 +97,37 @@ impl Subject {
     }
 }
 
-/// Where a check comes from.
+/// The configuration blocks that enclose a health check and supply its defaults.
+//=> CheckContext
 pub(super) struct Origin<'m> {
     pub(super) model: &'m Model,
     pub(super) server: &'m VirtualServer,
     pub(super) real: &'m RealServer,
 }
 
-/// What a kind of check does unless the file says something else.
+/// The default retry settings of a check type.
+//=> RetryDefaults
 struct Habit {
     retry: u32,
     /// `None` means `delay_loop`.
     delay_before_retry: Option<Duration>,
 }
 
+//=> STANDARD
 const SECOND: Habit = Habit { retry: 1, delay_before_retry: Some(Duration::from_secs(1)) };
 const HTTP: Habit = Habit { retry: 1, delay_before_retry: Some(Duration::from_secs(3)) };
 const DNS: Habit = Habit { retry: 3, delay_before_retry: None };
 const MISC: Habit = Habit { retry: 0, delay_before_retry: Some(Duration::from_secs(1)) };
 
 impl Origin<'_> {
-    /// `None` for a check of a file that nothing names, or of no page.
+    /// Resolves `checker`. Returns `None` for a `FILE_CHECK` of an undefined `track_file` and for an
+    /// `HTTP_GET` without URLs.
     pub(super) fn plan(&self, checker: &Checker) -> Option<CheckPlan> {
-        let one = |schedule, habit, connection, kind| {
+        let one = |schedule, defaults, connection, kind| {
             let first = Arc::new(Probe { target: self.target(connection), kind });
             let probes = Probes { first, others: Vec::new() };
             let subject = Subject::Looks { probes, fast_recovery: false };
-            Some(CheckPlan { rhythm: self.rhythm(schedule, &habit), subject })
+            Some(CheckPlan { rhythm: self.rhythm(schedule, &defaults), subject })
         };
         match checker {
             Checker::Tcp(check) => one(&check.schedule, SECOND, &check.connection, ProbeKind::Tcp),
@@ -154,13 +164,14 @@ impl Origin<'_> {
         }
     }
 
-    fn rhythm(&self, schedule: &Schedule, habit: &Habit) -> Rhythm {
+    //=> timing
+    fn rhythm(&self, schedule: &Schedule, defaults: &Habit) -> Rhythm {
         let (real, server) = (&self.real.defaults, &self.server.defaults);
         let delay_loop = schedule.delay_loop.or(real.delay_loop).or(server.delay_loop).unwrap_or(DELAY_LOOP);
         let before_retry = schedule.delay_before_retry.or(real.delay_before_retry);
-        let before_retry = before_retry.or(server.delay_before_retry).or(habit.delay_before_retry);
+        let before_retry = before_retry.or(server.delay_before_retry).or(defaults.delay_before_retry);
         Rhythm {
-            retry: schedule.retry.or(real.retry).or(server.retry).unwrap_or(habit.retry),
+            retry: schedule.retry.or(real.retry).or(server.retry).unwrap_or(defaults.retry),
             delay_before_retry: before_retry.filter(|delay| !delay.is_zero()).unwrap_or(delay_loop),
             warmup: schedule.warmup.or(real.warmup).or(server.warmup).unwrap_or(delay_loop),
             delay_loop,

@@ -1,4 +1,4 @@
-//! What the rules hear of.
+//! The inputs of the balancer.
 
 use std::net::IpAddr;
 
@@ -7,51 +7,51 @@ use vrrpd_model::config::{Model, VirtualServer};
 use super::{Change, CheckId, ServerOrder, TableEntry};
 use crate::bfd::News;
 
-/// A fact. The time at which it happened goes with it.
+/// An input to the balancer, passed together with the time at which it occurred.
 #[derive(Debug)]
 pub enum Event {
-    /// The deadline has passed.
+    /// The time returned by [`super::Balancer::deadline`] has been reached.
     Due,
-    /// A check has ended.
+    /// A health check probe has completed.
     Checked(CheckId, Outcome),
-    /// The kernel did not take a change, for this reason.
+    /// The kernel rejected this IPVS change, with the error message.
     Refused(Change, String),
-    /// The kernel's table as it is: others may have changed it.
+    /// The kernel's current IPVS table, which other programs may have changed.
     Table(Vec<TableEntry>),
     /// The kernel's table after a reload. Every configured entry that differs is corrected.
     Reconcile(Vec<TableEntry>),
-    /// An address is on this host now, on whichever interfaces, or on none of them (`ha_suspend`).
+    /// Whether an address is now configured on any interface of this host, for `ha_suspend`.
     AddressHeld(IpAddr, bool),
-    /// The number in a tracked file; 0 when there is no such file.
+    /// The value of a tracked file; 0 if the file does not exist.
     File {
-        /// `file` of its block.
+        /// The `file` setting of the `track_file` block.
         path: String,
-        /// The number.
         value: i32,
     },
-    /// How a `bfd_instance` is.
+    /// The state of a `bfd_instance`.
     Bfd(News),
-    /// These orders of people count from now on, and no others.
+    /// The complete set of operator overrides, which replaces the previous set.
+    //=> Overrides
     Orders(Vec<ServerOrder>),
-    /// Balance by this from now on.
+    /// Switch to this configuration.
     Reload(Box<Model>),
     /// A reload that changes only the listed virtual servers, each of which keeps its index and service. The model provides the
     /// global settings and groups.
     ReloadSome(Box<Model>, Vec<(usize, VirtualServer)>),
-    /// Give everything up.
+    /// Remove the virtual servers and shut down.
     Stop,
 }
 
-/// What a look at a real server found.
+/// The result of one health check probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// All is well; a program may say how much the real server is to get.
+    /// The probe has passed.
     Passed {
-        /// The weight that it says.
+        /// The weight that a `misc_dynamic` script has set.
         weight: Option<u32>,
     },
-    /// It does not serve as it should, in words for the log.
+    /// The real server failed the probe, with the reason for the log.
     Failed(String),
-    /// Nobody can say: something on this host went wrong.
+    /// A local error prevented the probe, so the state of the real server is unknown.
     Unknown(String),
 }

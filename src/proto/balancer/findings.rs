@@ -1,4 +1,5 @@
-//! What checks found, in words that anybody may read: no command line, no query of a page.
+//! Health check results for status output. Unprivileged users can read them, so command lines and URL queries
+//! are left out.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -10,37 +11,40 @@ use super::check::Check;
 use super::check_plan::Subject;
 use super::{Outcome, Probe, ProbeKind, Target};
 
-/// Letters of a finding that are shown; what a library says of TLS may be long.
+/// Maximum length of a failure reason in characters. OpenSSL's messages can be long.
+//=> MAX_REASON_CHARS
 const MOST_LETTERS: usize = 200;
 
-/// How a check is.
+/// The status of one health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckStatus {
-    /// Its keyword.
+    /// The configuration keyword of the check type, such as `TCP_CHECK`.
     pub keyword: String,
-    /// What it looks at: `10.0.0.5:80`, `/health`, the name of a program.
+    /// What the check tests: `10.0.0.5:80`, `/health` or the name of a script.
     pub target: String,
-    /// Whether the real server may get traffic as far as it is concerned.
+    /// Whether this check allows the real server to get traffic.
     pub is_up: bool,
-    /// It has never succeeded, and has no effect until it does.
+    /// The check has never succeeded, and has no effect until it does.
     pub is_unproven: bool,
-    /// What the last look found; `None` before the first one has ended.
+    /// The latest result; `None` until the first probe has completed.
     pub last: Option<Finding>,
 }
 
-/// What a look has found.
+/// The latest result of a health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> CheckResult
 pub struct Finding {
-    /// When; `None` for what was told and not looked at.
+    /// When the probe completed; `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
     pub at: Option<Instant>,
-    /// How the real server is; `None` when nobody can say.
+    /// Whether the check passed; `None` if a local error prevented the probe.
     pub passed: Option<bool>,
-    /// What was wrong, or what a file says.
+    /// The reason for a failure; empty after a success.
     pub words: String,
 }
 
 impl CheckStatus {
-    /// `TCP_CHECK 10.0.0.5:80: connection refused`
+    /// A one-line summary, such as `TCP_CHECK 10.0.0.5:80: connection refused`.
+    //=> summary
     pub(super) fn sentence(&self) -> String {
         let found = match &self.last {
             None => "not checked yet",
@@ -52,22 +56,22 @@ impl CheckStatus {
 }
 
 impl Check {
-    /// What anybody may know of it.
+    /// The status of this check, without sensitive details.
     pub(super) fn status(&self) -> CheckStatus {
-        let told = |words: &str| {
+        let unprobed = |words: &str| {
             let (passed, words) = (Some(self.is_up), words.to_owned());
             self.is_judged.then_some(Finding { at: None, passed, words })
         };
         let (keyword, target, last) = match &self.plan.subject {
             Subject::File { path, .. } => {
                 let words = if self.is_up { "" } else { "its number takes the real server out" };
-                ("FILE_CHECK", path.clone(), told(words))
+                ("FILE_CHECK", path.clone(), unprobed(words))
             }
             Subject::Session(name) => {
-                ("BFD_CHECK", name.clone(), told(if self.is_up { "" } else { "the session is down" }))
+                ("BFD_CHECK", name.clone(), unprobed(if self.is_up { "" } else { "the session is down" }))
             }
             Subject::Looks { probes, .. } => {
-                // Of several pages the one that was looked at last.
+                // A check with several URLs shows the one that was probed last.
                 let step = self.last.as_ref().map_or(0, |last| last.step);
                 let probe = probes.get(step).unwrap_or(&probes.first);
                 let finding = |last: &super::check::Look| Finding {
@@ -92,10 +96,11 @@ impl Check {
     }
 }
 
+//=> reason
 fn words(probe: &Probe, outcome: &Outcome) -> String {
     match (outcome, &probe.kind) {
         (Outcome::Passed { .. }, _) => String::new(),
-        // Why it may not run holds its command line, and that may hold a password.
+        // The error contains the command line, which may contain a password.
         (Outcome::Unknown(_), ProbeKind::Misc { .. }) => "cannot be run; the log says why".to_owned(),
         (Outcome::Failed(why) | Outcome::Unknown(why), _) => match why.char_indices().nth(MOST_LETTERS) {
             Some((end, _)) => format!("{}...", &why[..end]),

@@ -1,4 +1,4 @@
-//! What happened to virtual servers lately, for who asks why they are as they are.
+//! The recent state changes of a virtual server and its real servers, for `vrrpd why`.
 
 use std::collections::VecDeque;
 
@@ -8,42 +8,42 @@ use vrrpd_model::units::Instant;
 use super::pool::Pool;
 use super::{Action, names};
 
-/// Turns that are kept of one virtual server, and of all of them together.
+/// Maximum number of transitions kept per virtual server, and in total.
+//=> MAX_PER_SERVER
 const MOST: usize = 32;
+//=> MAX_TOTAL
 const MOST_OF_ALL: usize = 4096;
 
-/// A real server or a quorum that is up or down since then.
+/// A state change of a real server or of a virtual server's quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerTransition
 pub struct Turn {
-    /// When.
     pub at: Instant,
-    /// The virtual server, as people call it.
+    /// The display name of the virtual server.
     pub server: String,
-    /// The real server; `None` when it is about the quorum.
+    /// The display name of the real server; `None` for a change of the quorum.
     pub real: Option<String>,
-    /// How it was before.
     pub from: Serving,
-    /// How it is since.
     pub to: Serving,
-    /// What it comes from.
     pub cause: Cause,
-    /// What there is to say beyond that.
+    /// Human-readable details, such as the failed check or the remaining weight.
     pub detail: String,
 }
 
-/// How a real server or a quorum is to people who watch.
+/// The state of a real server or a quorum, as shown to operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Serving {
-    /// It gets traffic.
+    /// The server gets traffic, or the quorum is met.
     Up,
-    /// It does not.
+    /// The server gets no traffic, or the quorum is lost.
     Down,
-    /// It could, but somebody ordered that it gets no new connections.
+    /// The server is healthy, but an operator has stopped new connections to it.
     Drained,
 }
 
 impl Serving {
-    /// In one word.
+    /// The name of the state in status output.
+    //=> as_str
     pub fn word(self) -> &'static str {
         match self {
             Self::Up => "up",
@@ -53,21 +53,22 @@ impl Serving {
     }
 }
 
-/// What turns something.
+/// The cause of a real server's or quorum's state change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
-    /// A check found out.
+    /// A health check result.
     Check,
-    /// The real servers that are left, or back.
+    /// A change in the total weight of the real servers that are up.
     Quorum,
-    /// Another configuration.
+    /// A configuration reload.
     Reload,
-    /// Somebody ordered it, or took that back.
+    /// An operator override was set or removed.
     Order,
 }
 
 impl Cause {
-    /// In one word.
+    /// The name of the cause in status output.
+    //=> as_str
     pub fn word(self) -> &'static str {
         match self {
             Self::Check => "check",
@@ -78,12 +79,14 @@ impl Cause {
     }
 }
 
-/// How something was when it was looked at last, and since when.
+/// The last recorded state of a real server or quorum, and when it was entered.
 #[derive(Clone, Copy, Debug, Default)]
+//=> LastState
 pub(super) struct Seen(Option<(Instant, Serving)>);
 
 impl Seen {
-    /// Answers how it was before if it has turned; the first look is no news.
+    /// Records the current state. Returns the previous state if it differs; the first call returns `None`.
+    //=> update
     fn turns(&mut self, now: Instant, is: Serving) -> Option<Serving> {
         let before = self.0.map(|(_, was)| was);
         if before != Some(is) {
@@ -97,11 +100,12 @@ impl Seen {
     }
 }
 
-/// The last turns of a virtual server.
+/// The state of a virtual server's quorum, and its most recent transitions.
 #[derive(Debug, Default)]
 pub(super) struct History {
     pub(super) quorum: Seen,
-    /// The oldest first.
+    /// Transitions of the quorum and the real servers, oldest first.
+    //=> transitions
     pub(super) turns: VecDeque<Turn>,
 }
 

@@ -13,11 +13,9 @@ use vrrpd_model::units::Instant;
 /// A notify script to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hook {
-    /// The server whose state it reports.
     pub subject: HookSubject,
-    /// Whether it is `quorum_up` or `notify_up`.
+    /// Whether the script is `quorum_up` or `notify_up`.
     pub is_up: bool,
-    /// What to run.
     pub command: Command,
 }
 
@@ -49,7 +47,7 @@ pub struct HookQueue {
     waiting: HashMap<HookSubject, Hook>,
     /// The number of DOWN scripts in `waiting`.
     waiting_down: usize,
-    /// Oldest first; at most [`Self::MOST`].
+    /// The running scripts that still delay others, oldest first; at most [`Self::MAX_AWAITED`].
     awaited: VecDeque<Awaited>,
     /// Until this time, UP scripts wait for DOWN scripts.
     down_first_until: Option<Instant>,
@@ -61,10 +59,12 @@ pub struct HookQueue {
 
 impl HookQueue {
     /// Limit for running scripts that are younger than [`Self::WAIT_TIMEOUT`].
+    //=> MAX_AWAITED
     pub const MOST: usize = 64;
     /// How long a running script delays others.
     pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
     /// Limit for all running scripts.
+    //=> MAX_RUNNING
     pub const MOST_ENDLESS: usize = 1024;
     /// How long a reload delays UP scripts in total. A DOWN script may first have to wait for its own predecessor.
     const DOWN_FIRST_TIMEOUT: Duration = Self::WAIT_TIMEOUT.saturating_mul(2);
@@ -111,8 +111,8 @@ impl HookQueue {
             let is_held = is_down_first && self.waiting[subject].is_up;
             !is_held && self.awaited.iter().all(|script| script.subject != *subject)
         };
-        let place = self.order.iter().position(may_start)?;
-        let subject = self.order.remove(place)?;
+        let index = self.order.iter().position(may_start)?;
+        let subject = self.order.remove(index)?;
         let hook = self.waiting.remove(&subject)?;
         self.waiting_down -= usize::from(!hook.is_up);
         self.last += 1;
@@ -151,9 +151,9 @@ impl HookQueue {
 mod tests {
     use super::*;
 
-    fn hook(pool: u32, word: &str) -> Hook {
-        let command = Command { argv: vec![word.to_owned()], account: None };
-        Hook { subject: HookSubject { pool, real: None }, is_up: word.contains("up"), command }
+    fn hook(pool: u32, label: &str) -> Hook {
+        let command = Command { argv: vec![label.to_owned()], account: None };
+        Hook { subject: HookSubject { pool, real: None }, is_up: label.contains("up"), command }
     }
 
     fn start(queue: &mut HookQueue, now: Instant) -> Vec<(HookId, String)> {
@@ -161,29 +161,32 @@ mod tests {
         std::iter::from_fn(next).collect()
     }
 
+    //=> labels
     fn words(started: &[(HookId, String)]) -> Vec<&str> {
-        started.iter().map(|(_, word)| &**word).collect()
+        started.iter().map(|(_, label)| &**label).collect()
     }
 
     #[test]
+    //=> scripts_of_one_server_run_in_sequence_and_the_latest_replaces_waiting_ones
     fn scripts_about_one_server_run_one_after_the_other_and_the_last_word_counts() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
         queue.push(hook(1, "a down"));
         queue.push(hook(2, "b down"));
         let first = start(&mut queue, now);
         assert_eq!(words(&first), ["a down", "b down"]);
-        for word in ["a up", "a down again", "a up again"] {
-            queue.push(hook(1, word));
+        for label in ["a up", "a down again", "a up again"] {
+            queue.push(hook(1, label));
         }
         assert!(start(&mut queue, now).is_empty());
         queue.ended(first[1].0);
-        assert!(start(&mut queue, now).is_empty(), "that was another one");
+        assert!(start(&mut queue, now).is_empty(), "the script of another server has exited");
         queue.ended(first[0].0);
         assert_eq!(words(&start(&mut queue, now)), ["a up again"]);
         assert!(queue.is_empty());
     }
 
     #[test]
+    //=> hanging_script_delays_the_next_for_ten_seconds
     fn one_that_never_ends_delays_the_next_for_ten_seconds() {
         let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
         queue.push(hook(1, "down"));
@@ -200,18 +203,19 @@ mod tests {
     }
 
     #[test]
+    //=> concurrent_scripts_are_limited
     fn few_run_at_a_time_however_many_wait() {
-        let (mut queue, mut now, mut told) = (HookQueue::default(), Instant::ZERO, 0);
+        let (mut queue, mut now, mut completed) = (HookQueue::default(), Instant::ZERO, 0);
         (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
         let mut running = start(&mut queue, now);
         while let Some((id, _)) = running.pop() {
             assert!(running.len() < HookQueue::MOST);
-            told += 1;
+            completed += 1;
             queue.ended(id);
             running.extend(start(&mut queue, now));
         }
-        assert_eq!(told, 10_000);
-        // Not even when none of them ever ends.
+        assert_eq!(completed, 10_000);
+        // The limit also holds if no script ever exits.
         (0..10_000).for_each(|server| drop(queue.push(hook(server, "down"))));
         let mut endless = 0;
         for _ in 0..100 {

@@ -1,4 +1,4 @@
-//! What the kernel's table of virtual servers (IPVS) can be told, and what it answers.
+//! The entries of the kernel's IPVS table, and the changes that can be made to it.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -6,28 +6,23 @@ use std::time::Duration;
 use vrrpd_model::config::virtual_server::{Forwarding, Protocol};
 use vrrpd_model::units::Family;
 
-/// Which packets are balanced.
+/// The packets that an IPVS service matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Selector {
-    /// Those to an address; port 0 means every port.
+    /// Packets to an address and port; port 0 matches every port.
     Address {
-        /// Transport protocol.
         protocol: Protocol,
-        /// Address.
         address: IpAddr,
-        /// Port.
         port: u16,
     },
-    /// Those with a firewall mark.
+    /// Packets with this firewall mark.
     Fwmark(u32),
 }
 
-/// A service in the table.
+/// Identifies a service in the IPVS table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ServiceId {
-    /// Family of its packets.
     pub family: Family,
-    /// Which of them.
     pub selector: Selector,
 }
 
@@ -41,18 +36,18 @@ impl ServiceId {
     }
 }
 
-/// How a service balances.
+/// The scheduling and persistence settings of an IPVS service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceSettings {
-    /// Name of the scheduler.
+    /// Name of the IPVS scheduler, such as `wlc`.
     pub scheduler: String,
-    /// Its three flags.
+    /// The scheduler flags `flag-1` to `flag-3`.
     pub scheduler_flags: [bool; 3],
-    /// Every packet is scheduled by itself.
+    /// One-packet scheduling (`ops`): each UDP datagram is scheduled separately.
     pub one_packet: bool,
-    /// How long a client stays with its real server; `None` when it does not.
+    /// How long a client keeps its real server; `None` disables persistence.
     pub persistence: Option<Duration>,
-    /// Which clients count as one: an IPv4 mask in host byte order, or an IPv6 prefix length.
+    /// The persistence granularity: an IPv4 netmask in host byte order, or an IPv6 prefix length.
     pub granularity: Option<u32>,
     /// Name of the persistence engine.
     pub engine: Option<String>,
@@ -69,54 +64,46 @@ impl ServiceSettings {
     }
 }
 
-/// A real server within its service.
+/// Identifies a destination (real server) within an IPVS service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct DestinationId {
-    /// Address.
     pub address: IpAddr,
-    /// Port.
     pub port: u16,
 }
 
-/// How much a real server gets, and how.
+/// The forwarding method, weight and connection limits of an IPVS destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DestinationSettings {
-    /// How packets reach it.
     pub forwarding: Forwarding,
-    /// Share of new connections; 0 for none.
+    /// The relative share of new connections; 0 for none.
     pub weight: u32,
-    /// Most connections; 0 for no limit.
+    /// Maximum number of connections; 0 for no limit.
     pub upper_threshold: u32,
-    /// Connections at which it is used again.
+    /// The connection count below which an overloaded destination is used again.
     pub lower_threshold: u32,
 }
 
-/// A service that is in the table, with its real servers.
+/// A service in the IPVS table, with its destinations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableEntry {
-    /// Which.
     pub id: ServiceId,
-    /// How it balances.
     pub settings: ServiceSettings,
-    /// Its real servers.
     pub destinations: Vec<(DestinationId, DestinationSettings)>,
 }
 
-/// A change of the table.
+/// A change to the IPVS table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// A service that is not there.
     AddService(ServiceId, ServiceSettings),
-    /// One that is.
+    /// Change the settings of an existing service.
     SetService(ServiceId, ServiceSettings),
-    /// With all that is in it.
+    /// Remove a service with all its destinations.
     RemoveService(ServiceId),
-    /// A real server that is not there.
     AddDestination(ServiceId, DestinationId, DestinationSettings),
-    /// One that is; its connections go on.
+    /// Change the settings of an existing destination, which keeps its connections.
     SetDestination(ServiceId, DestinationId, DestinationSettings),
-    /// Its connections end.
+    /// Remove a destination, which breaks its connections.
     RemoveDestination(ServiceId, DestinationId),
-    /// Everything that anybody put into the table.
+    /// Remove all services, including those of other programs.
     Flush,
 }

@@ -1,4 +1,5 @@
-//! Mails in measure: the first ones of a moment leave at once; what comes then is gathered and leaves as one.
+//! Rate limiting for email alerts. The first alerts of a period are sent at once, and the rest as one digest
+//! at its end.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -8,21 +9,27 @@ use vrrpd_model::units::{Backoff, Instant};
 
 use super::Action;
 
-/// Mails of a moment that leave at once: more than a rack has that fails.
+/// Number of alerts per period that are sent individually; enough for the failure of a whole rack.
+//=> MAX_IMMEDIATE
 const AT_ONCE: usize = 50;
-/// Lines of a mail about many.
+/// Maximum number of servers listed in a digest.
+//=> MAX_DIGEST_LINES
 const MOST_LINES: usize = 500;
 
-/// What was sent lately, and what waits.
+/// Limits the rate of email alerts and collects the excess for a digest.
 #[derive(Debug)]
+//=> MailLimiter
 pub(super) struct Mails {
     sent: usize,
-    /// When the moment is over; what was gathered leaves then.
+    /// End of the current period, when the digest is sent.
     end: Instant,
-    /// The longer it goes on, the longer a moment is.
+    /// The length of a period, which grows while alerts keep coming.
+    //=> periods
     pauses: Backoff,
-    /// Subjects without their last word; in `words` each has that and its body.
+    /// Subjects of the delayed alerts without their `UP` or `DOWN` suffix. `delayed` maps each to that suffix
+    /// and the body.
     order: Vec<String>,
+    //=> delayed
     words: HashMap<String, (String, String)>,
 }
 
@@ -34,7 +41,8 @@ impl Default for Mails {
 }
 
 impl Mails {
-    /// Lets a mail leave, or wait for others. Of those that wait the last one about a server counts.
+    /// Sends an alert, or delays it for the digest. A delayed alert replaces an earlier one about the same
+    /// server.
     pub(super) fn post(&mut self, now: Instant, subject: String, body: String, out: &mut Vec<Action>) {
         if now >= self.end && self.order.is_empty() {
             self.sent = 0;
@@ -45,9 +53,9 @@ impl Mails {
             self.sent += 1;
             return out.push(Action::Mail { subject, body });
         }
-        let (about, word) = subject.rsplit_once(" - ").unwrap_or((&subject, ""));
-        if self.words.insert(about.to_owned(), (word.to_owned(), body)).is_none() {
-            self.order.push(about.to_owned());
+        let (prefix, suffix) = subject.rsplit_once(" - ").unwrap_or((&subject, ""));
+        if self.words.insert(prefix.to_owned(), (suffix.to_owned(), body)).is_none() {
+            self.order.push(prefix.to_owned());
         }
     }
 
@@ -56,7 +64,7 @@ impl Mails {
         (!self.order.is_empty()).then_some(self.end)
     }
 
-    /// Sends what was gathered, when it is time.
+    /// Sends the digest if the period has ended.
     pub(super) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.deadline().is_some_and(|end| end <= now) {
             self.flush(out);
@@ -64,24 +72,24 @@ impl Mails {
         }
     }
 
-    /// Sends what was gathered.
+    /// Sends the delayed alerts now.
     pub(super) fn flush(&mut self, out: &mut Vec<Action>) {
         let order = std::mem::take(&mut self.order);
         let mut words = std::mem::take(&mut self.words);
-        if let [about] = &order[..] {
-            let (word, body) = words.remove(about).unwrap_or_default();
-            return out.push(Action::Mail { subject: format!("{about} - {word}"), body });
+        if let [prefix] = &order[..] {
+            let (suffix, body) = words.remove(prefix).unwrap_or_default();
+            return out.push(Action::Mail { subject: format!("{prefix} - {suffix}"), body });
         }
         if order.is_empty() {
             return;
         }
-        let is = |state: &str| words.values().filter(|(word, _)| word == state).count();
+        let is = |state: &str| words.values().filter(|(suffix, _)| suffix == state).count();
         let subject = format!("Real and virtual servers - {} UP, {} DOWN", is("UP"), is("DOWN"));
         let mut body = String::new();
-        for about in order.iter().take(MOST_LINES) {
-            let word = words.get(about).map_or("", |(word, _)| word);
-            // A string takes every line.
-            let _ = write!(body, "{about} - {word}\r\n");
+        for prefix in order.iter().take(MOST_LINES) {
+            let suffix = words.get(prefix).map_or("", |(suffix, _)| suffix);
+            // Writing to a `String` cannot fail.
+            let _ = write!(body, "{prefix} - {suffix}\r\n");
         }
         if let more @ 1.. = order.len().saturating_sub(MOST_LINES) {
             let _ = write!(body, "and {more} more\r\n");
@@ -94,10 +102,10 @@ impl Mails {
 mod tests {
     use super::*;
 
-    fn post(mails: &mut Mails, now: Instant, servers: std::ops::Range<usize>, word: &str) -> Vec<Action> {
+    fn post(mails: &mut Mails, now: Instant, servers: std::ops::Range<usize>, suffix: &str) -> Vec<Action> {
         let mut out = Vec::new();
         servers.for_each(|server| {
-            mails.post(now, format!("RS {server} - {word}"), "=> so <=".to_owned(), &mut out)
+            mails.post(now, format!("RS {server} - {suffix}"), "=> so <=".to_owned(), &mut out)
         });
         out
     }
@@ -113,6 +121,7 @@ mod tests {
     }
 
     #[test]
+    //=> first_alerts_are_immediate_and_the_rest_form_a_digest_of_latest_states
     fn the_first_leave_at_once_and_the_others_together_with_their_last_word() {
         let (mut mails, now) = (Mails::default(), Instant::ZERO + Duration::from_secs(1000));
         assert_eq!(post(&mut mails, now, 0..AT_ONCE, "DOWN").len(), AT_ONCE);
@@ -123,16 +132,18 @@ mod tests {
         assert_eq!(mails.deadline(), Some(end));
         let body = "RS 100 - DOWN\r\nRS 101 - UP\r\nRS 102 - DOWN".to_owned();
         assert_eq!(due(&mut mails, end), [("Real and virtual servers - 1 UP, 2 DOWN".to_owned(), body)]);
-        // It goes on, so the next moment is longer; one alone keeps its words.
+        // Alerts keep coming, so the next period is longer. A single delayed alert keeps its subject and
+        // body.
         assert_eq!(post(&mut mails, end, 7..8, "UP"), []);
         let next = end + Duration::from_secs(20);
         assert_eq!(due(&mut mails, next - Duration::from_secs(1)), []);
         assert_eq!(due(&mut mails, next), [("RS 7 - UP".to_owned(), "=> so <=".to_owned())]);
         let calm = next + Duration::from_secs(40);
-        assert_eq!(post(&mut mails, calm, 0..1, "DOWN").len(), 1, "after a quiet moment");
+        assert_eq!(post(&mut mails, calm, 0..1, "DOWN").len(), 1, "after a quiet period");
     }
 
     #[test]
+    //=> digest_is_truncated
     fn a_mail_about_thousands_has_an_end() {
         let (mut mails, now) = (Mails::default(), Instant::ZERO);
         post(&mut mails, now, 0..10_000, "DOWN");

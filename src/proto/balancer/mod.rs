@@ -1,8 +1,8 @@
-//! The rules of load balancing: which real server gets traffic, and who hears of it.
+//! Load balancing logic: decides which real servers get traffic, and which notifications are sent.
 //!
-//! In: virtual servers of a Model, what checks found, the time. Out: changes of the kernel's table, checks to run, scripts,
-//! lines and mails, in the order to do them.
-//! Never here: sockets, clocks, files, tasks, random numbers, `async`.
+//! [`Balancer`] turns [`Event`]s (configurations, health check results, timers) into [`Action`]s (IPVS
+//! changes, probes, notify scripts, FIFO lines, emails), in execution order. It performs no I/O and reads no
+//! clock.
 
 mod action;
 mod balancer;

@@ -1,4 +1,5 @@
-//! What virtual and real servers are called in the log, in FIFOs and in mails.
+//! The names of virtual and real servers. Logs, FIFOs and emails use keepalived's format; status output and
+//! commands use a shorter display name, the title.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -7,7 +8,7 @@ use vrrpd_model::config::{Model, VirtualServer};
 
 use super::plan::{Key, keys};
 
-/// `[10.0.0.1]:tcp:80`, `[GROUP]:0`, `FWM 5`.
+/// The name of a virtual server in keepalived's format: `[10.0.0.1]:tcp:80`, `[GROUP]:0` or `FWM 5`.
 pub(super) fn of_virtual_server(key: &Key) -> String {
     match key {
         Key::Address(address, port, protocol) => at(*address, *protocol, *port),
@@ -16,10 +17,11 @@ pub(super) fn of_virtual_server(key: &Key) -> String {
     }
 }
 
-/// What people call it: `10.0.0.1:80/tcp`, `fwmark:5`, `group:NAME`, `group:NAME#2` when it is the second one of a group.
+/// The display name of a virtual server: `10.0.0.1:80/tcp`, `fwmark:5`, `group:NAME`, or `group:NAME#2` for
+/// the second one that uses the group.
 pub(super) fn title_of_virtual_server(key: &Key) -> String {
     match key {
-        // As the table has it.
+        // Without a configured protocol, the IPVS service uses UDP.
         Key::Address(address, port, protocol) => {
             format!("{}/{}", SocketAddr::new(*address, *port), word(Some(protocol.unwrap_or(Protocol::Udp))))
         }
@@ -29,7 +31,7 @@ pub(super) fn title_of_virtual_server(key: &Key) -> String {
     }
 }
 
-/// What people call a server of it: `10.0.0.2:80`.
+/// The display name of a real or sorry server, such as `10.0.0.2:80`.
 pub(super) fn title_of_member(key: &Key, address: IpAddr, port: u16) -> String {
     let port = match key {
         Key::Address(_, own, _) if port == 0 => *own,
@@ -38,7 +40,7 @@ pub(super) fn title_of_member(key: &Key, address: IpAddr, port: u16) -> String {
     SocketAddr::new(address, port).to_string()
 }
 
-/// Every virtual server of a configuration with its real servers, as people call them.
+/// The display name of each virtual server in `model`, with those of its real servers.
 pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
     model.virtual_servers.iter().zip(keys(model)).map(|(server, key)| {
         let reals = server.real_servers.iter();
@@ -47,8 +49,8 @@ pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
     })
 }
 
-/// What the name of a real server with this port says besides its address: protocol and, when it has none, port are the
-/// virtual server's.
+/// The protocol and port in the log name of a real server. Port 0 stands for the virtual server's port.
+//=> protocol_and_port
 pub(super) fn named(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16) {
     let port = match server.service {
         Service::Address { port: own, .. } if port == 0 => own,
@@ -57,11 +59,13 @@ pub(super) fn named(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16
     (server.protocol, port)
 }
 
-/// `[10.0.0.2]:tcp:80`.
+/// Formats an endpoint as keepalived does: `[10.0.0.2]:tcp:80`.
+//=> endpoint
 pub(super) fn at(address: IpAddr, protocol: Option<Protocol>, port: u16) -> String {
     format!("[{address}]:{}:{port}", word(protocol))
 }
 
+//=> protocol_name
 fn word(protocol: Option<Protocol>) -> &'static str {
     match protocol {
         Some(Protocol::Tcp) => "tcp",

@@ -25,7 +25,7 @@ pub(super) struct Notifications {
 }
 
 impl Notifications {
-    /// The list for notifications of this state.
+    /// The list that collects UP or DOWN notifications.
     pub(super) fn of_state(&mut self, is_up: bool) -> &mut Vec<Action> {
         if is_up { &mut self.up } else { &mut self.down }
     }
@@ -50,7 +50,7 @@ impl Notifications {
         self.new_names.extend(pool.fifo_states());
     }
 
-    /// Appends everything to `out`.
+    /// Appends all notifications to `out`, DOWN before UP.
     pub(super) fn emit(mut self, out: &mut Vec<Action>) {
         // A change of name runs no script, but FIFO readers track states by name.
         for (name, was_up) in &self.old_names {

@@ -1,4 +1,4 @@
-//! What people have ordered for real servers, beside what the file and the checks say.
+//! Operator overrides for real servers (drain or weight), which take precedence over the configuration.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -14,32 +14,33 @@ use super::plan::{Member, Plan, RealPlan, Whole};
 use super::pool::settle;
 use super::{Action, names};
 
-/// An order for one real server.
+/// An operator override for one real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ServerOverride
 pub struct ServerOrder {
-    /// The virtual server, as people call it.
+    /// The display name of the virtual server.
     pub server: String,
-    /// The real server, as people call it.
+    /// The display name of the real server.
     pub real: String,
-    /// What it is to do.
     pub task: ServerTask,
-    /// Who ordered it.
+    /// The user who set the override.
     pub by: String,
-    /// Why, if that was said.
+    /// The reason that the user gave, if any.
     pub reason: Option<String>,
-    /// Since when it counts.
+    /// When the override was set.
     pub since: Instant,
-    /// When it ends by itself.
+    /// When the override expires.
     pub until: Option<Instant>,
 }
 
-/// What is ordered.
+/// The effect of an override on a real server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+//=> OverrideKind
 pub enum ServerTask {
-    /// No new connections; those that are there go on.
+    /// Send no new connections to the server, and keep the existing ones.
     Drain,
-    /// This weight instead of the configured one.
+    /// Use this weight instead of the configured one.
     Weight(u32),
 }
 
@@ -82,12 +83,12 @@ impl Orders {
 }
 
 impl RealPlan {
-    /// It is to get no new connections, and to keep those that it has.
+    /// Whether an operator has drained the server.
     pub(super) fn is_drained(&self) -> bool {
         self.order.as_ref().is_some_and(|order| order.task == ServerTask::Drain)
     }
 
-    /// The weight to which checks add theirs.
+    /// The base weight, configured or overridden, which health checks may adjust.
     pub(super) fn weight(&self) -> u32 {
         match self.order.as_ref().map(|order| order.task) {
             Some(ServerTask::Weight(weight)) => weight,

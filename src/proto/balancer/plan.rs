@@ -1,5 +1,5 @@
-//! Virtual servers with every value settled: what a checker leaves open comes from its real server, and from there from
-//! the virtual server.
+//! The resolved configuration of virtual servers. A health check inherits unset values from its real server,
+//! and then from its virtual server.
 
 use std::borrow::Borrow;
 use std::collections::{HashMap, HashSet};
@@ -17,90 +17,101 @@ use super::check_plan::{CheckPlan, Origin};
 use super::names;
 use super::{DestinationId, DestinationSettings, Selector, ServerOrder, ServiceId, ServiceSettings};
 
-/// Most addresses of one virtual server: a network of IPv6 has more than any table holds.
+/// Maximum number of addresses per virtual server. An IPv6 range can be larger than any IPVS table.
+//=> MAX_ADDRESSES
 const MOST_ADDRESSES: usize = 65_536;
 
-/// What the name of a virtual server consists of. Its IPv4 and IPv6 variants can have the same key.
+/// The parts of a virtual server's name. Its IPv4 and IPv6 variants can have the same key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Address(IpAddr, u16, Option<Protocol>),
     Fwmark(u32),
-    /// A group, and how many virtual servers before this one use it.
+    /// A group name, and the number of earlier virtual servers that use the group.
     Group(String, usize),
 }
 
-/// A virtual server.
+/// The resolved configuration of a virtual server, without its real servers.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) key: Key,
-    /// As logs, FIFOs and mails have it.
+    /// The name in logs, FIFOs and emails.
     pub(super) name: String,
-    /// `None` if it has only fwmarks.
+    /// `None` if the virtual server matches only firewall marks.
     pub(super) protocol: Option<Protocol>,
-    /// Unless a real server has another one.
+    /// The default forwarding method of the real servers.
     pub(super) forwarding: Forwarding,
-    /// Every address and mark.
+    /// One IPVS service for each address and firewall mark.
     pub(super) services: Vec<ServiceId>,
     pub(super) settings: ServiceSettings,
     pub(super) quorum: u64,
     pub(super) hysteresis: u64,
     pub(super) omega: bool,
-    /// With `ha_suspend`: checks run while one of these ranges of addresses has one that is on this host.
+    /// With `ha_suspend`: the address ranges of the virtual server. Its checks run only while this host has
+    /// an address in one of them.
+    //=> ha_suspend_ranges
     pub(super) needs_one_of: Option<Vec<(IpAddr, IpAddr)>>,
+    //=> smtp_alert
     pub(super) mails: bool,
     pub(super) quorum_up: Option<Command>,
     pub(super) quorum_down: Option<Command>,
     pub(super) sorry: Option<Member>,
 }
 
-/// A server that can stand in the table.
+/// A real or sorry server, which becomes an IPVS destination.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
-    /// What its name says besides its address: there are thousands, and few are ever named.
+    /// The protocol and port in the log name. The name is formatted on demand, since few of thousands are
+    /// ever logged.
+    //=> protocol_and_port
     named: (Option<Protocol>, u16),
     pub(super) address: IpAddr,
-    /// As the file has it; 0 means that of the service.
+    /// The configured port; 0 means the port of the service.
     pub(super) port: u16,
     pub(super) forwarding: Forwarding,
-    /// As the file has it.
+    /// The configured weight.
     pub(super) weight: u32,
     pub(super) upper_threshold: u32,
     pub(super) lower_threshold: u32,
-    /// Stays in the table with weight 0 while it gets nothing.
+    /// `inhibit_on_failure`: the server stays in the IPVS table with weight 0 while it is down.
     pub(super) inhibit: bool,
 }
 
-/// A real server.
+/// The resolved configuration of a real server, without its health checks.
 #[derive(Debug)]
 pub(super) struct RealPlan {
     pub(super) member: Member,
+    //=> smtp_alert
     pub(super) mails: bool,
-    /// Also when a check turns and the real server does not.
+    /// Send an alert also when a check changes state but the real server does not.
+    //=> alerts_on_checks
     pub(super) mails_checks: bool,
-    /// Its first day is news.
+    /// `rs_init_notifies`: notify about the initial state.
+    //=> notifies_at_start
     pub(super) tells_arrival: bool,
-    /// What people have ordered for it.
+    /// The operator override in effect, if any.
+    //=> active_override
     pub(super) order: Option<Arc<ServerOrder>>,
-    /// Few have scripts of their own.
+    /// Boxed because few real servers have notify scripts.
     pub(super) notify_up: Option<Box<Command>>,
     pub(super) notify_down: Option<Box<Command>>,
 }
 
 impl Plan {
-    /// As people call it.
+    /// The display name in status output and commands.
     pub(super) fn title(&self) -> String {
         names::title_of_virtual_server(&self.key)
     }
 }
 
 impl Member {
-    /// As logs, FIFOs and mails have it.
+    /// The name in logs, FIFOs and emails.
     pub(super) fn name(&self) -> String {
         let (protocol, port) = self.named;
         names::at(self.address, protocol, port)
     }
 
-    /// What it is called in a service: only NAT can change the port of a packet.
+    /// The IPVS destination of this server in `service`. Only NAT can change the port of a packet.
+    //=> destination_in
     pub(super) fn within(&self, service: &ServiceId) -> DestinationId {
         let port = match service.selector {
             _ if self.port != 0 && self.forwarding == Forwarding::Nat => self.port,
@@ -120,15 +131,17 @@ impl Member {
     }
 }
 
-/// A virtual server with its pool: each real server with its checks.
+/// A virtual server with its real servers and their health checks.
+//=> FullPlan
 pub(super) type Whole = (Plan, Vec<(RealPlan, Vec<CheckPlan>)>);
 
-/// Every virtual server of a configuration, in its order.
+/// Resolves all virtual servers of `model`, in configuration order.
 pub(super) fn plans(model: &Model) -> Vec<Whole> {
     plans_of(model, model.virtual_servers.iter())
 }
 
-/// The same for `servers`, which are those of `model` and need not all be there at the same time.
+/// Like [`plans`], but takes the virtual servers of `model` from an iterator, so that they need not all be in
+/// memory at once.
 pub(super) fn plans_of(
     model: &Model,
     servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
@@ -141,7 +154,7 @@ pub(super) fn plans_of(
     servers.map(plan).collect()
 }
 
-/// The key of each virtual server.
+/// The key of each virtual server in `model`.
 pub(super) fn keys(model: &Model) -> impl Iterator<Item = Key> {
     let mut groups = Groups::default();
     model.virtual_servers.iter().map(move |server| groups.key(server))
@@ -162,7 +175,7 @@ impl Groups {
     }
 }
 
-/// `before` counts the virtual servers before it that use its group.
+/// `before` counts the earlier virtual servers that use the given group.
 fn key(server: &VirtualServer, before: impl FnOnce(&str) -> usize) -> Key {
     match &server.service {
         Service::Address { address, port } => Key::Address(*address, *port, server.protocol),
@@ -171,7 +184,8 @@ fn key(server: &VirtualServer, before: impl FnOnce(&str) -> usize) -> Key {
     }
 }
 
-/// Builds the plan of one virtual server.
+/// Resolves one virtual server.
+//=> full_plan
 pub(super) fn whole(model: &Model, server: &VirtualServer, key: Key) -> Whole {
     let name = names::of_virtual_server(&key);
     let services = services(model, server, &name);
@@ -208,7 +222,7 @@ fn settings(server: &VirtualServer) -> ServiceSettings {
     }
 }
 
-/// Its lines, as if each virtual server had a group.
+/// The addresses and marks of a virtual server as group entries, whether or not it uses a group.
 fn entries(model: &Model, server: &VirtualServer) -> Vec<GroupEntry> {
     match &server.service {
         Service::Address { address, port } => {
@@ -230,7 +244,7 @@ fn ranges(entries: &[GroupEntry]) -> Vec<(IpAddr, IpAddr)> {
     entries.iter().filter_map(range).collect()
 }
 
-/// Every address first, then every mark.
+/// The IPVS services of a virtual server: first those with addresses, then those with firewall marks.
 fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId> {
     let protocol = server.protocol.unwrap_or(Protocol::Udp);
     if let Service::Address { address, port } = server.service {
@@ -247,9 +261,9 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
     for entry in entries(model, server) {
         match entry {
             GroupEntry::Range { first, last, port } => {
-                let room = MOST_ADDRESSES - addresses.len();
+                let remaining = MOST_ADDRESSES - addresses.len();
                 let mut range = addresses_between(first, last);
-                let all = range.by_ref().take(room).map(|address| ServiceId {
+                let all = range.by_ref().take(remaining).map(|address| ServiceId {
                     family: Family::of(address),
                     selector: Selector::Address { protocol, address, port },
                 });
@@ -271,7 +285,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
     addresses
 }
 
-/// The services of a group whose packets bear a mark: one for each family of its addresses.
+/// The services of a group whose packets get a firewall mark from nftables: one per address family.
 fn marked(mark: u32, entries: &[GroupEntry]) -> Vec<ServiceId> {
     let ranges = ranges(entries);
     let has = |family: &Family| ranges.iter().any(|(first, _)| Family::of(*first) == *family);
@@ -317,7 +331,7 @@ fn real_plan(model: &Model, server: &VirtualServer, real: &RealServer) -> (RealP
     };
     let plan = RealPlan {
         member,
-        // What the virtual server says is about its quorum alone.
+        // The virtual server's `smtp_alert` applies only to its quorum.
         mails: real.defaults.smtp_alert.or(model.global.mail.checkers).unwrap_or(true),
         mails_checks: !model.global.balancing.real_server_mails_only,
         tells_arrival: model.global.balancing.notify_at_start,

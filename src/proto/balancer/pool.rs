@@ -1,4 +1,4 @@
-//! One virtual server with its real servers: who of them gets traffic, and whether they are enough.
+//! The state of one virtual server: which real servers get traffic, and whether they meet the quorum.
 
 use tracing::info;
 use vrrpd_model::config::Command;
@@ -9,66 +9,75 @@ use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
 use super::{Action, Hook, HookSubject, names};
 
-/// Place of the sorry server among those that want something of the table.
+/// The index that stands for the sorry server in a claim on the IPVS table.
 const SORRY: usize = usize::MAX;
 
-/// A virtual server.
+/// A running virtual server with its real servers.
 #[derive(Debug)]
 pub(super) struct Pool {
-    /// Identifies it in the script queue, also across reloads. Its name is neither unique nor stable.
+    /// Identifies the virtual server in the script queue, also across reloads. Its name is neither unique nor
+    /// stable.
     pub(super) id: u32,
-    /// Its place among the virtual servers.
+    /// The index of the virtual server in the configuration.
+    //=> index
     pub(super) place: usize,
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
-    /// Enough real servers are alive.
     pub(super) has_quorum: bool,
     /// The quorum comes from an existing table, and is not reported until `alpha` checks confirm it.
     pub(super) is_unconfirmed: bool,
-    /// Its checks rest: none of its addresses is here.
+    /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
+    //=> is_suspended
     pub(super) rests: bool,
     pub(super) history: History,
 }
 
-/// A real server.
+/// A running real server with its health checks.
 #[derive(Debug)]
 pub(super) struct Real {
     pub(super) plan: RealPlan,
     pub(super) checks: Vec<Check>,
     pub(super) is_alive: bool,
-    /// The configured one and what checks add.
+    /// The effective weight: the base weight plus the adjustments of the checks.
     pub(super) weight: u32,
-    /// Scripts know that it is alive or dead, or take it for granted.
+    /// Notify scripts have been informed of the current state, or assume it by default.
+    //=> is_reported
     pub(super) is_known: bool,
+    //=> last_state
     pub(super) seen: Seen,
 }
 
-/// How the quorum was gained or lost. In numbers: at a start thousands have one, and words come after the table.
+/// A gain or loss of the quorum. It is formatted later, so that thousands of messages do not delay the IPVS
+/// table at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QuorumChange {
+    //=> Evaluated
     Judged(Judgement),
-    /// Nobody knows whether those who are to be told have heard of it.
+    /// The state is reported again, because an earlier checker process may not have reported it.
+    //=> Repeated
     Again {
         alive: u64,
     },
-    /// It is given up, for this reason.
+    /// The virtual server is being removed, for this reason.
     Ended(&'static str),
 }
 
-/// Whether enough real servers are alive.
+/// The result of comparing the weight that is up with the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> QuorumTest
 pub(super) struct Judgement {
     is_enough: bool,
-    /// Nobody was told of this virtual server before.
+    /// The virtual server has not been reported before.
     is_new: bool,
-    /// What those that are alive weigh.
+    /// Total weight of the real servers that are up.
     alive: u64,
-    /// What was needed beyond the quorum.
+    /// The hysteresis that applied on top of the quorum.
+    //=> margin
     more: u64,
 }
 
 impl Real {
-    /// Before anything has been found out, but for what its checks know by their birth.
+    /// Creates a real server whose state follows from the initial state of its checks.
     pub(super) fn new(plan: RealPlan, checks: Vec<Check>) -> Self {
         let seen = Seen::default();
         let mut real = Self { plan, checks, is_alive: false, weight: 0, is_known: true, seen };
@@ -78,7 +87,7 @@ impl Real {
         real
     }
 
-    /// Whether every check is well.
+    /// Whether all health checks are up.
     pub(super) fn passes(&self) -> bool {
         self.checks.iter().all(|check| check.is_up)
     }
@@ -87,16 +96,18 @@ impl Real {
         self.checks.iter().any(|check| check.plan.rhythm.alpha)
     }
 
-    /// Whether it is reported if it is up when it is added. With `alpha`, scripts assume that it starts down.
+    /// Whether the server is reported when it is added in the up state. With `alpha`, scripts assume that it
+    /// starts down.
     pub(super) fn reports_arrival(&self) -> bool {
         self.is_alive && self.is_known && (self.plan.tells_arrival || self.has_alpha_check())
     }
 
-    /// Whether all its checks have passed, and that has not been reported yet.
+    /// Whether all health checks have passed, and that has not been reported yet.
     pub(super) fn is_up_report_due(&self) -> bool {
         !self.is_known && self.is_alive && self.checks.iter().all(|check| check.is_judged)
     }
 
+    //=> compute_weight
     pub(super) fn weighs(&self) -> u32 {
         if self.plan.is_drained() {
             return 0;
@@ -110,7 +121,7 @@ impl Real {
         self.plan.member.name()
     }
 
-    /// How it is to people who watch.
+    /// The state shown to operators.
     pub(super) fn serving(&self) -> Serving {
         match (self.is_alive, self.plan.is_drained()) {
             (true, true) => Serving::Drained,
@@ -119,7 +130,8 @@ impl Real {
         }
     }
 
-    /// What says that it is up or down: the first check that fails, or the last one that found something.
+    /// The reason for the state: the first failed check, or else the check with the latest result.
+    //=> reason
     pub(super) fn why(&self) -> String {
         let failed = self.checks.iter().find(|check| !check.is_up);
         let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|look| look.ended));
@@ -127,7 +139,8 @@ impl Real {
         check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().sentence())
     }
 
-    /// How checks of a later configuration begin.
+    /// The initial state of checks that a reload adds to this server.
+    //=> state_for_new_checks
     pub(super) fn birth_of_more(&self) -> Birth {
         if self.is_alive { Birth::Trusted } else { Birth::Fallen }
     }
@@ -140,35 +153,40 @@ impl Pool {
         Self { id, place, plan, reals, has_quorum: false, is_unconfirmed: false, rests: false, history }
     }
 
-    /// The sorry server takes the place of all others.
+    /// Whether the sorry server is active in place of the real servers.
+    //=> is_sorry_active
     pub(super) fn is_sorry(&self) -> bool {
         !self.has_quorum && self.plan.sorry.is_some()
     }
 
-    /// What people call one of its real servers.
+    /// The display name of the real server with this index.
     pub(super) fn name_of(&self, place: usize) -> String {
         let member = &self.reals[place].plan.member;
         names::title_of_member(&self.plan.key, member.address, member.port)
     }
 
-    /// What a real server should have in the table: a weight, or no place at all.
+    /// The weight that a real server should have in the IPVS table; `None` if it should be absent.
+    //=> table_weight
     pub(super) fn due_to(&self, real: &Real) -> Option<u32> {
         let gets = (real.is_alive && !self.is_sorry()).then_some(real.weight);
-        // Without a place in the table it would lose its connections.
+        // A drained server would lose its connections if it were removed from the table.
         let stays = real.plan.member.inhibit || (real.is_alive && real.plan.is_drained());
         gets.or(stays.then_some(0))
     }
 
+    //=> sorry_table_weight
     pub(super) fn due_to_sorry(&self, sorry: &Member) -> Option<u32> {
         self.is_sorry().then_some(sorry.weight).or(sorry.inhibit.then_some(0))
     }
 
-    /// Wants for one real server what is due to it.
+    /// Updates the claim of one real server on the IPVS table.
+    //=> claim_real
     pub(super) fn ask(&self, place: usize, table: &mut Table) {
         let real = &self.reals[place];
         self.want(place, &real.plan.member, self.due_to(real), table);
     }
 
+    //=> claim_member
     fn want(&self, place: usize, member: &Member, weight: Option<u32>, table: &mut Table) {
         let settings = weight.map(|weight| member.settings(weight));
         for service in &self.plan.services {
@@ -176,7 +194,8 @@ impl Pool {
         }
     }
 
-    /// Wants for everybody what is due to him.
+    /// Claims the services and all their destinations in the IPVS table.
+    //=> claim_all
     pub(super) fn ask_all(&self, table: &mut Table) {
         for service in &self.plan.services {
             table.make_room(service, self.reals.len());
@@ -185,6 +204,7 @@ impl Pool {
         self.ask_members(table);
     }
 
+    //=> claim_members
     fn ask_members(&self, table: &mut Table) {
         (0..self.reals.len()).for_each(|place| self.ask(place, table));
         if let Some(sorry) = &self.plan.sorry {
@@ -192,7 +212,7 @@ impl Pool {
         }
     }
 
-    /// Wants nothing any more.
+    /// Withdraws all claims on the IPVS table.
     pub(super) fn withdraw(&self, table: &mut Table) {
         self.plan.sorry.iter().for_each(|sorry| self.want(SORRY, sorry, None, table));
         for (place, real) in self.reals.iter().enumerate() {
@@ -203,7 +223,8 @@ impl Pool {
         }
     }
 
-    /// Gives a real server the weight that its checks say now.
+    /// Recomputes the weight of a real server and applies a change to the IPVS table.
+    //=> apply_weight
     pub(super) fn reweigh(&mut self, place: usize, table: &mut Table, out: &mut Vec<Action>) {
         if self.note_weight(place) {
             self.ask(place, table);
@@ -211,7 +232,8 @@ impl Pool {
         }
     }
 
-    /// Answers whether the weight of a real server changed.
+    /// Recomputes the weight of a real server. Logs a change and returns whether there was one.
+    //=> update_weight
     pub(super) fn note_weight(&mut self, place: usize) -> bool {
         let weight = self.reals[place].weighs();
         let is_active = self.reals[place].is_alive && !self.is_sorry();
@@ -225,18 +247,21 @@ impl Pool {
         before != weight
     }
 
-    /// Puts a real server into the pool or takes it out, as its checks say now, and tells so. Answers whether it did.
+    /// Adds or removes a real server according to its checks, and notifies about it. Returns whether its
+    /// state changed.
+    //=> apply_state
     pub(super) fn turn(&mut self, place: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
-        let turns = self.note_life(place);
-        if turns {
+        let has_changed = self.note_life(place);
+        if has_changed {
             self.ask(place, table);
             settle(table, out);
             self.tell(place, out);
         }
-        turns
+        has_changed
     }
 
-    /// Answers whether a real server is alive or dead since now.
+    /// Recomputes whether a real server is up. Logs a change and returns whether there was one.
+    //=> update_state
     pub(super) fn note_life(&mut self, place: usize) -> bool {
         let real = &mut self.reals[place];
         let is_alive = real.passes();
@@ -255,6 +280,7 @@ impl Pool {
     }
 
     /// Reports the state of a real server to its script and the FIFOs.
+    //=> notify_real
     pub(super) fn tell(&mut self, place: usize, out: &mut Vec<Action>) {
         self.reals[place].is_known = true;
         let Real { plan, is_alive, .. } = &self.reals[place];
@@ -265,6 +291,7 @@ impl Pool {
     }
 
     /// Reports a new real server that is up, if `rs_init_notifies` or `alpha` requires it.
+    //=> notify_initial_state
     pub(super) fn tell_arrival(&mut self, place: usize, out: &mut Vec<Action>) {
         if self.reals[place].reports_arrival() {
             self.tell(place, out);
@@ -286,17 +313,18 @@ impl Pool {
         reals.chain([(self.fifo_name(), self.has_quorum)])
     }
 
-    /// Mails how a real server is, with what one of its checks found.
+    /// Sends an email alert about the state of a real server, if `smtp_alert` is enabled for it.
     pub(super) fn mail(&self, place: usize, body: String, out: &mut Vec<Action>) {
         let real = &self.reals[place];
         if real.plan.mails {
-            let word = if real.is_alive { "UP" } else { "DOWN" };
-            let subject = format!("Realserver {} of virtual server {} - {word}", real.name(), self.plan.name);
+            let phrase = if real.is_alive { "UP" } else { "DOWN" };
+            let subject = format!("Realserver {} of virtual server {} - {phrase}", real.name(), self.plan.name);
             out.push(Action::Mail { subject, body });
         }
     }
 
-    /// What all that are alive get together.
+    /// The total weight of the real servers that are up.
+    //=> alive_weight
     pub(super) fn alive(&self) -> u64 {
         self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
     }
@@ -353,6 +381,7 @@ impl Pool {
     }
 
     /// Compares the weight that is up with the threshold for the current state, or for a start if `is_new`.
+    //=> test_quorum
     fn judgement(&self, is_new: bool) -> Judgement {
         let (alive, quorum, hysteresis) = (self.alive(), self.plan.quorum, self.plan.hysteresis);
         // The upper threshold is capped at the total weight, so that it can be reached.
@@ -371,10 +400,10 @@ impl Pool {
             info!("Gained quorum {} for VS {name}", self.needed(judgement));
         } else {
             let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
-            let (word, sum) = self.missed(judgement);
-            info!("{word} {quorum}-{hysteresis}={sum} > {alive} for VS {name}");
+            let (phrase, sum) = self.missed(judgement);
+            info!("{phrase} {quorum}-{hysteresis}={sum} > {alive} for VS {name}");
         }
-        // The sorry server comes or goes.
+        // The sorry server is added or removed.
         if !is_enough || !is_new {
             self.note_sorry();
         }
@@ -385,18 +414,19 @@ impl Pool {
         format!("{quorum}+{more}={} <= {alive}", quorum + more)
     }
 
-    /// What keepalived calls it, and the sum that it writes.
+    /// keepalived's phrase for a missed quorum, and the threshold that it prints.
     fn missed(&self, Judgement { is_new, .. }: Judgement) -> (&'static str, u64) {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         if is_new {
-            // It adds at a start, whatever it writes.
+            // At startup keepalived adds the hysteresis, although its message shows a minus sign.
             ("Starting with quorum down", quorum + hysteresis)
         } else {
             ("Lost quorum", quorum.saturating_sub(hysteresis))
         }
     }
 
-    /// For the mail.
+    /// Describes a quorum change for the body of an email alert.
+    //=> describe_quorum
     fn words(&self, change: QuorumChange) -> String {
         let (quorum, hysteresis) = (self.plan.quorum, self.plan.hysteresis);
         match change {
@@ -405,17 +435,18 @@ impl Pool {
                 format!("{up} {}", self.needed(judgement))
             }
             QuorumChange::Judged(judgement) => {
-                // keepalived's mails have the signs of a quorum that is gained.
-                let (word, sum) = self.missed(judgement);
-                format!("{word} {quorum}+{hysteresis}={sum} <= {}", judgement.alive)
+                // keepalived's emails use the operators of a gained quorum here too.
+                let (phrase, sum) = self.missed(judgement);
+                format!("{phrase} {quorum}+{hysteresis}={sum} <= {}", judgement.alive)
             }
             QuorumChange::Again { alive } => format!("Quorum {quorum}-{hysteresis} <= {alive}"),
-            QuorumChange::Ended(word) => word.to_owned(),
+            QuorumChange::Ended(phrase) => phrase.to_owned(),
         }
     }
 
-    /// Goes on where a predecessor ended, who had the sorry server in the table or not. Without one, the table does not
-    /// show on which side of the hysteresis he was: then everybody is told again.
+    /// Restores the quorum state after a restart of the checker process; `has_sorry` is whether the sorry
+    /// server was active. Without a configured sorry server, the table does not show the state within the
+    /// hysteresis, so it is reported again.
     pub(super) fn resume(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         if self.plan.sorry.is_some() {
             self.has_quorum = !has_sorry;
@@ -427,6 +458,7 @@ impl Pool {
         again.then_some(QuorumChange::Again { alive })
     }
 
+    //=> log_sorry_switch
     fn note_sorry(&self) {
         let Some(sorry) = &self.plan.sorry else { return };
         let words = match (self.has_quorum, sorry.inhibit) {
@@ -440,20 +472,22 @@ impl Pool {
         info!("{} the pool for VS {name}", words[2]);
     }
 
-    /// Everybody hears of a quorum that was gained or lost.
+    /// Reports a quorum change to the notify script and the FIFOs, and by email.
+    //=> notify_quorum
     pub(super) fn tell_quorum(&self, change: QuorumChange, out: &mut Vec<Action>) {
-        let (script, word) =
+        let (script, phrase) =
             if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
         let name = &self.plan.name;
         run(HookSubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
         out.push(fifo_line(&self.fifo_name(), self.has_quorum));
         if self.plan.mails {
-            let subject = format!("Virtualserver {name} - {word}");
+            let subject = format!("Virtualserver {name} - {phrase}");
             out.push(Action::Mail { subject, body: format!("=> {} <=", self.words(change)) });
         }
     }
 
-    /// Looks whether enough are alive, and lets the sorry server come or go.
+    /// Evaluates the quorum, and on a change switches the sorry server and notifies.
+    //=> apply_quorum
     pub(super) fn keep_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
         if let Some(change) = self.assess() {
             if self.plan.sorry.is_some() {
@@ -464,29 +498,31 @@ impl Pool {
         }
     }
 
-    /// Gives everything up. Scripts hear of it after a removal from the file, and at a stop with `omega`.
-    pub(super) fn end(&mut self, word: &'static str, tells: bool, out: &mut Vec<Action>) {
+    /// Marks all real servers and the quorum as down. `notifies` is set after removal by a reload, and at
+    /// shutdown with `omega`.
+    pub(super) fn end(&mut self, phrase: &'static str, notifies: bool, out: &mut Vec<Action>) {
         for place in 0..self.reals.len() {
-            self.end_real(place, word, tells, out);
+            self.end_real(place, phrase, notifies, out);
         }
-        if tells && std::mem::replace(&mut self.has_quorum, false) {
-            self.tell_quorum(QuorumChange::Ended(word), out);
+        if notifies && std::mem::replace(&mut self.has_quorum, false) {
+            self.tell_quorum(QuorumChange::Ended(phrase), out);
         }
     }
 
-    /// The same for one real server.
-    pub(super) fn end_real(&mut self, place: usize, word: &str, tells: bool, out: &mut Vec<Action>) {
+    /// Marks one real server as down because it is being removed.
+    pub(super) fn end_real(&mut self, place: usize, phrase: &str, notifies: bool, out: &mut Vec<Action>) {
         let real = &mut self.reals[place];
         let inhibited = if !real.is_alive && real.plan.member.inhibit { "(inhibited) " } else { "" };
-        info!("{word} {inhibited}service {} from VS {}", real.name(), self.plan.name);
-        if std::mem::replace(&mut real.is_alive, false) && tells {
+        info!("{phrase} {inhibited}service {} from VS {}", real.name(), self.plan.name);
+        if std::mem::replace(&mut real.is_alive, false) && notifies {
             self.tell(place, out);
-            self.mail(place, format!("=> {word} <="), out);
+            self.mail(place, format!("=> {phrase} <="), out);
         }
     }
 }
 
-/// Passes on what the table needs.
+/// Appends the pending changes of the IPVS table to `out`.
+//=> emit_changes
 pub(super) fn settle(table: &mut Table, out: &mut Vec<Action>) {
     table.settle(&mut |change| out.push(Action::Change(change)));
 }

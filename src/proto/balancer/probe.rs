@@ -1,4 +1,4 @@
-//! One look at a real server, with every setting that it takes.
+//! The description of one health check probe, which the checker process executes.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -7,94 +7,91 @@ use vrrpd_model::config::Command;
 use vrrpd_model::config::virtual_server::{DnsType, HttpProtocol, Url};
 use vrrpd_model::units::IfName;
 
-/// Number of a check; never used again after a reload removed it.
+/// Identifies a health check. An ID is not reused after a reload has removed its check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckId(pub u32);
 
-/// What to look at, and how.
+/// One health check probe, with all the settings needed to run it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Probe {
-    /// Where; of no meaning to [`ProbeKind::Misc`].
+    /// The endpoint to probe; unused by [`ProbeKind::Misc`].
     pub target: Target,
-    /// How.
     pub kind: ProbeKind,
 }
 
-/// The other end.
+/// The endpoint of a probe, and the socket options for reaching it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Address.
     pub address: IpAddr,
-    /// Port; 0 where there is none.
+    /// The destination port; 0 for probes without a port.
     pub port: u16,
-    /// Our address, if it matters.
+    /// The source address (`bindto`), if configured.
     pub source: Option<IpAddr>,
-    /// Our port; 0 for any.
+    /// The source port; 0 for any.
     pub source_port: u16,
-    /// The interface that it is reached by, if it matters.
+    /// The interface to bind to (`bind_if`), if configured.
     pub interface: Option<IfName>,
-    /// Mark of our packets; 0 for none.
+    /// The firewall mark of the probe's packets; 0 for none.
     pub fwmark: u32,
-    /// `connect_timeout`.
+    /// The `connect_timeout` setting.
     pub timeout: Duration,
 }
 
-/// The kinds of checks.
+/// The type of a probe, with its type-specific settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProbeKind {
-    /// A connection that opens.
+    /// `TCP_CHECK`: passes if a connection can be established.
     Tcp,
-    /// An echo.
+    /// `PING_CHECK`: passes if an ICMP echo request is answered.
     Ping,
-    /// A datagram that is not refused, or is answered.
+    /// `UDP_CHECK`: passes if a datagram causes no ICMP error or, if required, gets a matching reply.
     Udp {
-        /// What to send; empty for a text of our own.
+        /// The datagram to send; empty for the default payload.
         payload: Vec<u8>,
-        /// Bytes of the reply with the masks of their bits that count; `None` when no reply is needed.
+        /// The expected bytes of the reply, each with a mask of the bits to compare; `None` if no reply is
+        /// required.
         reply: Option<Vec<(u8, u8)>>,
-        /// Least length of the reply.
+        /// Minimum length of the reply.
         min_reply: u16,
-        /// Greatest length of the reply.
+        /// Maximum length of the reply.
         max_reply: u16,
     },
-    /// A question that is answered without an error.
+    /// `DNS_CHECK`: passes if a query is answered without an error.
     Dns {
-        /// What for.
+        /// The record type to query.
         kind: DnsType,
-        /// Of which name; `None` for the root.
+        /// The name to query; `None` for the root.
         name: Option<String>,
     },
-    /// A greeting.
+    /// `SMTP_CHECK`: passes if the server greets and accepts `HELO`.
     Smtp {
-        /// Who we say we are.
+        /// The host name to send with `HELO`.
         helo_name: Option<String>,
     },
-    /// A page.
+    /// `HTTP_GET` or `SSL_GET` for one URL.
     Http(Box<HttpProbe>),
-    /// A program.
+    /// `MISC_CHECK`: runs a script.
     Misc {
-        /// What to run.
         command: Box<Command>,
-        /// How long it may take.
         timeout: Duration,
-        /// Its status sets the weight.
+        /// `misc_dynamic`: the exit status sets the weight.
         dynamic: bool,
     },
 }
 
-/// One request and what its answer must be.
+/// One HTTP request and the response that it expects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpProbe {
-    /// Over TLS.
+    /// Whether to use TLS (`SSL_GET`).
     pub tls: bool,
-    /// `Host` of the request; `None` for the address.
+    /// The `Host` header; `None` to use the server's address.
     pub virtualhost: Option<String>,
-    /// Version of the request.
+    /// The HTTP version of the request.
     pub protocol: HttpProtocol,
     /// The server name to send in the TLS handshake.
     pub sni: Option<String>,
-    /// The end of the connection must be announced.
+    /// The server must end the TLS session with a `close_notify` alert.
     pub tls_compliant: bool,
-    /// What to ask for, and what to expect.
+    /// The path to request, and the expected status, digest or pattern.
     pub url: Url,
 }

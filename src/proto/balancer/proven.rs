@@ -42,9 +42,9 @@ impl Proven {
     }
 
     /// Records the result of a check.
-    pub(super) fn record(&mut self, plan: &CheckPlan, news: &News) {
+    pub(super) fn record(&mut self, plan: &CheckPlan, verdict: &News) {
         if let Some(command) = plan.unproven_command()
-            && matches!(news, News::Passed { is_first: true, .. } | News::Passed { was_up: false, .. })
+            && matches!(verdict, News::Passed { is_first: true, .. } | News::Passed { was_up: false, .. })
         {
             self.insert(command);
         }

@@ -1,4 +1,4 @@
-//! What readers see of the rules: dumps.
+//! A snapshot of the balancer's state, for keepalived's dump files.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,77 +10,78 @@ use super::check_plan::Subject;
 use super::pool::{Pool, Real};
 use super::{Balancer, Outcome, Target};
 
-/// The state of everything at one moment, in the order of the configuration that runs.
+/// The state of all virtual servers at one time, in configuration order.
 #[derive(Clone, Debug, Default)]
+//=> BalancerSnapshot
 pub struct Standing {
-    /// The virtual servers; none before the first [`Event::Due`](super::Event::Due).
+    /// The virtual servers; empty before the first [`Event::Due`](super::Event::Due).
     pub servers: Vec<ServerStanding>,
-    /// Number in each tracked file that was read, by its path.
+    /// The value of each tracked file that has been read, by path.
+    //=> file_values
     pub numbers: HashMap<String, i32>,
 }
 
-/// How a virtual server is.
+/// The state of a virtual server, for dump files.
 #[derive(Clone, Debug)]
+//=> VirtualServerSnapshot
 pub struct ServerStanding {
-    /// As logs have it.
+    /// The name in keepalived's log format.
     pub name: String,
-    /// Enough real servers are alive.
     pub has_quorum: bool,
-    /// Its checks rest (`ha_suspend`).
+    /// The health checks are suspended by `ha_suspend`.
+    //=> is_suspended
     pub rests: bool,
-    /// Mails tell of its quorum.
+    /// Quorum changes are reported by email.
+    //=> smtp_alert
     pub mails: bool,
-    /// Its sorry server, as logs have it, and whether it stands in the table.
+    /// The log name of the sorry server, and whether it is in the IPVS table.
     pub sorry: Option<(String, bool)>,
-    /// Its real servers.
     pub reals: Vec<RealStanding>,
 }
 
-/// How a real server is.
+/// The state of a real server, for dump files.
 #[derive(Clone, Debug)]
+//=> RealServerSnapshot
 pub struct RealStanding {
-    /// As logs have it.
+    /// The name in keepalived's log format.
     pub name: String,
-    /// All of its checks are well.
+    /// All health checks are up.
     pub is_alive: bool,
-    /// It stands in the table, maybe with weight 0.
+    /// The server is in the IPVS table, possibly with weight 0.
     pub is_listed: bool,
-    /// The configured weight and what checks add.
+    /// The configured weight plus the adjustments of the health checks.
     pub weight: u32,
-    /// Mails tell of it.
+    /// State changes are reported by email.
+    //=> smtp_alert
     pub mails: bool,
-    /// Its checks.
     pub checks: Vec<CheckStanding>,
 }
 
-/// How a check is, with the times that it goes by.
+/// The state and the timing settings of a health check, for dump files.
 #[derive(Clone, Debug)]
+//=> CheckSnapshot
 pub struct CheckStanding {
-    /// It is well, or nothing else is known.
+    /// The check has passed, or is assumed to pass until its first result.
     pub is_up: bool,
-    /// It has had a result.
+    /// The check has had at least one result.
     pub has_run: bool,
-    /// What it adds to the weight.
+    /// The amount that the check adds to the real server's weight.
+    //=> weight_adjustment
     pub adds: i64,
-    /// `alpha`.
     pub alpha: bool,
-    /// `delay_loop`.
     pub delay_loop: Duration,
-    /// `warmup`.
     pub warmup: Duration,
-    /// `retry`.
     pub retry: u32,
-    /// `delay_before_retry`.
     pub delay_before_retry: Duration,
-    /// `log_all_failures`.
     pub log_all_failures: bool,
-    /// Failures in a row that were forgiven.
+    /// Number of consecutive failed probes.
     pub failures: u32,
-    /// Which of its pages has failed.
+    /// Index of the URL that has failed.
+    //=> failed_url
     pub failed_page: Option<usize>,
-    /// What it looks at; of no meaning to programs, and `None` without looks.
+    /// The probed endpoint. It is unused by `MISC_CHECK`, and `None` for checks without probes.
     pub target: Option<Target>,
-    /// When a program ran last, and what came of it.
+    /// The start time and result of the last run of a `MISC_CHECK`.
     pub last_run: Option<(Instant, Outcome)>,
 }
 

@@ -1,5 +1,5 @@
-//! How virtual servers are, for another process. It is told in pieces: ten thousand real servers are no reason to keep
-//! anybody waiting.
+//! The status of virtual servers for the control process. It is sent in pages, so that ten thousand real
+//! servers do not stall the checker process.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::virtual_server::Forwarding;
@@ -14,100 +14,96 @@ use super::{Balancer, Counted, DestinationId, ServerOrder, ServiceId, Traffic, n
 const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
 const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
 
-/// Where a reader goes on.
+/// The position at which the next status page starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+//=> StatusCursor
 pub struct Place {
-    /// Of which configuration: after a reload he begins anew.
+    /// The number of reloads so far. After another reload, reading restarts from the beginning.
     reloads: u32,
     server: usize,
     piece: usize,
 }
 
-/// Some of what there is to know, in file order.
+/// One page of the balancer's status, in configuration order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+//=> StatusPage
 pub struct Part {
-    /// The place that was asked for.
+    /// The cursor that was requested.
     pub asked: Place,
-    /// Nothing that was told before belongs to it.
+    /// This is the first page, so the reader must discard any earlier ones.
     pub is_first: bool,
-    /// Each virtual server is followed by what belongs to it.
+    /// Each virtual server is followed by its real servers and its transitions.
     pub pieces: Vec<Piece>,
-    /// Where it goes on; `None` when this was all.
+    /// The cursor of the next page; `None` on the last page.
     pub next: Option<Place>,
-    /// Why nothing is known.
+    /// Why the status is unavailable, if it is.
     pub fault: Option<String>,
 }
 
-/// One thing that is known.
+/// One item of a status page.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+//=> StatusItem
 pub enum Piece {
-    /// A virtual server.
     Server(ServerStatus),
-    /// One of its real servers.
+    /// A real server of the preceding virtual server.
     Real(RealStatus),
-    /// One of its last turns, the oldest first.
+    /// A recent transition of the preceding virtual server; the oldest comes first.
     Turn(Turn),
 }
 
-/// How a virtual server is.
+/// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerStatus {
-    /// `10.0.0.100:80/tcp`, `fwmark:3`, `group:NAME`.
+    /// The display name: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub name: String,
-    /// `lb_algo`.
+    /// The IPVS scheduler (`lb_algo`).
     pub scheduler: String,
-    /// `lb_kind`.
+    /// The default forwarding method (`lb_kind`).
     pub forwarding: Forwarding,
-    /// Enough real servers are up.
     pub has_quorum: bool,
-    /// Since when that is so.
+    /// When the quorum was last gained or lost.
     pub since: Instant,
-    /// Weight of those that are up.
+    /// Total weight of the real servers that are up.
     pub weight: u64,
-    /// `quorum`.
     pub quorum: u64,
-    /// `hysteresis`.
     pub hysteresis: u64,
-    /// Its checks rest (`ha_suspend`).
+    /// The health checks are suspended by `ha_suspend`.
     pub rests: bool,
-    /// What the kernel has counted, if anybody wants to know.
+    /// The kernel's counters; `None` if they are not collected.
     pub traffic: Option<Traffic>,
-    /// The sorry server, and whether it has the place of all others.
+    /// The display name of the sorry server, and whether it is active.
     pub sorry: Option<(String, bool)>,
     /// The kernel's counters for the sorry server; `None` if they are not collected or it is not in the table.
     pub sorry_traffic: Option<Traffic>,
-    /// None of its services is in the IPVS table.
+    /// None of the virtual server's services is in the IPVS table.
     pub is_missing: bool,
-    /// Why one of its services is not in the IPVS table, or why the kernel rejected a change.
+    /// Why a service is not in the IPVS table, or why the kernel rejected a change.
     pub ipvs_error: Option<String>,
 }
 
-/// How a real server is.
+/// The status of a real server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RealStatus {
-    /// `10.0.0.5:80`.
+    /// The display name, such as `10.0.0.5:80`.
     pub name: String,
-    /// Whether it gets traffic.
     pub serving: Serving,
-    /// Since when that is so.
+    /// When `serving` last changed.
     pub since: Instant,
-    /// Every check has had a result.
+    /// Every health check has had a result.
     pub is_checked: bool,
-    /// It stays in the table with weight 0 while it is down.
+    /// `inhibit_on_failure`: the server stays in the IPVS table with weight 0 while it is down.
     pub inhibits: bool,
-    /// What it has in the kernel's table; `None` when it is not there.
+    /// The weight in the IPVS table; `None` if the server is absent.
     pub weight: Option<u32>,
-    /// It should be in the IPVS table, but is not.
+    /// The server should be in the IPVS table, but is not.
     pub is_missing: bool,
-    /// What the kernel has counted, if anybody wants to know and it is there.
+    /// The kernel's counters; `None` if they are not collected or the server is not in the table.
     pub traffic: Option<Traffic>,
-    /// What the file says.
+    /// The configured weight.
     pub configured: u32,
-    /// How packets reach it.
     pub forwarding: Forwarding,
-    /// What people have ordered for it.
+    /// The operator override in effect, if any.
     pub order: Option<ServerOrder>,
-    /// Its checks.
     pub checks: Vec<CheckStatus>,
 }
 
@@ -133,7 +129,7 @@ impl Balancer {
         part
     }
 
-    /// First itself, then its real servers, then its turns.
+    /// The item with this index: first the virtual server, then its real servers, then its transitions.
     fn piece(&self, pool: &Pool, piece: usize) -> Option<Piece> {
         let Some(place) = piece.checked_sub(1) else { return Some(Piece::Server(self.server(pool))) };
         match pool.reals.get(place) {
@@ -147,7 +143,7 @@ impl Balancer {
         self.counted = counted;
     }
 
-    /// Over all addresses and marks.
+    /// The sum of the counters over all services of a virtual server.
     fn traffic(
         &self,
         pool: &Pool,

@@ -1,4 +1,5 @@
-//! The kernel's table: what it holds, what everybody wants in it, and the changes between the two.
+//! A model of the kernel's IPVS table: its current entries, the desired entries, and the changes from one to
+//! the other.
 
 use std::net::IpAddr;
 
@@ -9,21 +10,27 @@ use super::rejections::{Entry, Rejections};
 use super::wanted::{Holder, Wanted};
 use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
 
-/// Places that the room for them is kept for.
+/// Capacity that the list of dirty entries keeps between uses.
+//=> DIRTY_CAPACITY
 const MOST_KEPT: usize = 64;
 
-/// The table. Several virtual servers may want the same thing in it, and a real server may be the sorry server too.
+/// The IPVS table. An entry can have several claims: virtual servers may share it, and a real server may also
+/// be the sorry server.
 #[derive(Debug)]
 pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
-    /// What may have to change.
+    /// Entries that may differ from their claims.
+    //=> dirty
     touched: Vec<Entry>,
-    /// Nobody may want some of that.
+    /// Some dirty entries may have no claim left and need to be removed.
+    //=> has_removals
     leaves: bool,
     /// Entries to send again at `retry_at`.
+    //=> to_retry
     refused: Vec<Entry>,
     rejections: Rejections,
     retry_at: Option<Instant>,
+    //=> backoff
     pauses: Backoff,
     refused_at: Instant,
 }
@@ -39,21 +46,29 @@ pub struct Outage {
 
 #[derive(Debug, Default)]
 struct Service {
+    //=> slot
     itself: Thing<ServiceSettings>,
     destinations: FxHashMap<DestinationId, Thing<DestinationSettings>>,
 }
 
 #[derive(Debug)]
+//=> Slot
 struct Thing<S> {
+    //=> presence
     there: There<S>,
+    //=> claims
     wanted: Wanted<S>,
 }
 
 #[derive(Debug, PartialEq)]
+//=> Presence
 enum There<S> {
+    //=> Absent
     No,
+    //=> Present
     With(S),
-    /// The kernel refused to change or to remove it.
+    /// The kernel rejected a change or removal, so the entry exists with unknown settings.
+    //=> Unknown
     Somehow,
 }
 
@@ -63,7 +78,7 @@ impl<S> Default for Thing<S> {
     }
 }
 
-/// What must happen to a thing.
+/// The operation that brings an entry to its desired settings.
 enum Step<S> {
     Add(S),
     Set(S),
@@ -91,7 +106,7 @@ impl<S: Clone + PartialEq> Thing<S> {
         self.there == There::Somehow || self.settings() != wanted
     }
 
-    /// Takes the step to `wanted`, if one is needed.
+    /// Records `wanted` as the entry's state, and returns the operation that the kernel needs, if any.
     fn step_to(&mut self, wanted: S) -> Option<Step<S>> {
         let before = std::mem::replace(&mut self.there, There::With(wanted.clone()));
         match before {
@@ -110,7 +125,7 @@ impl Thing<DestinationSettings> {
 }
 
 impl Table {
-    /// The table as the kernel has it.
+    /// Creates the model from the entries that the kernel currently has.
     pub(super) fn new(entries: &[TableEntry]) -> Self {
         let service = |entry: &TableEntry| {
             let there = |(id, settings): &(DestinationId, DestinationSettings)| {
@@ -136,7 +151,7 @@ impl Table {
         self.services.get(service).is_some_and(|service| service.itself.there != There::No)
     }
 
-    /// The weight that a server has in the table; `None` when it is not there.
+    /// The weight of a destination in the kernel; `None` if it is absent.
     pub(super) fn weight(&self, service: &ServiceId, destination: &DestinationId) -> Option<u32> {
         self.destination(service, destination).map(|settings| settings.weight)
     }
@@ -155,13 +170,16 @@ impl Table {
         self.services.get(service)?.destinations.get(id)?.settings()
     }
 
-    /// So many servers will be wanted in a service.
+    /// Reserves capacity for `count` destinations in a service.
+    //=> reserve
     pub(super) fn make_room(&mut self, service: &ServiceId, count: usize) {
         let destinations = &mut self.services.entry(*service).or_default().destinations;
         destinations.reserve(count.saturating_sub(destinations.len()));
     }
 
-    /// Whoever looks after a service answers for all that is in it, also for what nobody wants.
+    /// Sets or withdraws the claim of `holder` on a service. Unclaimed destinations in the service will be
+    /// removed.
+    //=> claim_service
     pub(super) fn look_after(
         &mut self,
         holder: Holder,
@@ -170,14 +188,15 @@ impl Table {
     ) {
         let known = self.services.entry(*service).or_default();
         known.itself.wanted.set(holder, settings.map(|settings| settings.normalized(service.family)));
-        let left_over = known.destinations.iter().filter(|(_, thing)| thing.is_left_over());
+        let left_over = known.destinations.iter().filter(|(_, slot)| slot.is_left_over());
         let before = self.touched.len();
         self.touched.extend(left_over.map(|(id, _)| (*service, Some(*id))));
         self.leaves |= self.touched.len() > before;
         self.touched.push((*service, None));
     }
 
-    /// From now on `holder` wants this of a server, or nothing.
+    /// Sets or withdraws the claim of `holder` on a destination.
+    //=> claim_destination
     pub(super) fn want(
         &mut self,
         holder: Holder,
@@ -186,18 +205,20 @@ impl Table {
         settings: Option<DestinationSettings>,
     ) {
         self.leaves |= settings.is_none();
-        let service_things = self.services.entry(*service).or_default();
-        service_things.destinations.entry(destination).or_default().wanted.set(holder, settings);
+        let known = self.services.entry(*service).or_default();
+        known.destinations.entry(destination).or_default().wanted.set(holder, settings);
         self.touched.push((*service, Some(destination)));
     }
 
-    /// Orders what is needed for everybody to have what he wants. What leaves goes first; who stays keeps its connections.
-    pub(super) fn settle(&mut self, order: &mut dyn FnMut(Change)) {
+    /// Emits the changes that make the kernel's table match the claims, removals first. Entries that stay
+    /// keep their connections.
+    //=> emit_changes
+    pub(super) fn settle(&mut self, emit: &mut dyn FnMut(Change)) {
         let mut touched = std::mem::take(&mut self.touched);
         self.rejections.begin_retries(&touched);
         if std::mem::take(&mut self.leaves) {
             for (service, destination) in &touched {
-                self.remove_destination(service, destination.as_ref(), order);
+                self.remove_destination(service, destination.as_ref(), emit);
             }
         }
         let services = || touched.iter().filter(|(_, destination)| destination.is_none());
@@ -206,7 +227,7 @@ impl Table {
                 self.services.get_mut(id).filter(|service| service.itself.wanted.is_empty())
             {
                 if service.itself.there != There::No {
-                    order(Change::RemoveService(*id));
+                    emit(Change::RemoveService(*id));
                 }
                 self.services.remove(id);
             }
@@ -218,13 +239,13 @@ impl Table {
                 Step::Add(settings) => Change::AddService(*id, settings),
                 Step::Set(settings) => Change::SetService(*id, settings),
             });
-            step.into_iter().for_each(&mut *order);
+            step.into_iter().for_each(&mut *emit);
         }
         for (service, destination) in &touched {
             let Some(destination) = destination else { continue };
-            self.put_destination(service, destination).into_iter().for_each(&mut *order);
+            self.put_destination(service, destination).into_iter().for_each(&mut *emit);
         }
-        // The next virtual server touches as much.
+        // Keep the allocation for the next virtual server.
         touched.clear();
         touched.shrink_to(MOST_KEPT);
         self.touched = touched;
@@ -234,35 +255,36 @@ impl Table {
         &mut self,
         id: &ServiceId,
         destination: Option<&DestinationId>,
-        order: &mut dyn FnMut(Change),
+        emit: &mut dyn FnMut(Change),
     ) {
         let (Some(service), Some(destination)) = (self.services.get_mut(id), destination) else { return };
-        let unwanted = |thing: &&Thing<DestinationSettings>| thing.wanted.is_empty();
-        if let Some(thing) = service.destinations.get(destination).filter(unwanted) {
-            if thing.there != There::No {
-                order(Change::RemoveDestination(*id, *destination));
+        let unwanted = |slot: &&Thing<DestinationSettings>| slot.wanted.is_empty();
+        if let Some(slot) = service.destinations.get(destination).filter(unwanted) {
+            if slot.there != There::No {
+                emit(Change::RemoveDestination(*id, *destination));
             }
             service.destinations.remove(destination);
         }
     }
 
     fn put_destination(&mut self, id: &ServiceId, destination: &DestinationId) -> Option<Change> {
-        let thing = self.services.get_mut(id)?.destinations.get_mut(destination)?;
-        let wanted = *thing.heaviest()?;
-        Some(match thing.step_to(wanted)? {
+        let slot = self.services.get_mut(id)?.destinations.get_mut(destination)?;
+        let wanted = *slot.heaviest()?;
+        Some(match slot.step_to(wanted)? {
             Step::Add(settings) => Change::AddDestination(*id, *destination, settings),
             Step::Set(settings) => Change::SetDestination(*id, *destination, settings),
         })
     }
 
     /// Records that the kernel rejected `change`, and schedules a retry. Rejections must arrive in the order of the changes.
+    //=> record_rejection
     pub(super) fn refused(&mut self, now: Instant, change: &Change, why: &str) {
-        let Some(place) = self.take_back(change) else { return };
+        let Some(entry_id) = self.take_back(change) else { return };
         // The destinations of a rejected service fail too, with an error that would hide the cause.
-        if place.1.is_none() || !self.is_rejected(&place.0) {
-            self.rejections.record(place, why);
+        if entry_id.1.is_none() || !self.is_rejected(&entry_id.0) {
+            self.rejections.record(entry_id, why);
         }
-        self.refused.push(place);
+        self.refused.push(entry_id);
         if now.since(std::mem::replace(&mut self.refused_at, now)) > 2 * self.pauses.pause() {
             self.pauses.reset();
         }
@@ -271,6 +293,7 @@ impl Table {
         }
     }
 
+    //=> revert
     fn take_back(&mut self, change: &Change) -> Option<Entry> {
         let (service, destination) = match change {
             Change::AddService(service, _)
@@ -285,8 +308,8 @@ impl Table {
         let known = self.services.entry(*service).or_default();
         match destination {
             Some(id) => {
-                let thing = known.destinations.entry(id).or_default();
-                thing.there = if is_new { There::No } else { There::Somehow };
+                let slot = known.destinations.entry(id).or_default();
+                slot.there = if is_new { There::No } else { There::Somehow };
             }
             None => known.itself.there = if is_new { There::No } else { There::Somehow },
         }
@@ -379,7 +402,7 @@ impl Table {
                 differing.push((*id, None));
             }
             let destinations = service.destinations.iter();
-            let destinations = destinations.filter(|(_, thing)| thing.differs_from(thing.heaviest()));
+            let destinations = destinations.filter(|(_, slot)| slot.differs_from(slot.heaviest()));
             differing.extend(destinations.map(|(destination, _)| (*id, Some(*destination))));
         }
         let is_explained =
@@ -395,21 +418,22 @@ impl Table {
         self.retry_at
     }
 
-    /// Tries again what was refused, when it is time.
-    pub(super) fn retry(&mut self, now: Instant, order: &mut dyn FnMut(Change)) {
+    /// Resends the rejected changes if the retry is due.
+    pub(super) fn retry(&mut self, now: Instant, emit: &mut dyn FnMut(Change)) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
             self.touched.append(&mut self.refused);
             self.leaves = true;
-            self.settle(order);
+            self.settle(emit);
         }
     }
 
-    /// What the kernel holds by all that was ordered and refused.
+    /// The expected contents of the kernel's table, given the changes sent and rejected so far.
+    //=> expected_entries
     pub(super) fn believed(&self) -> Vec<TableEntry> {
         let entry = |(id, service): (&ServiceId, &Service)| {
-            let things = service.destinations.iter();
-            let destinations = things.filter_map(|(id, thing)| Some((*id, *thing.settings()?))).collect();
+            let slots = service.destinations.iter();
+            let destinations = slots.filter_map(|(id, slot)| Some((*id, *slot.settings()?))).collect();
             Some(TableEntry { id: *id, settings: service.itself.settings()?.clone(), destinations })
         };
         self.services.iter().filter_map(entry).collect()

@@ -1,4 +1,4 @@
-//! What the kernel has counted for virtual and real servers.
+//! The kernel's IPVS traffic counters for virtual and real servers.
 
 use std::collections::HashMap;
 
@@ -6,18 +6,20 @@ use serde::{Deserialize, Serialize};
 
 use super::{DestinationId, ServiceId};
 
-/// Connections and packets of one of them, since it came into the table.
+/// The counters of one IPVS service or destination since it was added.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// Connections, packets in and out, bytes in and out; then the same a second, as they were lately.
+    /// Connections, packets in, packets out, bytes in and bytes out, followed by the current rate per second
+    /// of each.
     pub counts: [u64; 10],
-    /// Connections of a real server that are active, inactive and kept for later.
+    /// The active, inactive and persistent connections of a destination.
     pub connections: [u32; 3],
 }
 
 impl Traffic {
-    /// Both together.
+    /// The saturating sum of both sets of counters.
     #[must_use]
+    //=> saturating_add
     pub fn and(mut self, other: &Self) -> Self {
         self.counts.iter_mut().zip(other.counts).for_each(|(one, more)| *one = one.saturating_add(more));
         let connections = self.connections.iter_mut().zip(other.connections);
@@ -26,5 +28,6 @@ impl Traffic {
     }
 }
 
-/// Everything that was counted: of services, and of real servers within them.
+/// The counters of all IPVS services (key with `None`) and their destinations.
+//=> TrafficCounters
 pub type Counted = HashMap<(ServiceId, Option<DestinationId>), Traffic>;

@@ -1,10 +1,12 @@
-//! Who wants a thing of the kernel's table, and how. Of tens of thousands hardly one is wanted by two.
+//! The claims of virtual servers on one entry of the IPVS table.
 
-/// Who wants something: the place of a virtual server, and that of a server in it.
+/// The owner of a claim: the index of a virtual server, and that of a real server within it.
 pub(super) type Holder = (usize, usize);
 
-/// The first one who wants it, and the others.
+/// The desired settings of one IPVS entry, by holder. The first claim is stored inline, since few of tens of
+/// thousands of entries have a second.
 #[derive(Debug)]
+//=> Claims
 pub(super) struct Wanted<S> {
     first: Option<(Holder, S)>,
     others: Vec<(Holder, S)>,
@@ -17,7 +19,7 @@ impl<S> Default for Wanted<S> {
 }
 
 impl<S> Wanted<S> {
-    /// From now on `holder` wants it like this, or not at all.
+    /// Sets the claim of `holder`, or withdraws it if `settings` is `None`.
     pub(super) fn set(&mut self, holder: Holder, settings: Option<S>) {
         let Some(settings) = settings else { return self.remove(holder) };
         let mut all = self.first.iter_mut().chain(&mut self.others);
@@ -41,7 +43,7 @@ impl<S> Wanted<S> {
         self.first.is_none()
     }
 
-    /// How, the first one first.
+    /// The claimed settings, oldest claim first.
     pub(super) fn iter(&self) -> impl Iterator<Item = &S> {
         self.first.iter().chain(&self.others).map(|(_, settings)| settings)
     }
@@ -52,6 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> oldest_claim_stays_first_until_it_is_withdrawn
     fn who_came_first_counts_until_he_goes() {
         let mut wanted = Wanted::default();
         let all = |wanted: &Wanted<char>| wanted.iter().collect::<String>();

@@ -1,4 +1,4 @@
-//! What the log and mails say of a check, in keepalived's words.
+//! The log lines and email bodies for health check results, in keepalived's wording.
 
 use tracing::{info, warn};
 use vrrpd_model::config::Command;
@@ -7,29 +7,29 @@ use super::check::{Check, News};
 use super::check_plan::Subject;
 use super::{HttpProbe, Probe, ProbeKind};
 
-/// Whom a check is about.
+/// The log names of the real and the virtual server that a check belongs to.
 #[derive(Clone, Copy)]
 pub(super) struct Names<'n> {
     pub(super) real: &'n str,
     pub(super) server: &'n str,
 }
 
-/// Logs what a check found, when it is news or every failure is to be told.
-pub(super) fn log(names: Names<'_>, check: &Check, news: &News) {
+/// Logs the result of a check if its state changed, and every failure with `log_all_failures`.
+pub(super) fn log(names: Names<'_>, check: &Check, verdict: &News) {
     let all = check.plan.rhythm.log_all_failures;
     let probe = match &check.plan.subject {
         Subject::Looks { probes, .. } => &probes.first,
         Subject::File { .. } => return,
         Subject::Session(session) => {
-            let word = match news {
+            let state = match verdict {
                 News::Passed { was_up: false, .. } => "UP",
                 News::Failed { .. } => "DOWN",
                 _ => return,
             };
-            return info!("BFD check of [{session}] RS({}) is {word}", names.real);
+            return info!("BFD check of [{session}] RS({}) is {state}", names.real);
         }
     };
-    match news {
+    match verdict {
         News::Half(passed) if !check.is_up => log_page(names, passed),
         News::Passed { was_up, is_first } if *is_first || !was_up => {
             if let (false, Subject::Looks { probes, .. }) = (was_up, &check.plan.subject) {
@@ -66,6 +66,7 @@ pub(super) fn log(names: Names<'_>, check: &Check, news: &News) {
     }
 }
 
+//=> log_url_success
 fn log_page(names: Names<'_>, probe: &Probe) {
     if let ProbeKind::Http(page) = &probe.kind {
         let HttpProbe { url, .. } = &**page;
@@ -133,7 +134,7 @@ fn count_of_retries(count: u32) -> String {
     if count == 1 { "1 retry".to_owned() } else { format!("{count} retries") }
 }
 
-/// keepalived's lines for these say nothing of the reason.
+/// Logs the reason for a failure, for the check types whose keepalived log lines omit it.
 fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
     let silent =
         matches!(probe.kind, ProbeKind::Tcp | ProbeKind::Ping | ProbeKind::Udp { .. } | ProbeKind::Http(_));
@@ -142,12 +143,14 @@ fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
     }
 }
 
-/// Whether one failure is told in other words than the last one of several.
+/// Whether keepalived logs a failed attempt with other wording than the final failure.
+//=> has_attempt_message
 fn has_word_for_try(probe: &Probe) -> bool {
     !matches!(probe.kind, ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } | ProbeKind::Misc { .. })
 }
 
-/// One failure, whether it counts or not.
+/// Logs one failed attempt, whether or not retries remain.
+//=> log_attempt
 fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     let Names { real, server } = names;
     match &probe.kind {
@@ -167,14 +170,14 @@ fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     }
 }
 
-/// The only line of the mail about a check that has passed, or failed for the reason `why`.
+/// The one-line email body for a check that has passed, or has failed for the reason `why`.
 pub(super) fn mail(check: &Check, why: Option<&str>) -> String {
     let probe = match &check.plan.subject {
         Subject::Looks { probes, .. } => &probes.first,
         Subject::File { path, .. } => return format!("=> FILE CHECK of {path} <="),
         Subject::Session(session) => {
-            let word = if why.is_none() { "succeed" } else { "failed" };
-            return format!("=> BFD CHECK {session} {word} on service <=");
+            let state = if why.is_none() { "succeed" } else { "failed" };
+            return format!("=> BFD CHECK {session} {state} on service <=");
         }
     };
     let short = match &probe.kind {
@@ -197,7 +200,7 @@ pub(super) fn mail(check: &Check, why: Option<&str>) -> String {
     }
 }
 
-/// keepalived's word for what a look at a mail server said.
+/// Maps the reason for an `SMTP_CHECK` failure to keepalived's phrase.
 fn smtp_failure(why: &str) -> &'static str {
     if why.contains(" after the connection, ") {
         "Bad greeting banner from"

@@ -1,4 +1,4 @@
-//! What `SSL_GET` shows to servers (`SSL`): read when the first of them needs it, and kept for the others.
+//! The TLS client configuration of `SSL_GET` (the `SSL` block), loaded on first use and shared by all checks.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,14 +8,14 @@ use vrrpd_model::config::TlsClient;
 use super::fault::Fault;
 use super::libraries::TlsContext;
 
-/// Our side of TLS.
+/// A lazily loaded, shared TLS client context.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Client(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
     files: TlsClient,
-    /// Files that cannot be read are tried again.
+    /// `None` until loading succeeds, so that unreadable files are tried again.
     context: Mutex<Option<Arc<TlsContext>>>,
 }
 
@@ -24,7 +24,8 @@ impl Client {
         Self(Arc::new(Shared { files, context: Mutex::default() }))
     }
 
-    /// Nobody else waits for a file server.
+    /// Returns the context, and loads it on a helper thread if necessary, since the files may be on a slow
+    /// file server.
     pub(super) async fn context(&self) -> Result<Arc<TlsContext>, Fault> {
         let shared = self.0.clone();
         if let Some(context) = &*shared.context.lock().unwrap_or_else(PoisonError::into_inner) {

@@ -21,6 +21,7 @@ pub(super) trait Dialogue {
     fn begin(&mut self) -> Result<Vec<u8>, Fault>;
 
     /// Processes received bytes. They are never empty, and may be any part of a message.
+    //=> receive
     async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault>;
 
     /// The result after the server has closed the connection.
@@ -31,27 +32,33 @@ pub(super) trait Dialogue {
         Err(cause)
     }
 
-    /// What the dialogue is waiting for, to complete "no ... in 5 s".
+    /// Names what the dialogue is waiting for, to complete the message "no ... in 5 s".
     fn missing(&self) -> &'static str;
 }
 
 /// The next step of a dialogue.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Step
 pub(super) enum Turn {
     /// Keep reading.
+    //=> Read
     Listen,
     /// Send these bytes, then keep reading.
+    //=> Send
     Say(Vec<u8>),
     /// The check has passed. Send these bytes, if any, and close the connection.
+    //=> Done
     Over(Vec<u8>),
 }
 
 /// Connects and runs the dialogue.
+//=> converse
 pub(super) async fn hold(target: &Target, dialogue: &mut impl Dialogue) -> Result<(), Fault> {
     hold_on(connect(target).await?, target.timeout, dialogue).await
 }
 
 /// Runs the dialogue over an open connection. `timeout` applies to each write and the read that follows it.
+//=> converse_on
 pub(super) async fn hold_on(
     stream: TcpStream,
     timeout: Duration,

@@ -1,4 +1,4 @@
-//! One datagram to a real server, and what comes back.
+//! Sends one datagram to a real server and waits for a reply, for the UDP, DNS and ICMP checks.
 
 use std::io;
 use std::net::IpAddr;
@@ -18,40 +18,42 @@ use super::socket::{open, peer};
 /// The largest UDP payload, rounded up.
 const MAX_DATAGRAM: usize = 64 * 1024;
 
-/// A socket for datagrams to and from the target alone, which hears when the network cannot deliver them.
+/// Opens a datagram socket that is connected to the target and receives ICMP errors.
 pub(super) fn socket(target: &Target, kind: Type, protocol: Protocol) -> Result<UdpSocket, Fault> {
     let socket = open(target, kind, Some(protocol))?;
-    let hears = match target.address {
+    let result = match target.address {
         IpAddr::V4(_) => setsockopt(&socket, Ipv4RecvErr, &true),
         IpAddr::V6(_) => setsockopt(&socket, Ipv6RecvErr, &true),
     };
-    hears.map_err(|error| Fault::host("cannot hear of errors", &error.into()))?;
+    result.map_err(|error| Fault::host("cannot hear of errors", &error.into()))?;
     socket.connect(&peer(target).into()).map_err(|error| unreachable(&error))?;
     UdpSocket::from_std(socket.into()).map_err(|error| Fault::host("cannot wait", &error))
 }
 
-/// Sends `question` and hands every datagram that comes to `judge`, until one is an answer. `None` when there is none
-/// in time.
+/// Sends `request` and passes each received datagram to `evaluate`, until that returns a result. Returns
+/// `None` on timeout.
+//=> exchange
 pub(super) async fn ask(
     socket: &UdpSocket,
-    question: &[u8],
+    request: &[u8],
     deadline: Deadline,
-    mut judge: impl FnMut(&[u8]) -> Option<Result<(), Fault>>,
+    mut evaluate: impl FnMut(&[u8]) -> Option<Result<(), Fault>>,
 ) -> Option<Result<(), Fault>> {
-    let asked = async {
-        socket.send(question).await.map_err(|error| unreachable(&error))?;
+    let attempt = async {
+        socket.send(request).await.map_err(|error| unreachable(&error))?;
         loop {
-            // Whatever the error is, the network sent it.
-            let answer = receive(socket).await.map_err(|error| Fault::Server(words_of(&error)))?;
-            if let Some(verdict) = judge(&answer) {
+            // Any error here comes from an ICMP message, and so from the network.
+            let reply = receive(socket).await.map_err(|error| Fault::Server(words_of(&error)))?;
+            if let Some(verdict) = evaluate(&reply) {
                 return verdict;
             }
         }
     };
-    deadline.keep(asked).await
+    deadline.keep(attempt).await
 }
 
-/// An error of the network makes a socket ready for neither reading nor writing.
+/// Receives one datagram or error. After an ICMP error the socket is neither readable nor writable, hence
+/// `Interest::ERROR`.
 async fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
     let ready = Interest::READABLE.add(Interest::ERROR);
     let read = || {

@@ -15,17 +15,19 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// Counts from now.
+    /// A deadline at this duration from now.
     pub(super) fn after(after: Duration) -> Self {
         Self { at: Instant::now() + after, after }
     }
 
     /// Runs `work` until the deadline; `None` if it times out.
+    //=> limit
     pub(super) async fn keep<T>(self, work: impl Future<Output = T>) -> Option<T> {
         timeout_at(self.at, work).await.ok()
     }
 
     /// The failure for a timeout while waiting for `missing`: "no answer in 5 s".
+    //=> timeout_error
     pub(super) fn passed_without(self, missing: &str) -> Fault {
         Fault::Server(format!("no {missing} in {} s", self.after.as_secs_f64()))
     }

@@ -1,4 +1,4 @@
-//! `DNS_CHECK`: a question that is answered without an error (RFC 1035).
+//! `DNS_CHECK`: passes if a query is answered without an error (RFC 1035).
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -11,30 +11,33 @@ use super::datagram::{ask, socket};
 use super::deadline::Deadline;
 use super::fault::Fault;
 
-/// Bytes of a header.
+/// Length of a DNS header in bytes.
 const HEADER: usize = 12;
-/// Bytes of a label, and of a name with their lengths.
+/// Maximum length in bytes of a label, and of an encoded name.
+//=> MAX_LENGTHS
 const LONGEST: (usize, usize) = (63, 255);
-/// Recursion is desired.
+/// The RD (recursion desired) bit in the first flags byte.
 const RECURSE: u8 = 0x01;
-/// In the first byte of flags: this is an answer.
+/// The QR bit in the first flags byte, which marks a response.
+//=> RESPONSE
 const ANSWER: u8 = 0x80;
-/// Class IN.
+/// The class `IN`.
 const INTERNET: u16 = 1;
 
+//=> check
 pub(super) async fn look(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), Fault> {
     let deadline = Deadline::after(target.timeout);
     let id = RandomState::new().build_hasher().finish() as u16;
-    let question = question(id, kind, name.unwrap_or_default())?;
+    let query = query(id, kind, name.unwrap_or_default())?;
     let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
-    let answered = ask(&socket, &question, deadline, |answer| judge(id, answer)).await;
-    answered.unwrap_or_else(|| Err(deadline.passed_without("answer")))
+    let result = ask(&socket, &query, deadline, |response| judge(id, response)).await;
+    result.unwrap_or_else(|| Err(deadline.passed_without("answer")))
 }
 
-fn question(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
-    let mut question = id.to_be_bytes().to_vec();
-    // One question, nothing else.
-    question.extend([RECURSE, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
+    let mut query = id.to_be_bytes().to_vec();
+    // The flags, and a count of one question and no records.
+    query.extend([RECURSE, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
     let bytes = bytes_of(name);
     let labels = bytes.strip_suffix(b".").unwrap_or(&bytes);
     if !labels.is_empty() {
@@ -42,22 +45,23 @@ fn question(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, Fault> {
             let length = u8::try_from(label.len())
                 .ok()
                 .filter(|length| (1..=LONGEST.0).contains(&usize::from(*length)));
-            question.push(length.ok_or_else(|| Fault::Host(format!("`{name}` is no name")))?);
-            question.extend(label);
+            query.push(length.ok_or_else(|| Fault::Host(format!("`{name}` is no name")))?);
+            query.extend(label);
         }
     }
-    question.push(0);
-    if question.len() - HEADER > LONGEST.1 {
+    query.push(0);
+    if query.len() - HEADER > LONGEST.1 {
         return Err(Fault::Host(format!("`{name}` is too long")));
     }
-    question.extend(number_of(kind).to_be_bytes());
-    question.extend(INTERNET.to_be_bytes());
-    Ok(question)
+    query.extend(number_of(kind).to_be_bytes());
+    query.extend(INTERNET.to_be_bytes());
+    Ok(query)
 }
 
-/// `None` when it answers another question.
-fn judge(id: u16, answer: &[u8]) -> Option<Result<(), Fault>> {
-    let (header, _) = answer.split_first_chunk::<HEADER>()?;
+/// The result for a received datagram; `None` if it is not the response to query `id`.
+//=> evaluate
+fn judge(id: u16, response: &[u8]) -> Option<Result<(), Fault>> {
+    let (header, _) = response.split_first_chunk::<HEADER>()?;
     let [high, low, flags, code, ..] = *header;
     if u16::from_be_bytes([high, low]) != id || flags & ANSWER == 0 {
         return None;

@@ -1,4 +1,4 @@
-//! Questions and answers, byte for byte, and over sockets.
+//! Tests of the DNS encoding, and of `DNS_CHECK` against local sockets.
 
 use socket2::Type;
 use tokio::net::UdpSocket;
@@ -17,10 +17,10 @@ fn a_question_has_the_name_and_the_type() {
         ("example.com.", DnsType::Dnskey, b"\x07example\x03com\0\0\x30\0\x01"),
     ];
     for (name, kind, want) in cases {
-        assert_eq!(question(0x1234, kind, name).unwrap(), [header, want].concat(), "{name}");
+        assert_eq!(query(0x1234, kind, name).unwrap(), [header, want].concat(), "{name}");
     }
     for wrong in ["a..b", &"x".repeat(64), &"abc.".repeat(64)] {
-        assert!(matches!(question(1, DnsType::A, wrong), Err(Fault::Host(_))), "{wrong}");
+        assert!(matches!(query(1, DnsType::A, wrong), Err(Fault::Host(_))), "{wrong}");
     }
 }
 
@@ -77,7 +77,7 @@ async fn a_flood_of_other_answers_is_none_in_time() {
     let flood = async {
         let (_, from) = server.recv_from(&mut [0; 512]).await.unwrap();
         while server.send_to(b"\0\0\x81\x80\0\0\0\0\0\0\0\0", from).await.is_ok() {}
-        // Nobody listens any more.
+        // The client has closed its socket.
     };
     let kind = ProbeKind::Dns { kind: DnsType::Soa, name: None };
     let found =

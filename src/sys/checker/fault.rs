@@ -1,4 +1,4 @@
-//! Why a look does not pass, and the words of the system for it.
+//! Why a health check probe did not pass, and helpers that format the reason.
 
 use std::io;
 
@@ -6,25 +6,26 @@ use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
 use vrrpd_proto::balancer::Outcome;
 
-/// What went wrong, in words for the log.
+/// Why a health check probe did not pass, with a message for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> ProbeError
 pub(super) enum Fault {
-    /// The real server does not serve as it should.
+    /// The real server, or the path to it, has failed.
     Server(String),
-    /// Something on this host, which says nothing of the real server.
+    /// A local error, which reveals nothing about the real server.
     Host(String),
     /// The `bindto` address is not on this host. That is normal for a VIP on a backup, and a path failure otherwise.
     NoSource(String),
 }
 
 impl Fault {
-    pub(super) fn server(words: impl Into<String>) -> Self {
-        Self::Server(words.into())
+    pub(super) fn server(message: impl Into<String>) -> Self {
+        Self::Server(message.into())
     }
 
-    /// This host could not do what it should.
-    pub(super) fn host(doing: &str, error: &io::Error) -> Self {
-        Self::Host(format!("{doing}: {}", words_of(error)))
+    /// A local error during the operation `context`.
+    pub(super) fn host(context: &str, error: &io::Error) -> Self {
+        Self::Host(format!("{context}: {}", words_of(error)))
     }
 
     /// The host could not create a thread or a process for the check.
@@ -37,25 +38,26 @@ impl Fault {
 impl From<Fault> for Outcome {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Server(words) | Fault::NoSource(words) => Self::Failed(words),
-            Fault::Host(words) => Self::Unknown(words),
+            Fault::Server(message) | Fault::NoSource(message) => Self::Failed(message),
+            Fault::Host(message) => Self::Unknown(message),
         }
     }
 }
 
-/// "connection refused", without the number of the error.
+/// Describes an I/O error without its number, such as "connection refused".
+//=> describe
 pub(super) fn words_of(error: &io::Error) -> String {
     let number = error.raw_os_error().map(Errno::from_raw);
     number.map_or_else(|| error.to_string(), |number| number.desc().to_lowercase())
 }
 
-/// The begin of what a server said, in one line that steers no terminal.
+/// Quotes the start of a server's output on one line, with control characters escaped.
 pub(super) fn quoted(bytes: &[u8]) -> String {
     const SHOWN: usize = 60;
     let begin = String::from_utf8_lossy(bytes.get(..4 * SHOWN).unwrap_or(bytes));
     let mut line = String::from("`");
-    for letter in begin.chars().take(SHOWN) {
-        if letter.is_control() { line.extend(letter.escape_default()) } else { line.push(letter) }
+    for character in begin.chars().take(SHOWN) {
+        if character.is_control() { line.extend(character.escape_default()) } else { line.push(character) }
     }
     line + if begin.chars().nth(SHOWN).is_some() { "...`" } else { "`" }
 }
@@ -86,6 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> network_errors_fail_the_server_and_local_shortages_do_not
     fn what_the_network_says_fails_the_server_and_what_this_host_says_does_not() {
         let cases = [
             (libc::ECONNREFUSED, Fault::server("connection refused")),
@@ -103,6 +106,7 @@ mod tests {
     }
 
     #[test]
+    //=> quoted_output_is_truncated_and_escaped
     fn what_a_server_said_is_cut_and_steers_no_terminal() {
         assert_eq!(quoted(b"220 hello\r\x1b[2J"), "`220 hello\\r\\u{1b}[2J`");
         assert_eq!(quoted(b"gr\xfcn"), "`gr\u{fffd}n`");

@@ -1,6 +1,6 @@
-//! `--genhash`: the MD5 of a page, by the same eyes that compare it later.
+//! `--genhash`: computes the MD5 digest of a page with the same code that later checks it.
 //!
-//! What stands on which stream is keepalived's, and so is that no failure changes the exit status.
+//! As in keepalived, no failure changes the exit status, and the output goes to the same streams.
 
 use std::fmt::Write;
 use std::time::Instant;
@@ -11,14 +11,15 @@ use super::fault::Fault;
 use super::http;
 use super::socket::connect;
 
-/// The digest for stdout, with all that the server said if `verbose`; for stderr why there is none.
+/// Fetches the page and returns the text for stdout (the digest, plus the response if `verbose`) and for
+/// stderr (any error).
 pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return (String::new(), format!("{error}\n")),
     };
     let began = Instant::now();
-    let (mut out, err) = runtime.block_on(ask(target, probe, verbose));
+    let (mut out, err) = runtime.block_on(fetch(target, probe, verbose));
     if verbose {
         let time = began.elapsed().as_micros();
         let _ = writeln!(out, "\nGlobal response time for [{}] = {time} usecs", probe.url.path);
@@ -26,13 +27,13 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
     (out, err)
 }
 
-async fn ask(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
+async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
     let stream = match connect(target).await {
         Ok(stream) => stream,
-        Err(fault) => return ("Connection failed\n".to_owned(), words(fault)),
+        Err(fault) => return ("Connection failed\n".to_owned(), message(fault)),
     };
-    let (found, heard) = http::digest(stream, target, probe).await;
-    let mut out = if verbose { shown(&heard) } else { String::new() };
+    let (found, received) = http::digest(stream, target, probe).await;
+    let mut out = if verbose { verbose_dump(&received) } else { String::new() };
     match found {
         Ok(digest) => {
             if verbose {
@@ -44,18 +45,18 @@ async fn ask(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, Stri
             }
             (out + &digest + "\n", String::new())
         }
-        Err(fault) => (out, words(fault)),
+        Err(fault) => (out, message(fault)),
     }
 }
 
-fn words(fault: Fault) -> String {
-    let (Fault::Server(words) | Fault::Host(words) | Fault::NoSource(words)) = fault;
-    format!("{words}\n")
+fn message(fault: Fault) -> String {
+    let (Fault::Server(message) | Fault::Host(message) | Fault::NoSource(message)) = fault;
+    format!("{message}\n")
 }
 
-/// The header as bytes and as text, and the page as bytes.
-fn shown(heard: &[u8]) -> String {
-    let (header, page) = http::parts(heard);
+/// The verbose output: the header as a hex dump and as text, then the body as a hex dump.
+fn verbose_dump(received: &[u8]) -> String {
+    let (header, page) = http::parts(received);
     let mut out = String::new();
     title(&mut out, "    HTTP Header Buffer    ");
     bytes(&mut out, header);
@@ -67,22 +68,22 @@ fn shown(heard: &[u8]) -> String {
     out
 }
 
-fn title(out: &mut String, words: &str) {
-    let _ = writeln!(out, "-----------------------[{words}]-----------------------");
+fn title(out: &mut String, message: &str) {
+    let _ = writeln!(out, "-----------------------[{message}]-----------------------");
 }
 
-/// Sixteen of them a line, with their place before them and their letters behind them.
+/// Appends a hex dump with 16 bytes per line: offset, bytes and ASCII characters.
 fn bytes(out: &mut String, all: &[u8]) {
     for (line, piece) in all.chunks(16).enumerate() {
         let _ = write!(out, "{:04}  ", line * 16);
-        for place in 0..16 {
-            let byte = piece.get(place).map_or_else(|| "  ".to_owned(), |byte| format!("{byte:02x}"));
-            let middle = if place == 7 { "- " } else { "" };
+        for column in 0..16 {
+            let byte = piece.get(column).map_or_else(|| "  ".to_owned(), |byte| format!("{byte:02x}"));
+            let middle = if column == 7 { "- " } else { "" };
             let _ = write!(out, "{byte} {middle}");
         }
-        let letter =
+        let character =
             |byte: &u8| if byte.is_ascii_graphic() || *byte == b' ' { char::from(*byte) } else { '.' };
-        let letters: String = piece.iter().map(letter).collect();
-        let _ = writeln!(out, "  {letters:16}");
+        let characters: String = piece.iter().map(character).collect();
+        let _ = writeln!(out, "  {characters:16}");
     }
 }

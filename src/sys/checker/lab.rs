@@ -1,4 +1,4 @@
-//! For tests: servers on loopback, and how to ask them.
+//! Test helpers: servers on the loopback interface, and functions that probe them.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,15 +12,16 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
 use super::{Means, look};
 use crate::script::ScriptPermissions;
 
-/// For tests in which the server answers.
+/// The probe timeout for tests in which the server answers.
+//=> LONG
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
-/// For tests in which it does not.
+/// The probe timeout for tests in which the server does not answer.
 pub(super) const SHORT: Duration = Duration::from_secs(1);
 
 pub(super) const PASSED: Outcome = Outcome::Passed { weight: None };
 
-pub(super) fn failed(words: &str) -> Outcome {
-    Outcome::Failed(words.to_owned())
+pub(super) fn failed(reason: &str) -> Outcome {
+    Outcome::Failed(reason.to_owned())
 }
 
 pub(super) fn target(address: SocketAddr) -> Target {
@@ -35,17 +36,19 @@ pub(super) fn target(address: SocketAddr) -> Target {
     }
 }
 
+//=> run_probe_kind
 pub(super) async fn look_at(target: &Target, kind: ProbeKind) -> Outcome {
     look_showing(TlsClient::default(), target, kind).await
 }
 
-/// The same for a server that wants to see something.
+/// Runs a probe with a TLS client certificate.
+//=> run_probe_with_tls
 pub(super) async fn look_showing(tls: TlsClient, target: &Target, kind: ProbeKind) -> Outcome {
-    let means = Means::new(ScriptPermissions::default(), tls);
-    look(&Probe { target: target.clone(), kind }, &means).await
+    let context = Means::new(ScriptPermissions::default(), tls);
+    look(&Probe { target: target.clone(), kind }, &context).await
 }
 
-/// A server that does this with its first connection. The task ends when that is done.
+/// Starts a server that handles its first connection with `serve`. The task ends when that returns.
 pub(super) async fn server<S: Future<Output = ()> + Send>(
     serve: impl FnOnce(TcpStream) -> S + Send + 'static,
 ) -> (Target, JoinHandle<()>) {
@@ -55,7 +58,9 @@ pub(super) async fn server<S: Future<Output = ()> + Send>(
     (target, task)
 }
 
-/// A port that is taken, where nobody listens, for as long as the socket lives. Others may come from it.
+/// Reserves a port without listening on it, for as long as the socket lives. A TCP port can still be used as
+/// a source port.
+//=> unused_port
 pub(super) fn deaf(kind: Type) -> (Target, Socket) {
     let socket = Socket::new(Domain::IPV4, kind, None).unwrap();
     socket.set_reuse_address(kind == Type::STREAM).unwrap();
@@ -63,7 +68,7 @@ pub(super) fn deaf(kind: Type) -> (Target, Socket) {
     (target(socket.local_addr().unwrap().as_socket().unwrap()), socket)
 }
 
-/// From now on a socket for datagrams hears nobody but itself, so the kernel refuses those of others.
+/// Connects a datagram socket to itself, so that the kernel rejects datagrams from any other source.
 pub(super) fn refuse(socket: &Socket) {
     socket.connect(&socket.local_addr().unwrap()).unwrap();
 }

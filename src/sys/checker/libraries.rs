@@ -1,5 +1,6 @@
-//! OpenSSL and PCRE2, loaded when the first check needs them: no build needs their headers, and who has no such check needs
-//! no such library. The one file of this room with `unsafe`.
+//! Bindings to OpenSSL and PCRE2, which are loaded with `dlopen` when a check first needs them. Builds need
+//! no headers, and hosts without such checks need no library. All `unsafe` code of the health checks is in
+//! this file.
 
 #![allow(unsafe_code)]
 
@@ -15,11 +16,11 @@ use vrrpd_model::config::TlsClient;
 use vrrpd_model::units::any_bytes::bytes_of;
 
 type Pointer = *mut c_void;
-/// Called between the steps of a search; what is not 0 ends it.
+/// The callback that PCRE2 calls between matching steps. A nonzero result aborts the search.
 type Callout = unsafe extern "C" fn(Pointer, Pointer) -> c_int;
 
-/// A library as a table of its functions. The name of the file says which version has them, with these types. `$keyword` is
-/// what nobody can check without it.
+/// Declares a struct of function pointers into a shared library. The soname `$file` fixes the ABI, and
+/// `$keyword` is the configuration keyword that needs the library.
 macro_rules! library {
     ($library:ident, $file:literal, $package:literal, $keyword:literal, { $($name:ident($($argument:ty),*) -> $result:ty;)* }) => {
         #[allow(non_snake_case)]
@@ -30,22 +31,22 @@ macro_rules! library {
 
         #[allow(non_snake_case)]
         impl $library {
-            /// All of its functions, or what to install. The log hears once what follows for all who need it.
+            /// Loads the library. The error names the package to install, and is logged once.
             fn loaded() -> Result<&'static Self, String> {
                 static LOADED: OnceLock<$library> = OnceLock::new();
-                static TOLD: AtomicBool = AtomicBool::new(false);
+                static IS_LOGGED: AtomicBool = AtomicBool::new(false);
                 if let Some(loaded) = LOADED.get() {
                     return Ok(loaded);
                 }
                 let missing = || {
                     let why = concat!("cannot load ", $file, " (Debian: ", $package, ")");
-                    if !TOLD.swap(true, Ordering::Relaxed) {
+                    if !IS_LOGGED.swap(true, Ordering::Relaxed) {
                         error!("{}: {why}; {}", $keyword, UNJUDGED);
                     }
                     why.to_owned()
                 };
                 $(let $name = function($file, stringify!($name)).ok_or_else(missing)?;)*
-                // SAFETY: these are the types that the manuals of this version of the library give.
+                // SAFETY: these are the signatures that the manual documents for this version of the library.
                 let found = unsafe {
                     Self {$(
                         $name: transmute::<Pointer, unsafe extern "C" fn($($argument),*) -> $result>($name.as_ptr()),
@@ -57,7 +58,9 @@ macro_rules! library {
     };
 }
 
-/// What a missing library means for real servers. They are not to blame: all of them would be down at once.
+/// The consequence of a missing library. Checks have no result then, since failing them would take all real
+/// servers down at once.
+//=> CONSEQUENCE
 const UNJUDGED: &str =
     "until it is installed real servers are not judged by this, and stay in the table or out of it";
 
@@ -113,41 +116,42 @@ library!(Pcre2, "libpcre2-8.so.0", "libpcre2-8-0", "regex", {
     pcre2_get_error_message_8(c_int, *mut u8, usize) -> c_int;
 });
 
-/// Where a function is; the library stays loaded for ever.
+/// Resolves a function in a shared library, which stays loaded for the life of the process.
 fn function(file: &str, name: &str) -> Option<NonNull<c_void>> {
     let (file, name) = (CString::new(file).ok()?, CString::new(name).ok()?);
-    // SAFETY: both are strings that end, and neither library does anything when it is loaded but prepare itself.
+    // SAFETY: both strings are NUL-terminated, and loading either library only initializes it.
     NonNull::new(unsafe {
         let library = libc::dlopen(file.as_ptr(), libc::RTLD_NOW | libc::RTLD_LOCAL);
         if library.is_null() { null_mut() } else { libc::dlsym(library, name.as_ptr()) }
     })
 }
 
-/// What all TLS connections have in common.
+/// An OpenSSL client context (`SSL_CTX`), shared by TLS sessions.
 #[derive(Debug)]
 pub(super) struct TlsContext {
     library: &'static OpenSsl,
     context: Pointer,
 }
 
-// SAFETY: OpenSSL counts who uses a context, and lets several threads make sessions of it; it is not changed any more.
+// SAFETY: OpenSSL reference-counts a context and lets several threads create sessions from it. It is not
+// modified after construction.
 unsafe impl Send for TlsContext {}
-// SAFETY: the same.
+// SAFETY: as for `Send`.
 unsafe impl Sync for TlsContext {}
 
 impl TlsContext {
     const SET_MIN_PROTO_VERSION: c_int = 123;
     const LEGACY_SERVER_CONNECT: u64 = 1 << 2;
     const PEM: c_int = 1;
-    /// Servers of any age are asked whether they live, and told no secrets.
+    /// Weak ciphers are allowed: a health check must work with old servers, and sends no secrets.
     const CIPHERS: &CStr = c"DEFAULT:@SECLEVEL=0";
 
-    /// For connections that trust every server, as those of keepalived do. Reads the files, which may take its time. What is
-    /// wrong with them is told with their names.
+    /// A context that accepts any server certificate, as keepalived does. Reads the configured files, which
+    /// may block.
     pub(super) fn new(client: &TlsClient) -> Result<Self, String> {
         let made = Self::begin()?;
         let Self { library, context } = made;
-        // SAFETY: the context is whole.
+        // SAFETY: the context is valid.
         unsafe {
             (library.SSL_CTX_ctrl)(context, Self::SET_MIN_PROTO_VERSION, 0, null_mut());
             (library.SSL_CTX_set_options)(context, Self::LEGACY_SERVER_CONNECT);
@@ -157,13 +161,13 @@ impl TlsContext {
         Ok(made)
     }
 
-    /// For connections to servers that have to prove who they are: by `ca`, or by whom this host trusts.
+    /// A context that verifies the server against `ca`, or else against the host's trust store.
     pub(super) fn verifying(client: &TlsClient) -> Result<Self, String> {
         const TLS_1_2: c_long = 0x303;
         const VERIFY_PEER: c_int = 1;
         let made = Self::begin()?;
         let Self { library, context } = made;
-        // SAFETY: the context is whole, and needs no function of ours to judge a certificate.
+        // SAFETY: the context is valid, and a null callback selects OpenSSL's own verification.
         unsafe {
             (library.SSL_CTX_ctrl)(context, Self::SET_MIN_PROTO_VERSION, TLS_1_2, null_mut());
             (library.SSL_CTX_set_verify)(context, VERIFY_PEER, null_mut());
@@ -177,7 +181,7 @@ impl TlsContext {
 
     fn begin() -> Result<Self, String> {
         let library = OpenSsl::loaded()?;
-        // SAFETY: the context comes from the library and is looked at before it is used.
+        // SAFETY: the calls take no pointers of ours, and the result is checked for null before use.
         let context = unsafe { (library.SSL_CTX_new)((library.TLS_client_method)()) };
         if context.is_null() {
             return Err("OpenSSL cannot begin".to_owned());
@@ -189,13 +193,13 @@ impl TlsContext {
         let Self { library, context } = *self;
         let password = CString::new(&*bytes_of(client.password.as_deref().unwrap_or_default()));
         let password = password.map_err(|error| error.to_string())?;
-        // SAFETY: every string ends, and lives until the library has done with it. Without a password it would ask the
-        // terminal for one.
+        // SAFETY: every string is NUL-terminated and outlives its use by the library. Without a password,
+        // OpenSSL would prompt on the terminal.
         unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, password.as_ptr()) };
         let step = |what: &str, path: &Option<String>, load: &dyn Fn(*const c_char) -> c_int| {
             let Some(path) = path else { return Ok(()) };
             let name = CString::new(&*bytes_of(path)).map_err(|error| error.to_string())?;
-            // SAFETY: an error belongs to the thread, which does nothing else in between.
+            // SAFETY: the error queue is thread-local, and this thread does nothing else in between.
             unsafe { (library.ERR_clear_error)() };
             if load(name.as_ptr()) == 1 {
                 Ok(())
@@ -219,7 +223,7 @@ impl TlsContext {
                 })
             })
         };
-        // SAFETY: the password does not live on.
+        // SAFETY: this clears the pointer to the password before the string is dropped.
         unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, null_mut()) };
         loaded
     }
@@ -227,42 +231,42 @@ impl TlsContext {
 
 impl Drop for TlsContext {
     fn drop(&mut self) {
-        // SAFETY: sessions have their own share of it.
+        // SAFETY: sessions hold their own reference to the context.
         unsafe { (self.library.SSL_CTX_free)(self.context) };
     }
 }
 
-/// The words for what went wrong in this thread.
+/// The reason for this thread's oldest queued OpenSSL error.
 fn last_error(library: &OpenSsl) -> String {
-    // SAFETY: the words are there for ever.
+    // SAFETY: the reason string is static.
     unsafe {
-        let words = (library.ERR_reason_error_string)((library.ERR_get_error)());
-        let known = !words.is_null();
-        if known { CStr::from_ptr(words).to_string_lossy().into_owned() } else { "error".to_owned() }
+        let reason = (library.ERR_reason_error_string)((library.ERR_get_error)());
+        let known = !reason.is_null();
+        if known { CStr::from_ptr(reason).to_string_lossy().into_owned() } else { "error".to_owned() }
     }
 }
 
-/// The client's side of a TLS connection without the connection.
+/// The client side of a TLS connection, which reads and writes memory buffers instead of a socket.
 #[derive(Debug)]
 pub(super) struct TlsSession {
     library: &'static OpenSsl,
     ssl: Pointer,
-    /// What the server sent, and what it is to get; both belong to `ssl`.
+    /// The memory BIOs for received and for outgoing bytes; `ssl` owns both.
     received: Pointer,
     outgoing: Pointer,
 }
 
-// SAFETY: OpenSSL lets any thread use a session, one at a time, and nothing here works through a shared reference.
+// SAFETY: OpenSSL lets any one thread at a time use a session, and the type is not `Sync`.
 unsafe impl Send for TlsSession {}
 
-/// What comes of an attempt to go on.
+/// The result of one TLS operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
-    /// Done, with so many bytes if it is about bytes.
+    /// The operation has completed; for a read or write, with this many bytes.
     Done(usize),
-    /// More of the server is needed.
+    /// More data from the server is needed.
     Wait,
-    /// The server has announced the end.
+    /// The server has sent `close_notify`.
     End,
 }
 
@@ -271,11 +275,11 @@ impl TlsSession {
     const WANT_READ: c_int = 2;
     const ZERO_RETURN: c_int = 6;
 
-    /// Tells the server this name, if any.
+    /// Creates a session that sends `name`, if given, as SNI.
     pub(super) fn new(context: &TlsContext, name: Option<&CStr>) -> Result<Self, String> {
         let library = context.library;
-        // SAFETY: every pointer comes from the library itself and is looked at before it is used. The session has its share of
-        // the context, and takes both buffers over.
+        // SAFETY: every pointer comes from the library and is checked for null before use. The session holds
+        // a reference to the context and takes ownership of both BIOs.
         unsafe {
             let ssl = (library.SSL_new)(context.context);
             let [received, outgoing] = [(); 2].map(|()| (library.BIO_new)((library.BIO_s_mem)()));
@@ -294,10 +298,11 @@ impl TlsSession {
         }
     }
 
-    /// The server has to show a certificate for this address; whether it is one.
+    /// Requires a certificate for this IP address. Returns whether OpenSSL accepts the address.
+    //=> expect_address
     pub(super) fn expect(&self, address: &CStr) -> bool {
         let Self { library, ssl, .. } = *self;
-        // SAFETY: the session is whole, and copies the text.
+        // SAFETY: the session is valid and copies the string.
         unsafe {
             (library.X509_VERIFY_PARAM_set1_ip_asc)((library.SSL_get0_param)(ssl), address.as_ptr()) == 1
         }
@@ -310,27 +315,28 @@ impl TlsSession {
         unsafe { (library.X509_VERIFY_PARAM_set1_host)((library.SSL_get0_param)(ssl), name.as_ptr(), 0) == 1 }
     }
 
-    /// Why the certificate of the server does not count, if that is so.
+    /// Why the server's certificate failed verification, if it did.
+    //=> verify_error
     pub(super) fn distrust(&self) -> Option<String> {
-        // SAFETY: the session is whole, and the words are there for ever.
-        let (result, words) = unsafe {
+        // SAFETY: the session is valid, and the error string is static.
+        let (result, reason) = unsafe {
             let result = (self.library.SSL_get_verify_result)(self.ssl);
             (result, CStr::from_ptr((self.library.X509_verify_cert_error_string)(result)))
         };
-        (result != 0).then(|| format!("its certificate does not count: {}", words.to_string_lossy()))
+        (result != 0).then(|| format!("its certificate does not count: {}", reason.to_string_lossy()))
     }
 
-    /// Takes what the server sent.
+    /// Feeds bytes from the server into the session.
     pub(super) fn receive(&mut self, bytes: &[u8]) {
-        // SAFETY: the buffer lives as long as the session, and copies the bytes.
+        // SAFETY: the BIO lives as long as the session, and copies the bytes.
         unsafe { (self.library.BIO_write)(self.received, bytes.as_ptr(), length(bytes)) };
     }
 
-    /// Gives what the server is to get.
+    /// Takes the bytes that must be sent to the server.
     pub(super) fn outgoing(&mut self) -> Vec<u8> {
         let (mut all, mut piece) = (Vec::new(), [0; 4096]);
         loop {
-            // SAFETY: the buffer lives as long as the session, and fills no more of the piece than there is.
+            // SAFETY: the BIO lives as long as the session, and writes at most the length of `piece`.
             let read = unsafe { (self.library.BIO_read)(self.outgoing, piece.as_mut_ptr(), length(&piece)) };
             match usize::try_from(read).ok().and_then(|read| piece.get(..read)) {
                 Some(read @ [_, ..]) => all.extend(read),
@@ -340,31 +346,31 @@ impl TlsSession {
     }
 
     pub(super) fn handshake(&mut self) -> Result<Progress, String> {
-        // SAFETY: the session is whole.
+        // SAFETY: the session is valid.
         self.step(|library, ssl| unsafe { (library.SSL_do_handshake)(ssl) })
     }
 
-    /// Reads what the server said.
+    /// Reads decrypted application data.
     pub(super) fn read(&mut self, into: &mut [u8]) -> Result<Progress, String> {
-        // SAFETY: the session is whole, and fills no more of the slice than there is.
+        // SAFETY: the session is valid, and writes at most the length of the slice.
         self.step(|library, ssl| unsafe { (library.SSL_read)(ssl, into.as_mut_ptr(), length(into)) })
     }
 
-    /// Says this to the server.
+    /// Encrypts application data for the server.
     pub(super) fn write(&mut self, bytes: &[u8]) -> Result<Progress, String> {
-        // SAFETY: the session is whole, and copies the bytes.
+        // SAFETY: the session is valid and copies the bytes.
         self.step(|library, ssl| unsafe { (library.SSL_write)(ssl, bytes.as_ptr(), length(bytes)) })
     }
 
-    /// Announces our end.
+    /// Queues a `close_notify` alert.
     pub(super) fn finish(&mut self) {
-        // SAFETY: the session is whole.
+        // SAFETY: the session is valid.
         unsafe { (self.library.SSL_shutdown)(self.ssl) };
     }
 
     fn step(&mut self, step: impl FnOnce(&OpenSsl, Pointer) -> c_int) -> Result<Progress, String> {
         let library = self.library;
-        // SAFETY: an error belongs to the thread, which does nothing else in between.
+        // SAFETY: the error queue is thread-local, and this thread does nothing else in between.
         unsafe {
             (library.ERR_clear_error)();
             let done = step(library, self.ssl);
@@ -380,7 +386,7 @@ impl TlsSession {
 
 impl Drop for TlsSession {
     fn drop(&mut self) {
-        // SAFETY: nobody else has it, and it frees both buffers.
+        // SAFETY: this is the only owner of the session, and freeing it frees both BIOs.
         unsafe { (self.library.SSL_free)(self.ssl) };
     }
 }
@@ -389,59 +395,63 @@ fn length(bytes: &[u8]) -> c_int {
     c_int::try_from(bytes.len()).unwrap_or(c_int::MAX)
 }
 
-/// Why a search has no result.
+/// Why a regex search has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> SearchError
 pub(super) enum NoResult {
-    /// Neither library nor pattern depend on the text.
+    /// The pattern is invalid or PCRE2 is missing, regardless of the text.
     Pattern(String),
-    /// This text is not one that can be searched for it.
+    /// The search failed on this text, for example by exceeding a limit.
     Text(String),
 }
 
-/// Has the pattern be found no later than at `until`.
+/// The state of the PCRE2 callout that aborts a search at `until`.
+//=> SearchTimer
 struct Watch {
     until: Instant,
     steps: u32,
 }
 
 impl Watch {
-    /// Steps between two looks at the clock.
+    /// Number of matching steps between two reads of the clock.
     const PACE: u32 = 256;
-    /// The code of a search that was ended.
+    /// `PCRE2_ERROR_CALLOUT`: the result of an aborted search.
+    //=> ABORTED
     const OVER: c_int = -37;
 
     unsafe extern "C" fn step(_: Pointer, watch: Pointer) -> c_int {
-        // SAFETY: `search` hands over its own watch, which it does not touch meanwhile.
+        // SAFETY: `search` passes a pointer to its own value and does not access it during the match.
         let watch = unsafe { &mut *watch.cast::<Self>() };
         watch.steps = watch.steps.wrapping_add(1);
         if watch.steps % Self::PACE == 0 && Instant::now() >= watch.until { Self::OVER } else { 0 }
     }
 }
 
-/// Whether this host has the library that knows patterns.
+/// Whether PCRE2 can be loaded on this host.
+//=> is_pcre2_available
 pub(super) fn are_patterns_known() -> bool {
     Pcre2::loaded().is_ok()
 }
 
-/// A pattern of PCRE2 that is looked for in a text.
+/// One search for a PCRE2 pattern in a text.
 #[derive(Clone, Debug)]
 pub(super) struct Search {
     pub(super) pattern: Vec<u8>,
-    /// Bits of PCRE2.
+    /// PCRE2 compile option bits.
     pub(super) options: u32,
     pub(super) text: Vec<u8>,
-    /// Where it may begin at the earliest.
+    /// The smallest offset at which a match may start.
     pub(super) first: usize,
-    /// Where it may begin at the latest.
+    /// The largest offset at which a match may start.
     pub(super) last: Option<usize>,
-    /// Memory that this may take.
+    /// The heap limit of the search in KiB.
     pub(super) kibibytes: u32,
-    /// When it must have ended.
+    /// The time at which the search is aborted.
     pub(super) until: Instant,
 }
 
 impl Search {
-    /// Whether it is found.
+    /// Whether the pattern matches.
     pub(super) fn run(&self) -> Result<bool, NoResult> {
         if self.first > self.text.len() || self.last.is_some_and(|last| last < self.first) {
             return Ok(false);
@@ -450,17 +460,18 @@ impl Search {
     }
 }
 
-fn search(asked: &Search) -> Result<bool, NoResult> {
+fn search(request: &Search) -> Result<bool, NoResult> {
     const AUTO_CALLOUT: u32 = 0x4;
     const USE_OFFSET_LIMIT: u32 = 0x80_0000;
     const NO_MATCH: c_int = -1;
     let library = Pcre2::loaded().map_err(NoResult::Pattern)?;
-    let Search { pattern, text, until, .. } = asked;
-    let limited = if asked.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
-    let options = asked.options | limited;
+    let Search { pattern, text, until, .. } = request;
+    let limited = if request.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
+    let options = request.options | limited;
     let (mut error, mut place, mut watch) = (0, 0, Watch { until: *until, steps: 0 });
-    // SAFETY: the pattern and the text are as long as is said, and the library keeps no pointer to either. It deals with null
-    // pointers where memory is short, but for the match itself. What it allocated is freed once.
+    // SAFETY: the pattern and the text have the stated lengths, and the library keeps no pointer to either.
+    // All calls except the match accept the null pointers of a failed allocation. Each allocation is freed
+    // once.
     let found = unsafe {
         let (bytes, options) = (pattern.as_ptr(), options | AUTO_CALLOUT);
         let code =
@@ -471,15 +482,15 @@ fn search(asked: &Search) -> Result<bool, NoResult> {
         let data = (library.pcre2_match_data_create_from_pattern_8)(code, null_mut());
         let context = (library.pcre2_match_context_create_8)(null_mut());
         let found = if data.is_null() || context.is_null() {
-            // No memory.
+            // PCRE2_ERROR_NOMEMORY.
             -48
         } else {
-            (library.pcre2_set_heap_limit_8)(context, asked.kibibytes);
-            if let Some(last) = asked.last {
+            (library.pcre2_set_heap_limit_8)(context, request.kibibytes);
+            if let Some(last) = request.last {
                 (library.pcre2_set_offset_limit_8)(context, last);
             }
             (library.pcre2_set_callout_8)(context, Watch::step, (&raw mut watch).cast());
-            (library.pcre2_match_8)(code, text.as_ptr(), text.len(), asked.first, 0, data, context)
+            (library.pcre2_match_8)(code, text.as_ptr(), text.len(), request.first, 0, data, context)
         };
         (library.pcre2_match_context_free_8)(context);
         (library.pcre2_match_data_free_8)(data);
@@ -496,7 +507,7 @@ fn search(asked: &Search) -> Result<bool, NoResult> {
 
 fn message(library: &Pcre2, error: c_int) -> String {
     let mut text = [0; 256];
-    // SAFETY: the library fills no more of the text than there is.
+    // SAFETY: the library writes at most the length of the buffer.
     let length = unsafe { (library.pcre2_get_error_message_8)(error, text.as_mut_ptr(), text.len()) };
     let text = usize::try_from(length).ok().and_then(|length| text.get(..length));
     text.map_or_else(|| format!("error {error}"), |text| String::from_utf8_lossy(text).into_owned())

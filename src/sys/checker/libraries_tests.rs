@@ -1,4 +1,4 @@
-//! Searches, and a library that is not there.
+//! Tests of regex searches, and of the error for a missing library.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! `MISC_CHECK`: a program whose exit status says how the real server is.
+//! `MISC_CHECK`: runs a script whose exit status gives the state, and optionally the weight, of the real
+//! server.
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -14,12 +15,12 @@ use super::deadline::Deadline;
 use super::fault::Fault;
 use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
-/// How long a program that was told to end may take for that.
+/// How long a script may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(2);
 /// The exit status by which shells and the JVM report SIGTERM. After a timeout it is not a dynamic weight.
 const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 
-/// Which programs may run, and how they start.
+/// The permissions and the process starter for `MISC_CHECK` scripts.
 #[derive(Clone, Debug)]
 pub(super) struct Programs {
     permissions: Arc<Mutex<ScriptPermissions>>,
@@ -27,12 +28,12 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Those that `permissions` allows; what is not known there is decided when it is to run.
+    /// Commands that `permissions` does not know yet are resolved when they first run.
     pub(super) fn new(permissions: ScriptPermissions) -> Self {
         Self { permissions: Arc::new(Mutex::new(permissions)), starter: Starter::default() }
     }
 
-    /// A decision may ask name services and file servers, for which nobody else must wait.
+    /// Resolves the permission on a helper thread, since that may query name services and file servers.
     async fn permission(&self, command: &Command) -> Result<ScriptPermission, Fault> {
         let (permissions, command) = (self.permissions.clone(), command.clone());
         let decide = move || {
@@ -44,7 +45,8 @@ impl Programs {
     }
 }
 
-/// Kills the program when nobody waits for it any more. Nothing happens to one that has ended, nor to what it left behind.
+/// Kills the script's process group when the probe is dropped. It has no effect once the script has exited.
+//=> KillOnDrop
 struct Abandoned(Group);
 
 impl Drop for Abandoned {
@@ -53,7 +55,8 @@ impl Drop for Abandoned {
     }
 }
 
-/// The weight that the program says, if it does.
+/// Runs the script. Returns the weight that it sets with `misc_dynamic`, if any.
+//=> check
 pub(super) async fn look(
     command: &Command,
     timeout: Duration,
@@ -62,7 +65,7 @@ pub(super) async fn look(
 ) -> Result<Option<u32>, Fault> {
     let deadline = Deadline::after(timeout);
     let group = Group::default();
-    let abandoned = Abandoned(group.clone());
+    let guard = Abandoned(group.clone());
     let start = async {
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();
@@ -71,8 +74,8 @@ pub(super) async fn look(
     };
     let late = || Err(Fault::Host(format!("not started in {} s", timeout.as_secs_f64())));
     let mut leader = deadline.keep(start).await.unwrap_or_else(late)?;
-    // Dropped before the leader: until then its number belongs to nobody else.
-    let _abandoned = abandoned;
+    // Dropped before `leader`, because the PID cannot be reused until then.
+    let _guard = guard;
     if let Some(ended) = deadline.keep(leader.ended()).await {
         return judge(ended.map_err(|error| Fault::host("cannot be waited for", &error))?, dynamic);
     }
@@ -84,6 +87,7 @@ pub(super) async fn look(
     status.and_then(|status| judge(status, dynamic).ok()).ok_or_else(|| deadline.passed_without("end"))
 }
 
+//=> evaluate
 fn judge(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, Fault> {
     match status.code() {
         Some(0) => Ok(None),

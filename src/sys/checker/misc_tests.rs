@@ -1,4 +1,4 @@
-//! Programs as real processes.
+//! Tests of `MISC_CHECK` with real processes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,11 +13,11 @@ use crate::checker::lab::{PASSED, PATIENCE, SHORT, failed, target};
 use crate::checker::look as look_at;
 use crate::script::{own_account, write_executable};
 
-/// A program that gets the folder as its argument.
-fn program(folder: &Path, text: &str) -> Command {
-    let path = folder.join("check.sh");
+/// Writes a script, and returns a command that passes it `directory` as its argument.
+fn program(directory: &Path, text: &str) -> Command {
+    let path = directory.join("check.sh");
     write_executable(&path, text);
-    let argv = [&path, &folder.to_owned()].map(|word: &PathBuf| word.to_str().unwrap().to_owned());
+    let argv = [&path, &directory.to_owned()].map(|word: &PathBuf| word.to_str().unwrap().to_owned());
     Command { argv: argv.to_vec(), account: Some(own_account()) }
 }
 
@@ -29,7 +29,7 @@ async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
 
 #[tokio::test]
 async fn the_exit_status_is_the_verdict_or_the_weight() {
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let weight = |weight| Outcome::Passed { weight: Some(weight) };
     let cases = [
         ("exit 0", PASSED, PASSED),
@@ -39,44 +39,47 @@ async fn the_exit_status_is_the_verdict_or_the_weight() {
         ("kill -9 $$", failed("killed by signal 9"), failed("killed by signal 9")),
     ];
     for (text, plain, dynamic) in cases {
-        let command = program(folder.path(), &format!("#!/bin/sh\n{text}\n"));
+        let command = program(directory.path(), &format!("#!/bin/sh\n{text}\n"));
         assert_eq!(run(command.clone(), PATIENCE, false).await, plain, "{text}");
         assert_eq!(run(command, PATIENCE, true).await, dynamic, "{text}, dynamic");
     }
 }
 
 #[tokio::test]
+//=> script_is_terminated_on_timeout
 async fn one_that_does_not_end_is_ended() {
-    let folder = TempDir::new().unwrap();
-    let command = program(folder.path(), "#!/bin/sh\nexec sleep 600\n");
+    let directory = TempDir::new().unwrap();
+    let command = program(directory.path(), "#!/bin/sh\nexec sleep 600\n");
     assert_eq!(run(command, SHORT, false).await, failed("no end in 1 s"));
 }
 
 #[tokio::test]
+//=> script_that_cannot_run_has_an_unknown_result
 async fn one_that_cannot_run_says_nothing_of_the_server() {
     let command = Command { argv: vec!["/nonexistent".to_owned()], account: Some(own_account()) };
     let unknown = Outcome::Unknown("/nonexistent does not exist".to_owned());
     assert_eq!(run(command, PATIENCE, false).await, unknown);
 }
 
-/// The program holds the FIFO open until it is killed.
+/// The script holds the FIFO open until it is killed.
 #[tokio::test]
+//=> script_of_a_dropped_probe_is_killed
 async fn one_for_which_nobody_waits_any_more_is_killed() {
-    let folder = TempDir::new().unwrap();
-    let fifo = folder.path().join("fifo");
+    let directory = TempDir::new().unwrap();
+    let fifo = directory.path().join("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
     let command =
-        program(folder.path(), "#!/bin/sh\ntrap '' TERM\nexec >$1/fifo\necho here\nsleep 600\nsleep 600\n");
-    let look = tokio::spawn(run(command, PATIENCE, false));
-    let said = blocking::spawn_or_run(move || {
+        program(directory.path(), "#!/bin/sh\ntrap '' TERM\nexec >$1/fifo\necho here\nsleep 600\nsleep 600\n");
+    let task = tokio::spawn(run(command, PATIENCE, false));
+    let first_line = blocking::spawn_or_run(move || {
         let mut fifo = std::io::BufReader::new(fs::File::open(fifo).unwrap());
         let mut line = String::new();
         std::io::BufRead::read_line(&mut fifo, &mut line).unwrap();
         (line, fifo)
     });
-    let (line, mut fifo) = said.await;
+    let (line, mut fifo) = first_line.await;
     assert_eq!(line, "here\n");
-    look.abort();
+    task.abort();
     let rest =
         blocking::spawn_or_run(move || std::io::Read::read_to_end(&mut fifo, &mut Vec::new()).unwrap());
     assert_eq!(at_most(PATIENCE, rest).await.expect("it ends"), 0);

@@ -1,7 +1,7 @@
-//! One look at a real server: whether it serves, now.
+//! Runs one health check probe against a real server: a [`Probe`] goes in and an [`Outcome`] comes out. There
+//! is one file per check type.
 //!
-//! In: a [`Probe`] of the rules. Out: an [`Outcome`], with words for the log that say what was wrong.
-//! Never here: when to look, how often before it counts, what follows from it.
+//! Scheduling, retries and the consequences of a result belong to the balancer.
 
 mod client;
 mod conversation;
@@ -37,8 +37,9 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
 
 use crate::script::ScriptPermissions;
 
-/// What looks need of this host.
+/// The shared resources that probes need: script permissions, the TLS context and the list of VIPs.
 #[derive(Clone, Debug)]
+//=> ProbeContext
 pub struct Means {
     programs: Programs,
     client: Client,
@@ -46,7 +47,7 @@ pub struct Means {
 }
 
 impl Means {
-    /// Programs that `permissions` allows, and what `SSL_GET` shows to servers.
+    /// Creates the context from the script permissions and the `SSL` block.
     pub fn new(permissions: ScriptPermissions, tls: TlsClient) -> Self {
         Self { programs: Programs::new(permissions), client: Client::new(tls), vips: Vips::default() }
     }
@@ -71,13 +72,15 @@ impl Means {
 /// Runs one health check. Each step is limited by the probe's timeout, and a whole TCP dialogue by ten times that. A program
 /// that times out gets 2 s more to exit. Needs a runtime with I/O and time. Dropping the future closes the socket or kills
 /// the program.
-pub async fn look(probe: &Probe, means: &Means) -> Outcome {
-    let found = find(probe, means).await;
-    found.map_or_else(|fault| means.outcome_of(fault, &probe.target), |weight| Outcome::Passed { weight })
+//=> run_probe
+pub async fn look(probe: &Probe, context: &Means) -> Outcome {
+    let found = find(probe, context).await;
+    found.map_or_else(|fault| context.outcome_of(fault, &probe.target), |weight| Outcome::Passed { weight })
 }
 
-/// The weight, where a program says one.
-async fn find(probe: &Probe, means: &Means) -> Result<Option<u32>, Fault> {
+/// Runs the probe. Returns the weight if a `misc_dynamic` script sets one.
+//=> dispatch
+async fn find(probe: &Probe, context: &Means) -> Result<Option<u32>, Fault> {
     let Probe { target, kind } = probe;
     match kind {
         ProbeKind::Tcp => tcp::look(target).await?,
@@ -89,9 +92,9 @@ async fn find(probe: &Probe, means: &Means) -> Result<Option<u32>, Fault> {
         }
         ProbeKind::Dns { kind, name } => dns::look(target, *kind, name.as_deref()).await?,
         ProbeKind::Smtp { helo_name } => smtp::look(target, helo_name.as_deref()).await?,
-        ProbeKind::Http(probe) => http::look(target, probe, &means.client).await?,
+        ProbeKind::Http(probe) => http::look(target, probe, &context.client).await?,
         ProbeKind::Misc { command, timeout, dynamic } => {
-            return misc::look(command, *timeout, *dynamic, &means.programs).await;
+            return misc::look(command, *timeout, *dynamic, &context.programs).await;
         }
     }
     Ok(None)

@@ -1,4 +1,4 @@
-//! `PING_CHECK`: an echo (RFC 792, RFC 4443).
+//! `PING_CHECK`: passes if an ICMP echo request is answered (RFC 792, RFC 4443).
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::IpAddr;
@@ -12,16 +12,17 @@ use super::datagram::{ask, socket};
 use super::deadline::Deadline;
 use super::fault::Fault;
 
-/// Bytes that come back, as many as with keepalived.
+/// Length of the echo payload, the same as keepalived's.
 const DATA: usize = 128;
-/// Bytes before them: type, code, checksum, identifier, sequence number.
+/// Length of the ICMP header: type, code, checksum, identifier and sequence number.
 const HEADER: usize = 8;
 /// The position of the sequence number in the header.
 const SEQUENCE: Range<usize> = 6..HEADER;
 
+//=> check
 pub(super) async fn look(target: &Target) -> Result<(), Fault> {
     let deadline = Deadline::after(target.timeout);
-    // An echo has no port.
+    // ICMP has no ports.
     let target = Target { port: 0, source_port: 0, ..target.clone() };
     let (protocol, types) = match target.address {
         IpAddr::V4(_) => (Protocol::ICMPV4, Types { request: 8, reply: 0 }),
@@ -34,12 +35,12 @@ pub(super) async fn look(target: &Target) -> Result<(), Fault> {
     let unbound = Target { source: None, interface: None, ..target.clone() };
     let socket = open(&target).or_else(|_| open(&unbound))?;
     let request = types.request();
-    let answered =
-        ask(&socket, &request, deadline, |answer| types.is_reply(&request, answer).then_some(Ok(())));
-    answered.await.unwrap_or_else(|| Err(deadline.passed_without("answer")))
+    let result =
+        ask(&socket, &request, deadline, |packet| types.is_reply(&request, packet).then_some(Ok(())));
+    result.await.unwrap_or_else(|| Err(deadline.passed_without("answer")))
 }
 
-/// Numbers of the two messages.
+/// The ICMP types of echo request and echo reply for one address family.
 #[derive(Clone, Copy, Debug)]
 struct Types {
     request: u8,
@@ -61,12 +62,12 @@ impl Types {
 
     /// Compares only the sequence number, because some hosts truncate the echoed data. A raw socket receives every ICMP
     /// message from the target, for IPv4 with its IP header.
-    fn is_reply(self, request: &[u8], answer: &[u8]) -> bool {
-        let header = match answer.first() {
+    fn is_reply(self, request: &[u8], packet: &[u8]) -> bool {
+        let header = match packet.first() {
             Some(first) if first >> 4 == 4 => usize::from(first & 0x0f) * 4,
             _ => 0,
         };
-        let Some(message) = answer.get(header..) else { return false };
+        let Some(message) = packet.get(header..) else { return false };
         message.first() == Some(&self.reply) && message.get(SEQUENCE) == request.get(SEQUENCE)
     }
 }

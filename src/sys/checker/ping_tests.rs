@@ -1,4 +1,4 @@
-//! Echoes of this host.
+//! Tests of `PING_CHECK` against the loopback interface.
 
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
@@ -10,7 +10,7 @@ fn only_the_echo_of_the_request_is_its_reply() {
     let types = Types { request: 8, reply: 0 };
     let request = types.request();
     assert_eq!(request.len(), HEADER + DATA);
-    // With its sum in place a message sums up to nothing.
+    // The checksum over a message that includes its checksum is 0.
     assert_eq!(checksum(&request, usize::MAX), 0);
     let mut reply = request.clone();
     reply[0] = 0;
@@ -34,8 +34,9 @@ fn only_the_echo_of_the_request_is_its_reply() {
     }
 }
 
-/// Who may ask depends on the host: `ping_group_range`, or a right.
+/// Whether this process may send pings depends on `ping_group_range` and CAP_NET_RAW.
 #[tokio::test]
+//=> loopback_answers_if_pings_are_permitted
 async fn this_host_answers_whoever_may_ask() {
     for own in ["127.0.0.1:0", "[::1]:0"] {
         let outcome = look_at(&target(own.parse().unwrap()), ProbeKind::Ping).await;

@@ -1,4 +1,4 @@
-//! `SMTP_CHECK`: a greeting, `HELO` and `QUIT` (RFC 5321).
+//! `SMTP_CHECK`: reads the greeting, then sends `HELO` and `QUIT` (RFC 5321).
 
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
@@ -6,29 +6,32 @@ use vrrpd_proto::balancer::Target;
 use super::conversation::{Dialogue, Turn, hold};
 use super::fault::{Fault, quoted};
 
-/// Who we say we are when the file does not say it.
+/// The `HELO` name used when `helo_name` is not configured.
 const HELO_NAME: &str = "smtpchecker.keepalived.org";
-/// Bytes of a line; RFC 5321 §4.5.3.1.5 wants 512.
+/// Maximum length of a reply line in bytes. RFC 5321 §4.5.3.1.5 allows 512.
+//=> MAX_LINE
 const LONGEST_LINE: usize = 4096;
 
+//=> check
 pub(super) async fn look(target: &Target, helo_name: Option<&str>) -> Result<(), Fault> {
     hold(target, &mut Smtp::new(helo_name)).await
 }
 
-/// What the next reply answers.
+/// The reply that the check is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Stage
 enum Step {
     Greeting,
     Helo,
     Quit,
 }
 
-/// One greeting.
+/// The state of one SMTP check.
 #[derive(Debug)]
 struct Smtp<'p> {
     helo_name: &'p str,
     step: Step,
-    /// A line that has not ended.
+    /// The received part of an incomplete line.
     line: Vec<u8>,
 }
 
@@ -37,9 +40,9 @@ impl<'p> Smtp<'p> {
         Self { helo_name: helo_name.unwrap_or(HELO_NAME), step: Step::Greeting, line: Vec::new() }
     }
 
-    /// A reply has ended with this line.
+    /// Handles the last line of a reply.
     fn replied(&mut self, last: &[u8]) -> Result<Turn, Fault> {
-        let (answered, expected, next, words) = match self.step {
+        let (answered, expected, next, command) = match self.step {
             Step::Greeting => {
                 let helo = [b"HELO ", &*bytes_of(self.helo_name), b"\r\n"].concat();
                 ("the connection", "220", Step::Helo, helo)
@@ -51,11 +54,11 @@ impl<'p> Smtp<'p> {
             return Err(Fault::Server(format!("{} after {answered}, expected {expected}", quoted(last))));
         }
         self.step = next;
-        Ok(Turn::Say(words))
+        Ok(Turn::Say(command))
     }
 }
 
-/// Three digits and nothing that belongs to them.
+/// The three-digit code of a reply's last line, which a space or the end of the line must follow.
 fn code_of(line: &[u8]) -> Option<&[u8]> {
     line.split_at_checked(3)
         .filter(|(_, rest)| rest.first().is_none_or(|next| *next == b' '))
@@ -74,7 +77,7 @@ impl Dialogue for Smtp<'_> {
 
     async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
         self.line.extend(bytes);
-        let mut say = Vec::new();
+        let mut output = Vec::new();
         while let Some(end) = self.line.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = self.line.drain(..=end).collect();
             let line = line.trim_ascii_end();
@@ -83,19 +86,19 @@ impl Dialogue for Smtp<'_> {
                 continue;
             }
             match self.replied(line) {
-                Ok(Turn::Say(words)) => say.extend(words),
+                Ok(Turn::Say(command)) => output.extend(command),
                 // keepalived ignores whatever follows a reply in the same read.
-                Err(_) if !say.is_empty() => {}
+                Err(_) if !output.is_empty() => {}
                 result => return result,
             }
         }
-        if !say.is_empty() {
+        if !output.is_empty() {
             self.line.clear();
         }
         if self.line.len() > LONGEST_LINE {
             return Err(Fault::Server(format!("a line without end: {}", quoted(&self.line))));
         }
-        Ok(if say.is_empty() { Turn::Listen } else { Turn::Say(say) })
+        Ok(if output.is_empty() { Turn::Listen } else { Turn::Say(output) })
     }
 
     async fn closed(&mut self) -> Result<(), Fault> {

@@ -1,4 +1,4 @@
-//! Replies in tables, and a server that speaks.
+//! Tests of `SMTP_CHECK` with tables of replies and with a local server.
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
@@ -6,19 +6,19 @@ use vrrpd_proto::balancer::{Outcome, ProbeKind};
 use super::*;
 use crate::checker::lab::{PASSED, SHORT, failed, look_at, server};
 
-/// What we say to these replies, and the verdict.
-async fn hold(replies: &[&str]) -> (String, Outcome) {
+/// Feeds these replies to the dialogue. Returns what it sent, and the result.
+async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {
     let mut smtp = Smtp::new(Some("probe.example"));
-    let mut said = smtp.begin().unwrap();
+    let mut sent = smtp.begin().unwrap();
     for reply in replies {
         match smtp.hear(reply.as_bytes()).await {
             Ok(Turn::Listen) => {}
-            Ok(Turn::Say(words)) => said.extend(words),
-            Ok(Turn::Over(_)) => return (String::from_utf8(said).unwrap(), PASSED),
-            Err(fault) => return (String::from_utf8(said).unwrap(), fault.into()),
+            Ok(Turn::Say(command)) => sent.extend(command),
+            Ok(Turn::Over(_)) => return (String::from_utf8(sent).unwrap(), PASSED),
+            Err(fault) => return (String::from_utf8(sent).unwrap(), fault.into()),
         }
     }
-    (String::from_utf8(said).unwrap(), smtp.closed().await.map_or_else(Outcome::from, |()| PASSED))
+    (String::from_utf8(sent).unwrap(), smtp.closed().await.map_or_else(Outcome::from, |()| PASSED))
 }
 
 #[tokio::test]
@@ -43,8 +43,8 @@ async fn replies_are_judged_by_their_last_line() {
         (&["220 x\r\n", "250 y\r\n"], quit, failed("closed the connection without answer to QUIT")),
         (&[&long], "", failed(&format!("a line without end: `{}...`", &long[..60]))),
     ];
-    for (replies, said, want) in cases {
-        assert_eq!(hold(replies).await, ((*said).to_owned(), want.clone()), "{replies:?}");
+    for (replies, sent, want) in cases {
+        assert_eq!(run_dialogue(replies).await, ((*sent).to_owned(), want.clone()), "{replies:?}");
     }
 }
 
@@ -54,7 +54,7 @@ async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not()
         (&["250 hello\r\n", "221 bye\r\n"][..], PASSED),
         (&["250 hello\r\n"], failed("no answer to QUIT in 1 s")),
     ] {
-        let (mut there, _task) = server(move |stream| async move {
+        let (mut endpoint, _task) = server(move |stream| async move {
             let mut stream = BufReader::new(stream);
             let mut line = String::new();
             stream.write_all(b"220 here\r\n").await.unwrap();
@@ -62,27 +62,27 @@ async fn a_server_that_speaks_smtp_passes_and_one_that_stops_speaking_does_not()
                 stream.read_line(&mut line).await.unwrap();
                 stream.write_all(reply.as_bytes()).await.unwrap();
             }
-            // Until the client closes.
+            // Read until the client closes the connection.
             while stream.read_line(&mut line).await.is_ok_and(|length| length > 0) {}
             assert_eq!(line, "HELO smtpchecker.keepalived.org\r\nQUIT\r\n");
         })
         .await;
         if want != PASSED {
-            there.timeout = SHORT;
+            endpoint.timeout = SHORT;
         }
-        assert_eq!(look_at(&there, ProbeKind::Smtp { helo_name: None }).await, want);
+        assert_eq!(look_at(&endpoint, ProbeKind::Smtp { helo_name: None }).await, want);
     }
 }
 
 #[tokio::test]
 async fn an_endless_greeting_is_limited_to_ten_timeouts() {
-    let (mut there, task) = server(|mut stream| async move {
+    let (mut endpoint, task) = server(|mut stream| async move {
         while stream.write_all(b"220-welcome\r\n").await.is_ok() {
             tokio::time::sleep(SHORT / 100).await;
         }
     })
     .await;
-    there.timeout = SHORT;
-    assert_eq!(look_at(&there, ProbeKind::Smtp { helo_name: None }).await, failed("no greeting in 10 s"));
+    endpoint.timeout = SHORT;
+    assert_eq!(look_at(&endpoint, ProbeKind::Smtp { helo_name: None }).await, failed("no greeting in 10 s"));
     task.await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Sockets as a [`Target`] wants them: from an address, a port or an interface, with a mark.
+//! Opens sockets with the source address, source port, interface and firewall mark of a [`Target`].
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -11,7 +11,7 @@ use vrrpd_proto::balancer::Target;
 use super::deadline::Deadline;
 use super::fault::{Fault, unreachable, words_of};
 
-/// Begins to open a connection.
+/// Starts a non-blocking TCP connect.
 pub(super) fn begin(target: &Target) -> Result<Socket, Fault> {
     let socket = open(target, Type::STREAM, None)?;
     match socket.connect(&peer(target).into()) {
@@ -43,7 +43,7 @@ pub(super) async fn connect(target: &Target) -> Result<TcpStream, Fault> {
     writable.ok_or_else(|| deadline.passed_without("answer"))?.map_err(|error| unreachable(&error))?;
     match stream.take_error() {
         Ok(None) => Ok(stream),
-        // Whatever it is, it came from outside: this host has done its part.
+        // An error at this stage comes from the network or the server, not from this host.
         Ok(Some(error)) | Err(error) => Err(Fault::Server(words_of(&error))),
     }
 }
@@ -52,16 +52,16 @@ pub(super) fn peer(target: &Target) -> SocketAddr {
     SocketAddr::new(target.address, target.port)
 }
 
-/// Everything but the connection.
+/// Opens and binds a socket, without connecting it.
 pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> Result<Socket, Fault> {
-    let step = |doing: &str, done: io::Result<()>| done.map_err(|error| Fault::host(doing, &error));
+    let step = |context: &str, done: io::Result<()>| done.map_err(|error| Fault::host(context, &error));
     let domain = Domain::for_address(peer(target));
     let socket = Socket::new(domain, kind.nonblocking(), protocol);
     let socket = socket.map_err(|error| Fault::host("cannot open a socket", &error))?;
     if target.fwmark != 0 {
         step("cannot set the fwmark", socket.set_mark(target.fwmark))?;
     }
-    // Before the address: one of link-local scope means nothing without its interface.
+    // Bind the interface first: a link-local address cannot be bound without one.
     if let Some(interface) = &target.interface {
         socket.bind_device(Some(interface.as_str().as_bytes())).map_err(|error| {
             let message = format!("cannot use interface {interface}: {}", words_of(&error));
@@ -73,7 +73,7 @@ pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> R
         })?;
     }
     if target.source_port != 0 {
-        // The next look comes from the same port, while this connection might still be waiting for stray packets.
+        // The next probe uses the same source port, so this connection must not linger in TIME_WAIT.
         step("cannot share the port", socket.set_reuse_address(true))?;
         if kind == Type::STREAM {
             step("cannot share the port", socket.set_linger(Some(Duration::ZERO)))?;

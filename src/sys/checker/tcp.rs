@@ -1,4 +1,4 @@
-//! `TCP_CHECK`: a connection that opens.
+//! `TCP_CHECK`: passes if a TCP connection can be established.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -11,15 +11,17 @@ use super::deadline::Deadline;
 use super::fault::{Fault, words_of};
 use super::socket::{begin, connect};
 
-/// Begins a look for somebody who waits for many: the socket of a connection that is being opened.
+/// Starts a `TCP_CHECK` for a caller that waits for many connections at once, and returns the connecting
+/// socket.
 ///
 /// # Errors
-/// What was found at once.
-pub fn begin_connection(target: &Target, means: &Means) -> Result<OwnedFd, Outcome> {
-    begin(target).map(OwnedFd::from).map_err(|fault| means.outcome_of(fault, target))
+/// The outcome of the check, if it failed immediately.
+pub fn begin_connection(target: &Target, context: &Means) -> Result<OwnedFd, Outcome> {
+    begin(target).map(OwnedFd::from).map_err(|fault| context.outcome_of(fault, target))
 }
 
-/// What the end of that says: it is open, or there was an error, or time was up after `timeout`.
+/// The outcome of a connect from [`begin_connection`]. `Err(None)` means that `timeout` has passed.
+//=> connection_outcome
 pub fn judge_connection(timeout: Duration, connected: Result<(), Option<io::Error>>) -> Outcome {
     match connected {
         Ok(()) => Outcome::Passed { weight: None },
@@ -28,6 +30,7 @@ pub fn judge_connection(timeout: Duration, connected: Result<(), Option<io::Erro
     }
 }
 
+//=> check
 pub(super) async fn look(target: &Target) -> Result<(), Fault> {
     connect(target).await.map(drop)
 }

@@ -1,4 +1,4 @@
-//! Connections to listeners of our own.
+//! Tests of `TCP_CHECK` against local listeners.
 
 use std::net::{SocketAddr, TcpStream};
 
@@ -13,11 +13,11 @@ use crate::checker::lab::{PASSED, SHORT, deaf, failed, look_at, server, target};
 async fn a_server_that_listens_passes_and_one_that_does_not_refuses() {
     for own in ["127.0.0.1:0", "[::1]:0"] {
         let listener = TcpListener::bind(own).await.unwrap();
-        let there = target(listener.local_addr().unwrap());
-        assert_eq!(look_at(&there, ProbeKind::Tcp).await, PASSED, "{own}");
+        let endpoint = target(listener.local_addr().unwrap());
+        assert_eq!(look_at(&endpoint, ProbeKind::Tcp).await, PASSED, "{own}");
     }
-    let (nobody, _port) = deaf(Type::STREAM);
-    assert_eq!(look_at(&nobody, ProbeKind::Tcp).await, failed("connection refused"));
+    let (closed, _port) = deaf(Type::STREAM);
+    assert_eq!(look_at(&closed, ProbeKind::Tcp).await, failed("connection refused"));
 }
 
 #[tokio::test]
@@ -30,26 +30,27 @@ async fn a_server_that_takes_no_more_connections_has_no_answer_in_time() {
 }
 
 #[tokio::test]
+//=> configured_source_is_used_repeatedly
 async fn the_connection_comes_from_where_the_target_says_again_and_again() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut there = target(listener.local_addr().unwrap());
-    there.source = Some("127.0.0.2".parse().unwrap());
-    there.interface = IfName::new("lo");
+    let mut endpoint = target(listener.local_addr().unwrap());
+    endpoint.source = Some("127.0.0.2".parse().unwrap());
+    endpoint.interface = IfName::new("lo");
     let (reserved, _port) = deaf(Type::STREAM);
-    there.source_port = reserved.port;
+    endpoint.source_port = reserved.port;
     for _ in 0..3 {
-        assert_eq!(look_at(&there, ProbeKind::Tcp).await, PASSED);
+        assert_eq!(look_at(&endpoint, ProbeKind::Tcp).await, PASSED);
         let (_, from) = listener.accept().await.unwrap();
-        assert_eq!(from, SocketAddr::new(there.source.unwrap(), there.source_port));
+        assert_eq!(from, SocketAddr::new(endpoint.source.unwrap(), endpoint.source_port));
     }
 }
 
 #[tokio::test]
 async fn a_missing_source_address_or_interface_fails_the_check() {
-    let (there, _server) = server(|_| async {}).await;
-    let mut elsewhere = there.clone();
+    let (endpoint, _server) = server(|_| async {}).await;
+    let mut elsewhere = endpoint.clone();
     elsewhere.source = Some("192.0.2.1".parse().unwrap());
-    let mut unplugged = there;
+    let mut unplugged = endpoint;
     unplugged.interface = IfName::new("no-such-if");
     let cases = [
         (elsewhere, "cannot bind to 192.0.2.1:0: cannot assign requested address"),
@@ -60,12 +61,13 @@ async fn a_missing_source_address_or_interface_fails_the_check() {
     }
 }
 
-/// Who may set a mark depends on the host.
+/// Whether this process may set a firewall mark depends on its capabilities.
 #[tokio::test]
+//=> fwmark_is_set_or_the_error_is_reported
 async fn packets_are_marked_or_the_reason_is_told() {
-    let (mut there, _server) = server(|_| async {}).await;
-    there.fwmark = 7;
-    let outcome = look_at(&there, ProbeKind::Tcp).await;
+    let (mut endpoint, _server) = server(|_| async {}).await;
+    endpoint.fwmark = 7;
+    let outcome = look_at(&endpoint, ProbeKind::Tcp).await;
     let forbidden = Outcome::Unknown("cannot set the fwmark: operation not permitted".to_owned());
     assert!([PASSED, forbidden].contains(&outcome), "{outcome:?}");
 }

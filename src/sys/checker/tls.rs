@@ -1,4 +1,4 @@
-//! A dialogue within TLS.
+//! Runs a protocol dialogue inside TLS.
 
 use std::ffi::CString;
 
@@ -8,18 +8,19 @@ use super::conversation::{Dialogue, Turn};
 use super::fault::Fault;
 use super::libraries::{Progress, TlsContext, TlsSession};
 
-/// Holds another dialogue, which begins when both sides have agreed on a key.
+/// Wraps another dialogue in TLS. The inner dialogue begins after the handshake.
 #[derive(Debug)]
 pub(super) struct Tls<'d, D> {
     session: TlsSession,
     inner: &'d mut D,
     has_begun: bool,
-    /// Whether the server hears that we close.
+    /// Whether to send `close_notify` before closing (`tls_compliant`).
+    //=> sends_close_notify
     announces_end: bool,
 }
 
 impl<'d, D: Dialogue> Tls<'d, D> {
-    /// Tells the server `name`, if there is one.
+    /// Creates the wrapper. `name`, if given, is sent as SNI.
     pub(super) fn new(
         context: &TlsContext,
         inner: &'d mut D,
@@ -32,7 +33,7 @@ impl<'d, D: Dialogue> Tls<'d, D> {
         Ok(Self { session, inner, has_begun: false, announces_end })
     }
 
-    /// Hands everything that the server has said to the dialogue.
+    /// Passes all decrypted data to the inner dialogue.
     async fn read(&mut self) -> Result<Turn, Fault> {
         let mut piece = vec![0; 16 * 1024];
         loop {
@@ -46,7 +47,7 @@ impl<'d, D: Dialogue> Tls<'d, D> {
                 Ok(Progress::Done(length)) => {
                     match self.inner.hear(piece.get(..length).unwrap_or_default()).await? {
                         Turn::Listen => {}
-                        Turn::Say(words) => drop(self.session.write(&words).map_err(fault)?),
+                        Turn::Say(text) => drop(self.session.write(&text).map_err(fault)?),
                         Turn::Over(_) => return Ok(self.over()),
                     }
                 }
@@ -54,6 +55,7 @@ impl<'d, D: Dialogue> Tls<'d, D> {
         }
     }
 
+    //=> finish
     fn over(&mut self) -> Turn {
         if self.announces_end {
             self.session.finish();
@@ -75,13 +77,13 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
                 return Ok(Turn::Say(self.session.outgoing()));
             }
             self.has_begun = true;
-            let words = self.inner.begin()?;
-            self.session.write(&words).map_err(fault)?;
+            let text = self.inner.begin()?;
+            self.session.write(&text).map_err(fault)?;
         }
         self.read().await
     }
 
-    /// Many servers do not announce it.
+    /// Many servers close without `close_notify`, so that is not an error.
     async fn closed(&mut self) -> Result<(), Fault> {
         if self.has_begun {
             return self.inner.closed().await;
@@ -103,8 +105,9 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
     }
 }
 
-fn fault(words: String) -> Fault {
-    Fault::Server(format!("TLS: {words}"))
+//=> tls_error
+fn fault(text: String) -> Fault {
+    Fault::Server(format!("TLS: {text}"))
 }
 
 #[cfg(test)]

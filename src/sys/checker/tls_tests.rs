@@ -1,4 +1,4 @@
-//! Pages over TLS, from `openssl s_server`.
+//! Tests of `SSL_GET` against `openssl s_server`.
 
 use std::net::SocketAddr;
 use std::process::{Command as Program, Stdio};
@@ -13,10 +13,11 @@ use vrrpd_proto::balancer::{HttpProbe, Outcome, ProbeKind, Target};
 
 use crate::checker::lab::{PASSED, SHORT, failed, look_at, look_showing, server, target};
 
-/// A server that answers every request with a page on the connection; it ends with this value.
+/// An `openssl s_server` whose page describes the TLS connection. Dropping it kills the process.
 struct Server {
     target: Target,
     _process: Child,
+    //=> directory
     folder: TempDir,
 }
 
@@ -38,7 +39,7 @@ impl Server {
                 break address.parse().unwrap();
             }
         };
-        // It goes on writing.
+        // Keep draining the server's output.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         Self { target: target(address), _process: process, folder }
     }
@@ -55,11 +56,12 @@ fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
     }
 }
 
-async fn look_for(there: &Target, probe: HttpProbe) -> Outcome {
-    look_at(there, ProbeKind::Http(Box::new(probe))).await
+async fn check_url(endpoint: &Target, probe: HttpProbe) -> Outcome {
+    look_at(endpoint, ProbeKind::Http(Box::new(probe))).await
 }
 
 #[tokio::test]
+//=> tls_1_0_to_1_3_are_supported
 async fn servers_of_every_age_are_asked() {
     for (option, version) in
         [("-tls1", "TLSv1"), ("-tls1_1", "TLSv1.1"), ("-tls1_2", "TLSv1.2"), ("-tls1_3", "TLSv1.3")]
@@ -68,12 +70,13 @@ async fn servers_of_every_age_are_asked() {
         for tls_compliant in [false, true] {
             let regex = format!(r"Protocol\s*: {version}\s");
             let probe = HttpProbe { tls_compliant, ..probe(None, &regex) };
-            assert_eq!(look_for(&server.target, probe).await, PASSED, "{version}");
+            assert_eq!(check_url(&server.target, probe).await, PASSED, "{version}");
         }
     }
 }
 
 #[tokio::test]
+//=> client_certificate_is_presented
 async fn a_server_that_asks_who_we_are_is_told() {
     let server = Server::start(&["-Verify", "1", "-verify_return_error", "-CAfile", "cert"]).await;
     let file = |name: &str| Some(server.folder.path().join(name).to_str().unwrap().to_owned());
@@ -108,32 +111,34 @@ async fn a_server_that_asks_who_we_are_is_told() {
 }
 
 #[tokio::test]
+//=> server_name_is_sent_as_sni
 async fn the_server_hears_which_host_is_meant() {
     let server = Server::start(&["-servername", "a.example", "-servername_fatal"]).await;
-    assert_eq!(look_for(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
-    let refused = look_for(&server.target, probe(Some("b.example"), "Cipher")).await;
+    assert_eq!(check_url(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
+    let refused = check_url(&server.target, probe(Some("b.example"), "Cipher")).await;
     assert_eq!(refused, failed("TLS: tlsv1 unrecognized name"));
     let silent = HttpProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
-    assert_eq!(look_for(&server.target, silent).await, PASSED);
+    assert_eq!(check_url(&server.target, silent).await, PASSED);
 }
 
 #[tokio::test]
+//=> server_without_tls_fails_with_a_reason
 async fn what_is_no_tls_is_told() {
     for (answer, want) in [
         (Some("HTTP/1.1 400 Bad Request\r\n\r\n"), "TLS: wrong version number"),
         (Some(""), "closed the connection before TLS began"),
         (None, "no TLS in 1 s"),
     ] {
-        let (mut there, _task) = server(move |mut stream| async move {
+        let (mut endpoint, _task) = server(move |mut stream| async move {
             assert!(stream.read(&mut [0; 4096]).await.unwrap() > 0);
             match answer {
                 Some(answer) => stream.write_all(answer.as_bytes()).await.unwrap(),
-                // Until the client closes.
+                // Wait until the client closes the connection.
                 None => assert_eq!(stream.read(&mut [0]).await.unwrap(), 0),
             }
         })
         .await;
-        there.timeout = if answer.is_some() { Duration::from_secs(20) } else { SHORT };
-        assert_eq!(look_for(&there, probe(None, "x")).await, failed(want));
+        endpoint.timeout = if answer.is_some() { Duration::from_secs(20) } else { SHORT };
+        assert_eq!(check_url(&endpoint, probe(None, "x")).await, failed(want));
     }
 }

@@ -1,4 +1,4 @@
-//! `UDP_CHECK`: a datagram that is not refused, or is answered.
+//! `UDP_CHECK`: passes if a datagram causes no ICMP error or, with `require_reply`, gets a matching reply.
 
 use socket2::{Protocol, Type};
 use vrrpd_proto::balancer::Target;
@@ -10,18 +10,20 @@ use super::fault::Fault;
 /// The default payload. It is keepalived's, because `require_reply` may expect its echo.
 const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
 
-/// What a reply must be.
+/// The requirements for a `UDP_CHECK` reply.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Expected<'p> {
-    /// Its first bytes, with the masks of the bits that count.
+    /// The expected leading bytes, each with a mask of the bits to compare.
+    //=> prefix
     pub(super) begin: &'p [(u8, u8)],
-    /// Its least length.
+    //=> min_len
     pub(super) least: u16,
-    /// Its greatest length.
+    //=> max_len
     pub(super) most: u16,
 }
 
-/// With nothing `expected`, silence is good.
+/// Sends the payload. If no reply is `expected`, a timeout counts as a pass.
+//=> check
 pub(super) async fn look(
     target: &Target,
     payload: &[u8],
@@ -38,6 +40,7 @@ pub(super) async fn look(
 impl Expected<'_> {
     /// As in keepalived, a reply may be shorter than the expected bytes, and the length limits apply only if bytes are
     /// expected.
+    //=> evaluate
     fn judge(self, reply: &[u8]) -> Result<(), Fault> {
         let Self { begin, least, most } = self;
         if begin.is_empty() {

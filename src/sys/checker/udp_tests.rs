@@ -1,4 +1,4 @@
-//! Datagrams to sockets of our own.
+//! Tests of `UDP_CHECK` against local sockets.
 
 use socket2::Type;
 use tokio::net::UdpSocket;
@@ -10,7 +10,7 @@ fn kind(reply: Option<&[(u8, u8)]>) -> ProbeKind {
     ProbeKind::Udp { payload: b"ping".to_vec(), reply: reply.map(<[_]>::to_vec), min_reply: 2, max_reply: 5 }
 }
 
-/// What comes of a server that answers this.
+/// The outcome for a server that sends this reply.
 async fn answered(reply: &[u8], expected: Option<&[(u8, u8)]>) -> Outcome {
     let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let there = target(server.local_addr().unwrap());

@@ -1,4 +1,5 @@
-//! Questions within TLS to a server that has to prove who it is. `SSL_GET` asks for no proof, since it tells no secrets.
+//! A TLS client that verifies the server's certificate, used for etcd. `SSL_GET` does not verify, since it
+//! sends no secrets.
 
 use std::ffi::CString;
 use std::io;
@@ -8,28 +9,31 @@ use vrrpd_model::config::TlsClient;
 
 use super::libraries::{Progress, TlsContext, TlsSession};
 
-/// Whom to trust, and what to show. It needs no file any more.
+/// A TLS client with its trusted authorities and its own certificate. All files are read at construction.
 #[derive(Debug)]
+//=> VerifyingClient
 pub struct Verified(TlsContext);
 
 impl Verified {
-    /// Servers have to be known to the authorities of `ca`, or without one to those that this host trusts.
+    /// Creates a client that trusts the authorities in `ca`, or else those of the host.
     ///
     /// # Errors
-    /// What is wrong with which file, or which library is missing.
+    /// A file cannot be loaded, or OpenSSL is missing.
     pub fn new(files: &TlsClient) -> Result<Self, String> {
         TlsContext::verifying(files).map(Self)
     }
 
-    /// Sends `words` and returns the whole response. The certificate must be valid for `server`, an IP address or a host name;
-    /// a host name is also sent as SNI. `exchange` sends its argument and returns the next bytes received, or none at the end.
+    /// Sends `request` and returns the whole response. The certificate must be valid for `server`, an IP
+    /// address or a host name; a host name is also sent as SNI. `exchange` sends its argument and returns the
+    /// next bytes received, or none at the end.
     ///
     /// # Errors
-    /// Why there is no answer, or none that counts.
+    /// The handshake, the verification or the transport failed.
+    //=> request
     pub fn ask(
         &self,
         server: &str,
-        words: &[u8],
+        request: &[u8],
         exchange: &mut dyn FnMut(&[u8]) -> io::Result<Vec<u8>>,
     ) -> Result<Vec<u8>, String> {
         let is_name = server.parse::<IpAddr>().is_err();
@@ -41,24 +45,24 @@ impl Verified {
         }
         let tls = |why: String| format!("TLS: {why}");
         while session.handshake().map_err(|why| tls(session.distrust().unwrap_or(why)))? == Progress::Wait {
-            let heard = exchange(&session.outgoing()).map_err(|error| error.to_string())?;
-            if heard.is_empty() {
+            let received = exchange(&session.outgoing()).map_err(|error| error.to_string())?;
+            if received.is_empty() {
                 return Err("closed the connection before TLS began".to_owned());
             }
-            session.receive(&heard);
+            session.receive(&received);
         }
-        session.write(words).map_err(tls)?;
-        let (mut answer, mut piece) = (Vec::new(), vec![0; 16 * 1024]);
+        session.write(request).map_err(tls)?;
+        let (mut response, mut piece) = (Vec::new(), vec![0; 16 * 1024]);
         loop {
             match session.read(&mut piece).map_err(tls)? {
-                Progress::Done(length) => answer.extend(piece.get(..length).unwrap_or_default()),
-                Progress::End => return Ok(answer),
+                Progress::Done(length) => response.extend(piece.get(..length).unwrap_or_default()),
+                Progress::End => return Ok(response),
                 Progress::Wait => {
-                    let heard = exchange(&session.outgoing()).map_err(|error| error.to_string())?;
-                    if heard.is_empty() {
-                        return Ok(answer);
+                    let received = exchange(&session.outgoing()).map_err(|error| error.to_string())?;
+                    if received.is_empty() {
+                        return Ok(response);
                     }
-                    session.receive(&heard);
+                    session.receive(&received);
                 }
             }
         }
@@ -74,11 +78,12 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> request_is_sent_only_to_a_verified_server
     fn only_who_proves_to_have_the_address_is_told_anything() {
-        let folder = tempfile::tempdir().unwrap();
-        let openssl = |words: &str| {
+        let directory = tempfile::tempdir().unwrap();
+        let openssl = |args: &str| {
             let mut command = Command::new("openssl");
-            command.args(words.split(' ')).current_dir(&folder).stderr(Stdio::null());
+            command.args(args.split(' ')).current_dir(&directory).stderr(Stdio::null());
             command
         };
         for (name, address) in
@@ -106,25 +111,25 @@ mod tests {
             let mut lines = BufReader::new(server.stdout.take().unwrap()).lines();
             let address = lines.find_map(|line| Some(line.unwrap().strip_prefix("ACCEPT ")?.to_owned()));
             let mut stream = TcpStream::connect(address.unwrap()).unwrap();
-            let ca = ca.map(|name| folder.path().join(name).display().to_string());
+            let ca = ca.map(|name| directory.path().join(name).display().to_string());
             let verified = Verified::new(&TlsClient { ca, ..TlsClient::default() }).unwrap();
             let mut sent = Vec::new();
-            let heard = verified.ask(server_name, b"GET / HTTP/1.0\r\n\r\n", &mut |words| {
-                sent.extend_from_slice(words);
-                stream.write_all(words)?;
+            let received = verified.ask(server_name, b"GET / HTTP/1.0\r\n\r\n", &mut |args| {
+                sent.extend_from_slice(args);
+                stream.write_all(args)?;
                 let mut part = vec![0; 4096];
                 let count = stream.read(&mut part)?;
                 part.truncate(count);
                 Ok(part)
             });
             server.kill().and_then(|()| server.wait()).unwrap();
-            match (heard, why) {
+            match (received, why) {
                 (Ok(page), None) => assert!(String::from_utf8_lossy(&page).contains("Cipher")),
-                (Err(told), Some(why)) => {
-                    assert!(told.starts_with("TLS: its certificate does not count: "), "{told}");
-                    assert!(told.contains(why), "{told}");
+                (Err(message), Some(why)) => {
+                    assert!(message.starts_with("TLS: its certificate does not count: "), "{message}");
+                    assert!(message.contains(why), "{message}");
                 }
-                (heard, why) => panic!("{heard:?}, not {why:?}"),
+                (received, why) => panic!("{received:?}, not {why:?}"),
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The only reading of clocks in the worker.
+//! The system clocks. Protocol code never reads a clock; it receives these values as arguments.
 
 use std::time::Duration;
 
@@ -7,22 +7,23 @@ use vrrpd_model::units::Instant;
 
 /// Time since boot without time spent suspended (`CLOCK_MONOTONIC`), the clock of [`super::DeadlineTimer`].
 pub fn now() -> Instant {
-    // Several times for each advert: without a `Duration` between it takes half as long.
+    // Called several times per advert; avoiding the conversion through `Duration` halves the cost.
     let time = clock_gettime(ClockId::CLOCK_MONOTONIC).expect(KNOWN);
     Instant::from_nanos(time.tv_sec().cast_unsigned() * 1_000_000_000 + time.tv_nsec().cast_unsigned())
 }
 
-/// Time of the wall clock since the Unix epoch (`CLOCK_REALTIME`); zero before it.
+/// Wall-clock time since the Unix epoch (`CLOCK_REALTIME`); zero if the clock is set before it.
 #[inline]
 pub fn unix_time() -> Duration {
     read(ClockId::CLOCK_REALTIME)
 }
 
-/// How long this machine has been suspended since it booted, which [`now`] leaves out (`CLOCK_BOOTTIME` has it).
+/// Total time that this host has been suspended since boot: `CLOCK_BOOTTIME` minus `CLOCK_MONOTONIC`.
 pub fn time_asleep() -> Duration {
     read(ClockId::CLOCK_BOOTTIME).saturating_sub(read(ClockId::CLOCK_MONOTONIC))
 }
 
+//=> CLOCK_EXISTS
 const KNOWN: &str = "every Linux since 2.6.39 has this clock";
 
 #[inline]

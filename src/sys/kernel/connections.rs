@@ -1,4 +1,5 @@
-//! Connections that are being opened, all waited for together: a task for each would take more than the connection itself.
+//! Waits for many non-blocking TCP connects at once. A task per `TCP_CHECK` would cost more than the
+//! connection itself.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -14,72 +15,76 @@ use vrrpd_model::units::Instant;
 
 use super::sys::Watched;
 
-/// Connections that one look names.
+/// Maximum number of events per `epoll_wait` call.
+//=> MAX_EVENTS
 const LOOK: usize = 64;
-/// Nearly every connection is open by then. One look at all that began together costs less than to have each announced.
+/// Delay before new connections are polled. Nearly all are established by then, and one `poll` for all is
+/// cheaper than registering each with epoll.
+//=> FIRST_POLL_DELAY
 const SOON: Duration = Duration::from_millis(10);
 
-/// Those that have begun and not ended, each with its number and whatever else is known of it.
+/// TCP connections in progress, each with an ID and caller data of type `T`.
 pub struct Connections<T> {
-    /// Those that nobody has looked at, and when to.
+    /// Connections that have not been polled yet; `poll_at` is when they will be.
+    //=> unpolled
     young: Vec<(u32, Opening<T>)>,
+    //=> poll_at
     look_at: Option<Instant>,
     epoll: Watched<Epoll>,
-    /// Those that take longer; the kernel announces them.
+    /// Connections that were still in progress at the first poll, and are registered with epoll.
     slow: FxHashMap<u32, Opening<T>>,
+    //=> timeouts
     late: BTreeSet<(Instant, u32)>,
 }
 
 struct Opening<T> {
     socket: OwnedFd,
     until: Instant,
-    known: T,
+    data: T,
 }
 
-/// What became of a connection: open, refused or, without an error, not open in time.
+/// The result of a connect: `Ok` if established, `Err(Some)` if it failed, `Err(None)` on timeout.
 pub(super) type Connected = Result<(), Option<io::Error>>;
 
 impl<T> Connections<T> {
-    /// None yet. Needs the runtime that will wait for them.
-    ///
-    /// # Errors
-    /// The kernel's refusal: no descriptor left.
+    /// Creates an empty set. Must be called within a tokio runtime.
     pub fn new() -> io::Result<Self> {
         let epoll = Watched::new(Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?)?;
         let (slow, late) = (FxHashMap::default(), BTreeSet::new());
         Ok(Self { young: Vec::new(), look_at: None, epoll, slow, late })
     }
 
-    /// Waits for a connection that has begun on `socket` too, until then. It is closed at its end. No other one may have
-    /// this number.
-    pub fn add(&mut self, now: Instant, number: u32, socket: OwnedFd, until: Instant, known: T) {
-        self.young.push((number, Opening { socket, until, known }));
+    /// Adds a socket whose connect is in progress and times out at `until`. `number` must be unique. The
+    /// socket is closed on completion.
+    pub fn add(&mut self, now: Instant, number: u32, socket: OwnedFd, until: Instant, data: T) {
+        self.young.push((number, Opening { socket, until, data }));
         let soon = until.min(now + SOON);
         self.look_at = Some(self.look_at.map_or(soon, |at| at.min(soon)));
     }
 
-    /// Closes one.
+    /// Aborts a connection.
     pub fn remove(&mut self, number: u32) {
         if self.take(number).is_none() {
             self.young.retain(|(young, _)| *young != number);
         }
     }
 
-    /// When to call [`Self::ended`] at the latest.
+    /// The latest time to call [`Self::take_completed`].
     pub fn deadline(&self) -> Option<Instant> {
         let late = self.late.first().map(|(until, _)| *until);
         self.look_at.into_iter().chain(late).min()
     }
 
-    /// Until one that takes long has ended. Cancel-safe.
+    /// Waits until a connection that is registered with epoll completes. Cancel-safe.
     ///
     /// # Errors
-    /// The runtime's when it shuts down.
+    /// The runtime is shutting down.
     pub async fn ready(&self) -> io::Result<()> {
         self.epoll.readable().await
     }
 
-    /// Those that have ended by now; they are closed.
+    /// Closes and returns the connections that have completed or timed out.
+    //=> take_completed
     pub fn ended(&mut self, now: Instant) -> Vec<(u32, T, Connected)> {
         let mut ended = Vec::new();
         if self.look_at.is_some_and(|at| at <= now) {
@@ -92,15 +97,16 @@ impl<T> Connections<T> {
         ended
     }
 
+    //=> poll_new
     fn look_at_young(&mut self, now: Instant, ended: &mut Vec<(u32, T, Connected)>) {
         self.look_at = None;
         let young = std::mem::take(&mut self.young);
         let sockets = young.iter().map(|(_, opening)| opening.socket.as_fd());
-        let mut look: Vec<_> = sockets.map(|socket| PollFd::new(socket, PollFlags::POLLOUT)).collect();
-        // Whatever it is that went wrong, the kernel tells of each by itself then.
-        let _ = poll(&mut look, PollTimeout::ZERO);
+        let mut fds: Vec<_> = sockets.map(|socket| PollFd::new(socket, PollFlags::POLLOUT)).collect();
+        // If `poll` fails, every socket is registered with epoll below.
+        let _ = poll(&mut fds, PollTimeout::ZERO);
         let seen: Vec<PollFlags> =
-            look.iter().map(|one| one.revents().unwrap_or(PollFlags::empty())).collect();
+            fds.iter().map(|one| one.revents().unwrap_or(PollFlags::empty())).collect();
         for ((number, opening), seen) in young.into_iter().zip(seen) {
             if !seen.is_empty() {
                 let has_failed = seen.intersects(PollFlags::POLLERR | PollFlags::POLLHUP);
@@ -109,7 +115,7 @@ impl<T> Connections<T> {
             }
             let event = EpollEvent::new(EpollFlags::EPOLLOUT, number.into());
             if self.epoll.get().add(&opening.socket, event).is_err() && opening.until > now {
-                // There is no room for more; another look does as well.
+                // epoll cannot take more sockets, so poll this one again later.
                 self.add(now, number, opening.socket, opening.until, opening.known);
                 continue;
             }
@@ -118,6 +124,7 @@ impl<T> Connections<T> {
         }
     }
 
+    //=> poll_slow
     fn look_at_slow(&mut self, ended: &mut Vec<(u32, T, Connected)>) {
         let mut ready = [EpollEvent::empty(); LOOK];
         loop {
@@ -130,19 +137,19 @@ impl<T> Connections<T> {
             }
             for event in &ready[..found] {
                 let Ok(number) = u32::try_from(event.data()) else { continue };
-                let Some(Opening { socket, known, .. }) = self.take(number) else { continue };
+                let Some(Opening { socket, data, .. }) = self.take(number) else { continue };
                 let has_failed = event.events().intersects(EpollFlags::EPOLLERR | EpollFlags::EPOLLHUP);
-                ended.push((number, known, outcome(&socket, has_failed)));
+                ended.push((number, data, outcome(&socket, has_failed)));
             }
         }
     }
 
-    /// Takes out one that takes long.
+    /// Removes a connection that is registered with epoll.
     fn take(&mut self, number: u32) -> Option<Opening<T>> {
         let opening = self.slow.remove(&number)?;
         self.late.remove(&(opening.until, number));
-        // To close it is not enough: a program that is being started holds it too until it runs, which a dead file server
-        // can make long, and it would be told of again and again.
+        // Closing the socket is not enough. A child process holds a copy until it calls `exec`, which a dead
+        // file server can delay, and epoll would keep reporting the socket.
         let _ = self.epoll.get().delete(&opening.socket);
         Some(opening)
     }
@@ -152,7 +159,7 @@ fn outcome(socket: &OwnedFd, has_failed: bool) -> Connected {
     let error = if has_failed { SockRef::from(socket).take_error() } else { Ok(None) };
     match error {
         Ok(None) => Ok(()),
-        // It was open: some servers end at once what says nothing to them.
+        // The connection was established: some servers reset it at once if the client sends nothing.
         Ok(Some(error)) if matches!(error.raw_os_error(), Some(libc::ECONNRESET | libc::EPIPE)) => Ok(()),
         Ok(Some(error)) | Err(error) => Err(Some(error)),
     }
@@ -170,12 +177,13 @@ mod tests {
 
     fn connect(to: SocketAddr) -> OwnedFd {
         let socket = Socket::new(Domain::for_address(to), Type::STREAM.nonblocking(), None).unwrap();
-        // It is under way.
+        // The connect continues in the background.
         let _ = socket.connect(&to.into());
         socket.into()
     }
 
     #[tokio::test]
+    //=> duplicated_socket_completes_once
     async fn one_that_somebody_else_holds_too_ends_once() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let here = listener.local_addr().unwrap();
@@ -194,10 +202,10 @@ mod tests {
         let here = listener.local_addr().unwrap();
         let reserved = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         reserved.bind(&"127.0.0.1:0".parse::<SocketAddr>().unwrap().into()).unwrap();
-        let nobody = reserved.local_addr().unwrap().as_socket().unwrap();
+        let closed = reserved.local_addr().unwrap().as_socket().unwrap();
         let (mut connections, later) = (Connections::new().unwrap(), now() + Duration::from_secs(60));
         for number in 0..100 {
-            let to = if number % 2 == 0 { here } else { nobody };
+            let to = if number % 2 == 0 { here } else { closed };
             connections.add(now(), number, connect(to), later, to);
         }
         connections.remove(98);
@@ -212,6 +220,7 @@ mod tests {
     }
 
     #[tokio::test]
+    //=> immediate_reset_counts_as_established
     async fn one_that_the_server_resets_at_once_was_open() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut connections = Connections::new().unwrap();
@@ -224,8 +233,9 @@ mod tests {
     }
 
     #[tokio::test]
+    //=> slow_connection_completes_through_epoll_or_times_out
     async fn one_that_takes_long_is_announced_by_the_kernel_or_late() {
-        // The kernel answers nobody while one waits to be accepted.
+        // With a full accept queue, the kernel does not answer further SYNs.
         let full = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         full.bind(&"127.0.0.1:0".parse::<SocketAddr>().unwrap().into()).unwrap();
         full.listen(0).unwrap();

@@ -1,4 +1,4 @@
-//! The name that an interface has at this moment.
+//! Looks up the current name of an interface by its index.
 
 use std::fs::File;
 use std::io;
@@ -6,14 +6,16 @@ use std::io;
 use nix::net::if_::if_indextoname;
 use vrrpd_model::units::IfIndex;
 
+/// The current name of an interface.
+///
 /// # Errors
-/// ENODEV when there is no such interface, EMFILE when too many files are open to ask.
+/// ENODEV if the interface does not exist; EMFILE if no descriptor is available for the lookup.
 pub(super) fn name(interface: IfIndex) -> io::Result<String> {
-    // nix takes the null pointer of a failed look-up for a success with an empty name.
+    // nix treats the null pointer of a failed lookup as success with an empty name.
     match if_indextoname(interface.get()) {
         Ok(name) if !name.is_empty() => Ok(name.to_string_lossy().into_owned()),
         _ => {
-            // Without a descriptor the C library cannot ask, and gives another reason.
+            // The C library also fails without a free descriptor, but reports another error.
             File::open("/dev/null")?;
             Err(io::Error::from_raw_os_error(libc::ENODEV))
         }
@@ -25,6 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> missing_interface_is_enodev
     fn what_does_not_exist_has_no_name() {
         let error = name(IfIndex::new(4_000_000).unwrap()).unwrap_err();
         assert_eq!(error.raw_os_error(), Some(libc::ENODEV));

@@ -1,9 +1,9 @@
-//! Numbers in files (`track_file`), read again whenever somebody is done writing, moves, makes or deletes one.
+//! Watches the numbers in `track_file` files with inotify.
 //!
-//! The folders are watched, not the files, so that a file which is renamed into place or does not exist yet is seen. Some
-//! file systems take a watch and never tell: what others write to a network's, what the kernel shows as files. There, and
-//! where a link leads to another folder, files are read each second. A file server may be dead, and whoever asks it waits
-//! for ever: threads of their own ask first, and nobody else until they have an answer.
+//! The parent directories are watched, so that a file that is renamed into place or created later is seen.
+//! Files that inotify cannot cover are polled each second: those on network or pseudo file systems, and
+//! symlinks into another directory. A dead file server blocks any access forever, so each path is first
+//! accessed from a helper thread.
 
 use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
@@ -32,69 +32,84 @@ use vrrpd_proto::track::number_in_file;
 use super::sys::Watched;
 use super::{now, rest_until};
 
-/// Bytes read of a file, as keepalived does.
+/// Maximum number of bytes read from a tracked file, as in keepalived.
+//=> MAX_BYTES
 const MOST: u64 = 127;
-/// How long to wait before a folder that is gone or cannot be watched is tried again.
+/// Interval for polling files, and for retrying a directory that is missing or cannot be watched.
+//=> POLL_INTERVAL
 const RETRY: Duration = Duration::from_secs(1);
-/// Time to answer for whoever has the files when all of them are read. Later answers count when they come.
+/// How long to wait for the file system when all files are read or initialized. Slower files are reported
+/// when they respond.
+//=> RESPONSE_TIMEOUT
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// The number in a file is no longer what was told before.
+/// A new value of a tracked file.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> FileUpdate
 pub struct FileFact {
-    /// Path as configured.
+    /// The path as configured.
     pub path: String,
-    /// The number; 0 without a file.
+    /// The number in the file; 0 if the file does not exist.
     pub value: i32,
 }
 
-/// Follows the numbers in files.
+/// Watches tracked files and reports changes of their values.
 pub struct FileWatch {
-    /// Without it every file is read each second.
+    /// `None` if inotify is unavailable; then every file is polled.
     inotify: Option<Watched<Inotify>>,
+    //=> directories
     folders: Vec<Folder>,
     files: Vec<Known>,
+    //=> updates
     facts: VecDeque<FileFact>,
-    /// When folders that are not watched are tried next, and files read of whose changes nobody tells.
+    /// When to next poll files and retry unwatched directories.
     next_try: Instant,
-    /// Those files, each while it is being read.
+    /// The polls in progress on helper threads, with the index of each file.
+    //=> polls
     looks: JoinSet<(usize, Look)>,
 }
 
-/// What was found where a file is or should be.
+/// The result of reading a tracked file.
 #[derive(Debug)]
+//=> Reading
 struct Look {
+    //=> needs_polling
     is_untold: bool,
     /// `None` if the file could not be opened for lack of resources.
     text: Option<Vec<u8>>,
 }
 
 #[derive(Debug)]
+//=> Directory
 struct Folder {
     path: PathBuf,
     watch: Option<WatchDescriptor>,
 }
 
-/// A file and what was told of it.
+/// A tracked file and its last reported value.
 #[derive(Debug)]
+//=> WatchedFile
 struct Known {
     path: String,
-    /// Place in the list of folders.
+    /// Index of the parent directory in `FileWatch::directories`.
+    //=> directory
     folder: usize,
     name: OsString,
-    /// `None` until somebody could read it.
+    /// `None` until the file has been read once.
     value: Option<i32>,
-    /// Changes of it may come without a notice.
+    /// The file may change without an inotify event.
+    //=> needs_polling
     is_untold: bool,
-    /// It is being read beside the adverts.
+    /// A helper thread is reading the file.
+    //=> is_being_polled
     is_looked_at: bool,
-    /// What was last said to be no number.
+    /// The last invalid contents that were logged.
     invalid: Option<Vec<u8>>,
 }
 
 impl FileWatch {
-    /// Watches, then reads all files; answers their numbers, but for those that cannot be read now. Needs the runtime that
-    /// will wait for facts.
+    /// Starts watching, then reads all files. Returns the values of those that can be read now. Must be
+    /// called within a tokio runtime.
     pub fn start(files: &[TrackFile]) -> (Self, Vec<FileFact>) {
         let mut watch = Self {
             inotify: if files.is_empty() { None } else { open() },
@@ -105,21 +120,21 @@ impl FileWatch {
             looks: JoinSet::new(),
         };
         files.iter().for_each(|file| watch.add(&file.path));
-        let answering = watch.answering_folders();
-        answering.iter().for_each(|folder| watch.watch_folder(*folder));
+        let responsive = watch.answering_folders();
+        responsive.iter().for_each(|folder| watch.watch_folder(*folder));
         for file in 0..watch.files.len() {
-            if answering.contains(&watch.files[file].folder) {
+            if responsive.contains(&watch.files[file].folder) {
                 watch.read(file);
             }
         }
-        // A 0 is a fact too: an earlier watch may have told something else.
+        // A value of 0 is reported too, since a previous watcher may have reported another.
         let fact = |known: &Known| Some(FileFact { path: known.path.clone(), value: known.value? });
         let all = watch.files.iter().filter_map(fact).collect();
         watch.facts.clear();
         (watch, all)
     }
 
-    /// Waits for the next fact. Cancel-safe.
+    /// Waits for the next change of a value. Cancel-safe.
     pub async fn next(&mut self) -> FileFact {
         loop {
             if let Some(fact) = self.facts.pop_front() {
@@ -134,7 +149,7 @@ impl FileWatch {
         }
     }
 
-    /// Whether it tells of this file.
+    /// Whether this file is being watched.
     pub fn follows(&self, path: &str) -> bool {
         self.files.iter().any(|known| known.path == path)
     }
@@ -159,29 +174,31 @@ impl FileWatch {
         });
     }
 
-    /// The folders whose files can be read without waiting, links in them included.
+    /// The directories whose files, including symlink targets, can be read within the timeout.
+    //=> responsive_directories
     fn answering_folders(&self) -> Vec<usize> {
-        let (teller, answers) = mpsc::channel();
+        let (sender, answers) = mpsc::channel();
         for folder in 0..self.folders.len() {
             let files = self.files.iter().filter(|known| known.folder == folder);
-            let (paths, teller) = (files.map(|known| known.path.clone()).collect::<Vec<_>>(), teller.clone());
+            let (paths, sender) = (files.map(|known| known.path.clone()).collect::<Vec<_>>(), sender.clone());
             blocking::spawn_or_run(move || {
                 paths.iter().for_each(|path| drop(look_at(path)));
-                // Nobody hears of one that answers too late.
-                let _ = teller.send(folder);
+                // The receiver is gone if the timeout has passed.
+                let _ = sender.send(folder);
             });
         }
-        drop(teller);
+        drop(sender);
         let until = std::time::Instant::now() + PATIENCE;
         let next = || answers.recv_timeout(until.saturating_duration_since(std::time::Instant::now())).ok();
-        let answering: Vec<usize> = std::iter::from_fn(next).collect();
-        for (_, silent) in self.folders.iter().enumerate().filter(|(folder, _)| !answering.contains(folder)) {
+        let responsive: Vec<usize> = std::iter::from_fn(next).collect();
+        for (_, silent) in self.folders.iter().enumerate().filter(|(folder, _)| !responsive.contains(folder)) {
             warn!("{} gives no answer; its files count as soon as they can be read", silent.path.display());
         }
-        answering
+        responsive
     }
 
-    /// Only one that has just answered.
+    /// Adds an inotify watch. The directory must have just responded, or this could block.
+    //=> watch_directory
     fn watch_folder(&mut self, folder: usize) {
         let Some(inotify) = &self.inotify else { return };
         let flags = AddWatchFlags::IN_CLOSE_WRITE
@@ -197,11 +214,13 @@ impl FileWatch {
         }
     }
 
-    /// Its changes may come without a word, or its folder may be back.
+    /// Whether a file must be polled, because inotify does not cover it or its directory is not watched.
+    //=> should_poll
     fn wants_a_look(&self, known: &Known) -> bool {
         !known.is_looked_at && (known.is_untold || self.folders[known.folder].watch.is_none())
     }
 
+    //=> start_polls
     fn look(&mut self) {
         for file in 0..self.files.len() {
             if self.wants_a_look(&self.files[file]) {
@@ -213,17 +232,19 @@ impl FileWatch {
         self.next_try = now() + RETRY;
     }
 
+    //=> finish_poll
     fn looked(&mut self, file: usize, look: Look) {
         self.files[file].is_looked_at = false;
         if look.is_untold {
             self.take_look(file, look);
         } else {
-            // From now on it is told of, and may have changed since the look.
+            // inotify covers the file from now on, but it may have changed since the poll.
             self.watch_folder(self.files[file].folder);
             self.read(file);
         }
     }
 
+    //=> read_events
     fn take_notices(&mut self) {
         loop {
             let Some(inotify) = &self.inotify else { return };
@@ -243,6 +264,7 @@ impl FileWatch {
         }
     }
 
+    //=> handle_event
     fn take(&mut self, watch: WatchDescriptor, mask: AddWatchFlags, name: Option<&OsStr>) {
         if mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
             return self.read_where(|_| true);
@@ -253,17 +275,17 @@ impl FileWatch {
             warn!("{} is gone; looking for it each second", self.folders[folder].path.display());
             self.folders[folder].watch = None;
             if let Some(inotify) = &self.inotify {
-                // One that was only moved away would go on telling.
+                // A directory that was only renamed would keep producing events.
                 let _gone_already = inotify.get().rm_watch(watch);
             }
             return self.read_where(|known| known.folder == folder);
         }
-        // What a link leads to may be in the same folder, as where a container's configuration is mounted.
+        // A symlink may point into the same directory, as with a configuration volume in a container.
         let concerned = |known: &Known| Some(&*known.name) == name || path_of(&known.path).is_symlink();
         self.read_where(|known| known.folder == folder && concerned(known));
     }
 
-    /// Those of whose changes nobody tells have their turn at once, but not here.
+    /// Reads the matching files. Those that need polling are scheduled for a helper thread instead.
     fn read_where(&mut self, concerned: impl Fn(&Known) -> bool) {
         for file in 0..self.files.len() {
             match &self.files[file] {
@@ -280,19 +302,20 @@ impl FileWatch {
     }
 
     /// A missing or unreadable file counts as 0. A number beyond 32 bits or a resource shortage leaves the value unchanged.
+    //=> apply_reading
     fn take_look(&mut self, file: usize, Look { is_untold, text }: Look) {
         let known = &mut self.files[file];
         known.is_untold = is_untold;
         let Some(text) = text else { return };
         let number = number_in_file(&text);
-        let said = std::mem::replace(&mut known.invalid, number.is_none().then(|| text.clone()));
+        let logged = std::mem::replace(&mut known.invalid, number.is_none().then(|| text.clone()));
         match number {
             Some(value) if known.value != Some(value) => {
                 known.value = Some(value);
                 self.facts.push_back(FileFact { path: known.path.clone(), value });
             }
             Some(_) => {}
-            None if said.as_ref() == Some(&text) => {}
+            None if logged.as_ref() == Some(&text) => {}
             None => warn!(
                 "Invalid number {} read from {} - ignoring",
                 String::from_utf8_lossy(&text).trim(),
@@ -302,20 +325,20 @@ impl FileWatch {
     }
 }
 
-/// Writes the files that `init_file` asks for: those that are missing, and others only if they may be overwritten. One that
-/// is still being written after a moment is left to itself.
+/// Writes the `init_file` contents to missing files, and to existing ones with `overwrite`. A write that
+/// takes too long continues in the background.
 pub fn write_initial_contents(files: &[TrackFile]) {
-    let (teller, ends) = mpsc::channel::<()>();
+    let (sender, ends) = mpsc::channel::<()>();
     for file in files.iter().filter(|file| file.initial.is_some()) {
         let write = |(file, _done): (TrackFile, mpsc::Sender<()>)| write_initial_content(&file);
-        let job = (file.clone(), teller.clone());
+        let job = (file.clone(), sender.clone());
         if let Err((job, _)) = blocking::spawn_dedicated(thread::Builder::new(), job, write) {
             write(job);
         }
     }
-    drop(teller);
+    drop(sender);
     if ends.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
-        warn!("a tracked file cannot be initialised now; nobody waits for it");
+        warn!("a tracked file cannot be initialised now; continuing without waiting");
     }
 }
 
@@ -336,6 +359,7 @@ fn write_initial_content(file: &TrackFile) {
     }
 }
 
+//=> read_file
 fn look_at(path: &str) -> Look {
     match OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path_of(path)) {
         Err(error) if shortage::is_shortage(&error) => {
@@ -350,9 +374,10 @@ fn look_at(path: &str) -> Look {
     }
 }
 
-/// Whether a file may change, or come back, without a notice of its folder.
+/// Whether a file may change or reappear without an inotify event on its directory.
+//=> needs_polling
 fn is_untold(path: &Path) -> bool {
-    /// Of `statfs(2)`, where nix has no name for it: CIFS, SMB2, Ceph, 9P, GFS2.
+    /// `statfs(2)` magic numbers that nix does not define: CIFS, SMB2, Ceph, 9P, GFS2.
     const OTHERS: [u32; 5] = [0xff53_4d42, 0xfe53_4d42, 0x00c3_6400, 0x0102_1997, 0x0116_1970];
     const SILENT: [FsType; 10] = [
         NFS_SUPER_MAGIC,
@@ -368,7 +393,7 @@ fn is_untold(path: &Path) -> bool {
     ];
     let is_silent = |path: &Path| {
         let kind = statfs(path).map(|found| found.filesystem_type());
-        // One that gives no answer is none that tells.
+        // A file system on which `statfs` fails is not trusted to send events.
         kind.map_or(true, |kind| SILENT.contains(&kind) || OTHERS.contains(&(kind.0 as u32)))
     };
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -384,7 +409,7 @@ fn is_untold(path: &Path) -> bool {
 
 async fn readable(inotify: Option<&Watched<Inotify>>) {
     match inotify {
-        // An error is what reading will meet as well.
+        // The following read reports the same error.
         Some(inotify) => drop(inotify.readable().await),
         None => std::future::pending().await,
     }
@@ -401,7 +426,7 @@ fn open() -> Option<Watched<Inotify>> {
     }
 }
 
-/// Does not wait, whatever stands at that path.
+/// Reads the start of a file that was opened with `O_NONBLOCK`, so that a FIFO cannot block.
 fn content(file: File) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     file.take(MOST).read_to_end(&mut text)?;

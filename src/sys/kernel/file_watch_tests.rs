@@ -1,4 +1,4 @@
-//! Files that come, go and change, on file systems of all kinds.
+//! Tests for tracked files that are created, changed and removed on various file systems.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -17,43 +17,45 @@ fn block(path: &Path, initial: Option<InitialContent>) -> TrackFile {
 }
 
 async fn value(watch: &mut FileWatch) -> i32 {
-    tokio::time::timeout(LIMIT, watch.next()).await.expect("a fact in time").value
+    tokio::time::timeout(LIMIT, watch.next()).await.expect("an update before the timeout").value
 }
 
 #[tokio::test]
+//=> creation_rename_removal_and_symlinks_are_reported
 async fn a_file_is_followed_however_it_comes_and_goes() {
-    let folder = TempDir::new().unwrap();
-    let path = folder.path().join("number");
-    let (mut watch, told) = FileWatch::start(&[block(&path, None)]);
-    assert_eq!(told.iter().map(|fact| fact.value).collect::<Vec<_>>(), [0]);
+    let directory = TempDir::new().unwrap();
+    let path = directory.path().join("number");
+    let (mut watch, initial_values) = FileWatch::start(&[block(&path, None)]);
+    assert_eq!(initial_values.iter().map(|fact| fact.value).collect::<Vec<_>>(), [0]);
     fs::write(&path, "5\n").unwrap();
     assert_eq!(value(&mut watch).await, 5);
-    fs::write(folder.path().join("new"), "7").unwrap();
-    fs::rename(folder.path().join("new"), &path).unwrap();
+    fs::write(directory.path().join("new"), "7").unwrap();
+    fs::rename(directory.path().join("new"), &path).unwrap();
     assert_eq!(value(&mut watch).await, 7);
     fs::remove_file(&path).unwrap();
     assert_eq!(value(&mut watch).await, 0);
-    fs::write(folder.path().join("target"), "9").unwrap();
-    symlink(folder.path().join("target"), &path).unwrap();
+    fs::write(directory.path().join("target"), "9").unwrap();
+    symlink(directory.path().join("target"), &path).unwrap();
     assert_eq!(value(&mut watch).await, 9);
     fs::write(&path, "99999999999").unwrap();
     fs::write(&path, "10").unwrap();
-    assert_eq!(value(&mut watch).await, 10, "a bad number says nothing");
+    assert_eq!(value(&mut watch).await, 10, "an invalid number is ignored");
 }
 
 #[tokio::test]
+//=> file_without_inotify_events_is_polled
 async fn a_file_whose_changes_nobody_tells_of_is_followed_all_the_same() {
-    let (folder, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let (directory, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let target = other.path().join("target");
     fs::write(&target, "1").unwrap();
-    symlink(&target, folder.path().join("link")).unwrap();
-    // The name of a thread is a file that the kernel changes without a notice.
+    symlink(&target, directory.path().join("link")).unwrap();
+    // A thread's `comm` file changes without an inotify event.
     let thread = format!("/proc/self/task/{}/comm", nix::unistd::gettid());
     nix::sys::prctl::set_name(c"2").unwrap();
-    let links = [folder.path().join("link"), thread.into()].map(|path| block(&path, None));
-    let (mut watch, told) = FileWatch::start(&links);
-    assert_eq!(told.iter().map(|fact| fact.value).collect::<Vec<_>>(), [1, 2]);
-    // At once: a look between would find it empty.
+    let links = [directory.path().join("link"), thread.into()].map(|path| block(&path, None));
+    let (mut watch, initial_values) = FileWatch::start(&links);
+    assert_eq!(initial_values.iter().map(|fact| fact.value).collect::<Vec<_>>(), [1, 2]);
+    // Replace the file atomically: a poll during a plain write could find it empty.
     fs::write(other.path().join("next"), "3").unwrap();
     fs::rename(other.path().join("next"), &target).unwrap();
     nix::sys::prctl::set_name(c"4").unwrap();
@@ -65,17 +67,18 @@ async fn a_file_whose_changes_nobody_tells_of_is_followed_all_the_same() {
 }
 
 #[tokio::test]
+//=> recreated_directory_is_watched_again
 async fn a_folder_that_goes_and_comes_back_is_followed_again() {
     let outer = TempDir::new().unwrap();
-    let folder = outer.path().join("inner");
-    fs::create_dir(&folder).unwrap();
-    let path = folder.join("number");
+    let directory = outer.path().join("inner");
+    fs::create_dir(&directory).unwrap();
+    let path = directory.join("number");
     fs::write(&path, "3").unwrap();
-    let (mut watch, told) = FileWatch::start(&[block(&path, None)]);
-    assert_eq!(told[0].value, 3);
-    fs::rename(&folder, outer.path().join("away")).unwrap();
+    let (mut watch, initial_values) = FileWatch::start(&[block(&path, None)]);
+    assert_eq!(initial_values[0].value, 3);
+    fs::rename(&directory, outer.path().join("away")).unwrap();
     assert_eq!(value(&mut watch).await, 0);
-    fs::create_dir(&folder).unwrap();
+    fs::create_dir(&directory).unwrap();
     fs::write(&path, "4").unwrap();
     assert_eq!(value(&mut watch).await, 4);
     fs::write(&path, "6").unwrap();
@@ -83,18 +86,19 @@ async fn a_folder_that_goes_and_comes_back_is_followed_again() {
 }
 
 #[tokio::test]
+//=> fifo_does_not_block
 async fn a_fifo_in_place_of_a_file_holds_nobody_up() {
-    let folder = TempDir::new().unwrap();
-    let path = folder.path().join("fifo");
+    let directory = TempDir::new().unwrap();
+    let path = directory.path().join("fifo");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let (_, told) = FileWatch::start(&[block(&path, None)]);
-    assert_eq!(told[0].value, 0);
+    let (_, initial_values) = FileWatch::start(&[block(&path, None)]);
+    assert_eq!(initial_values[0].value, 0);
 }
 
 #[test]
 fn initial_contents_are_written_where_they_may_be() {
-    let folder = TempDir::new().unwrap();
-    let [new, kept, replaced] = ["new", "kept", "replaced"].map(|name| folder.path().join(name));
+    let directory = TempDir::new().unwrap();
+    let [new, kept, replaced] = ["new", "kept", "replaced"].map(|name| directory.path().join(name));
     fs::write(&kept, "8").unwrap();
     fs::write(&replaced, "800").unwrap();
     let initial = |overwrite| Some(InitialContent { value: -3, overwrite });

@@ -1,12 +1,12 @@
-//! For whom an address, a route or a rule stands in the kernel: several may want the same, and only who wants it last takes
-//! it away.
+//! Reference counting for addresses, routes and rules. Several instances may configure the same one, and it
+//! is removed when the last releases it.
 
 use vrrpd_proto::engine::InstanceId;
 
-/// An instance, or `None` for what stands all the time (`static_ipaddress` and the like).
+/// The owner of an address, route or rule: an instance, or `None` for the `static_*` blocks.
 pub type Holder = Option<InstanceId>;
 
-/// Everybody who wants one thing: rarely more than one.
+/// The holders of one address, route or rule. The first is stored inline, since there is rarely a second.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Holders {
     first: Option<Holder>,
@@ -22,7 +22,7 @@ impl Holders {
         }
     }
 
-    /// One that did not want it changes nothing.
+    /// Removes `holder` if it is present.
     pub(super) fn remove(&mut self, holder: Holder) {
         if self.first == Some(holder) {
             self.first = self.others.pop();
@@ -39,7 +39,7 @@ impl Holders {
         self.first.is_none()
     }
 
-    /// Whether nobody but `holder` wants it.
+    /// Whether `holder` is the only holder.
     pub(super) fn is_only(&self, holder: Holder) -> bool {
         self.others.is_empty() && self.first == Some(holder)
     }
@@ -50,6 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> set_is_empty_after_all_holders_leave_in_any_order
     fn the_last_one_to_go_is_the_last_one_whatever_the_order() {
         let holders = [None, Some(InstanceId(1)), Some(InstanceId(2))];
         for [one, two, three] in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {

@@ -1,6 +1,5 @@
-//! Interfaces whose state is asked for each second (`linkbeat_interfaces`, `linkbeat_use_polling`).
-//!
-//! What the kernel tells of them is passed on with the answer in the place of its own word.
+//! Polls the link state of interfaces each second (`linkbeat_interfaces`, `linkbeat_use_polling`). For these
+//! interfaces, the polled state replaces the one in netlink notifications.
 
 use std::collections::HashMap;
 use std::io;
@@ -13,27 +12,29 @@ use vrrpd_proto::track::Link;
 use super::Fact;
 use super::sys::{self, LinkAnswer};
 
-/// The interfaces, what was told of them, and what they answered last.
+/// The polled interfaces and their last polled state.
 pub struct Linkbeats {
     methods: HashMap<IfName, Linkbeat>,
-    /// Links as the kernel told of them.
+    /// All interfaces as netlink last reported them.
     links: HashMap<IfName, Link>,
+    //=> polled_states
     answers: HashMap<IfName, bool>,
 }
 
 impl Linkbeats {
-    /// Asks these interfaces from now on.
+    /// Creates a poller for these interfaces.
     pub fn new(polled: &[(IfName, Linkbeat)]) -> Self {
         let methods = polled.iter().cloned().collect();
         Self { methods, links: HashMap::new(), answers: HashMap::new() }
     }
 
-    /// Whether anybody is asked.
+    /// Whether no interface is polled.
     pub fn is_empty(&self) -> bool {
         self.methods.is_empty()
     }
 
-    /// Asks other interfaces; answers what is to be told of links that were or are now asked.
+    /// Replaces the set of polled interfaces. Returns the current state of each interface in the old or the
+    /// new set.
     pub fn set(&mut self, polled: &[(IfName, Linkbeat)]) -> Vec<Fact> {
         let before = std::mem::replace(&mut self.methods, polled.iter().cloned().collect());
         self.answers.clear();
@@ -42,9 +43,10 @@ impl Linkbeats {
         links.into_iter().map(|link| self.seen(Fact::Link(link))).collect()
     }
 
-    /// Takes note of what the kernel told; answers what is to be told of it.
-    pub fn seen(&mut self, fact: Fact) -> Fact {
-        match fact {
+    /// Records a netlink change, and returns it with the polled link state substituted.
+    //=> apply
+    pub fn seen(&mut self, change: Fact) -> Fact {
+        match change {
             Fact::Link(link) => {
                 self.links.insert(link.name.clone(), link.clone());
                 let up = self.methods.get(&link.name).map(|method| ask(&link.name, *method));
@@ -53,13 +55,13 @@ impl Linkbeats {
             }
             Fact::LinkGone(index) => {
                 self.links.retain(|_, link| link.index != index);
-                fact
+                change
             }
-            Fact::Address(_) | Fact::AddressGone(_) | Fact::AddressSwept(_) => fact,
+            Fact::Address(_) | Fact::AddressGone(_) | Fact::AddressSwept(_) => change,
         }
     }
 
-    /// Asks everybody; answers those that say something else than before.
+    /// Polls all interfaces and returns those whose state has changed.
     pub fn poll(&mut self) -> Vec<Fact> {
         let mut changed = Vec::new();
         for (name, method) in &self.methods {
@@ -73,16 +75,18 @@ impl Linkbeats {
     }
 }
 
-/// Whether the interface is up and has a link; one that does not answer has none.
+/// Whether the interface is up and has a carrier. A failed query counts as down.
+//=> is_link_up
 fn ask(name: &IfName, method: Linkbeat) -> bool {
     answer(name, method).unwrap_or(false)
 }
 
+//=> query
 fn answer(name: &IfName, method: Linkbeat) -> io::Result<bool> {
     let socket = socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
     let LinkAnswer { up, running } = sys::link_flags(&socket, name)?;
     let ethtool = || sys::ethtool_link(&socket, name);
-    // A card that cannot be asked in the configured way is asked in the next one, as keepalived does.
+    // If the driver does not support the configured method, fall back to the next one, as keepalived does.
     let beats = match method {
         Linkbeat::Mii | Linkbeat::Any => sys::mii_link(&socket, name).or_else(|_| ethtool()),
         Linkbeat::Ethtool => ethtool(),
@@ -115,10 +119,11 @@ mod tests {
     }
 
     #[test]
+    //=> polled_state_overrides_netlink_while_polling_is_on
     fn an_answer_stands_in_the_place_of_the_kernel_s_word_while_it_is_asked_for() {
         let (name, link) = loopback();
-        let up = |fact: &Fact| matches!(fact, Fact::Link(link) if link.up);
-        // The loopback interface has no MII registers; others answer for them.
+        let up = |change: &Fact| matches!(change, Fact::Link(link) if link.up);
+        // The loopback interface has no MII registers, so the fallback methods apply.
         for method in [Linkbeat::Any, Linkbeat::Mii, Linkbeat::Ethtool, Linkbeat::Ioctl] {
             let mut beats = Linkbeats::new(&[(name.clone(), method)]);
             assert!(up(&beats.seen(Fact::Link(link.clone()))), "{method:?}");
@@ -126,7 +131,7 @@ mod tests {
             assert_eq!(
                 beats.set(&[]).iter().map(up).collect::<Vec<_>>(),
                 [false],
-                "nobody is asked any more"
+                "polling is off"
             );
         }
     }

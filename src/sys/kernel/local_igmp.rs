@@ -1,21 +1,21 @@
-//! `disable_local_igmp`: no reports of membership in groups of the link, as that of VRRP.
+//! `disable_local_igmp`: suppresses IGMP reports for link-local multicast groups, such as VRRP's.
 
 use std::fs;
 
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
 
-/// The setting of this network namespace.
+/// The sysctl that controls these reports in this network namespace.
 const SETTING: &str = "/proc/sys/net/ipv4/igmp_link_local_mcast_reports";
 
-/// Whether the setting was changed and is to be restored.
+/// Remembers whether vrrpd has disabled link-local IGMP reports, so that it can restore them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LocalIgmp {
     changed: bool,
 }
 
 impl LocalIgmp {
-    /// Turns the reports off; that they are off already is not ours to undo.
+    /// Disables the reports. If they are already disabled, [`Self::restore`] leaves them so.
     pub fn disable(&mut self) {
         match fs::read_to_string(SETTING) {
             Ok(value) if value.trim() == "0" => {}
@@ -27,7 +27,7 @@ impl LocalIgmp {
         }
     }
 
-    /// Turns them on again where they were on.
+    /// Enables the reports again if [`Self::disable`] changed the setting.
     pub fn restore(&mut self) {
         if std::mem::take(&mut self.changed)
             && let Err(error) = fs::write(SETTING, "1")

@@ -1,6 +1,5 @@
-//! Firewall marks for groups of virtual servers (`nftables_ipvs`): the table is keepalived's.
-//!
-//! IPVS then has one service for a group, however many addresses that has.
+//! The nftables table that sets firewall marks for virtual server groups (`nftables_ipvs`), laid out as
+//! keepalived's. IPVS then needs only one service per group, however many addresses the group has.
 
 use std::io;
 use std::net::IpAddr;
@@ -15,7 +14,7 @@ use super::nftables::{
     Expressions, Header, Hook, Member, Message, Meta, Notices, SetOf, Table, Transactions, Verdict,
 };
 
-/// How nft prints them.
+/// Key and value types of the maps, with the type IDs that `nft` uses to print them.
 const IPV4_ADDRESS: SetOf = SetOf { bytes: 4, printed_as: 7, native: false };
 const IPV6_ADDRESS: SetOf = SetOf { bytes: 16, printed_as: 8, native: false };
 const PORT: SetOf = SetOf { bytes: 2, printed_as: 13, native: false };
@@ -23,7 +22,7 @@ const MARK: SetOf = SetOf { bytes: 4, printed_as: 19, native: true };
 
 const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
-/// Packets with one mark: addresses and ports from the first to the last.
+/// An inclusive range of addresses and ports whose packets get one mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Area {
     addresses: (u128, u128),
@@ -31,29 +30,28 @@ struct Area {
     mark: u32,
 }
 
-/// What is in the table of each family.
+/// The messages that fill the IPv4 and the IPv6 table.
 type Contents = [Vec<Message>; 2];
 
-/// The table, in the network namespace in which this was opened.
+/// Maintains the firewall mark table in the network namespace in which it was opened.
 pub struct Marks {
     kernel: Transactions,
     notices: Notices,
-    /// Its name, and what is to be in it.
+    /// The name and contents that the table should have.
     wanted: Option<(String, Contents)>,
-    /// The same of what is there.
+    /// The name and contents that the table has in the kernel.
+    //=> installed
     standing: Option<(String, Contents)>,
 }
 
 impl Marks {
-    /// Needs the runtime that will wait for notices.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a netlink socket.
+    /// Opens the netlink sockets. Must be called within a tokio runtime.
     pub fn open() -> io::Result<Self> {
         Ok(Self { kernel: Transactions::new()?, notices: Notices::new()?, wanted: None, standing: None })
     }
 
-    /// From the next [`Self::settle`] on packets are marked as `model` says.
+    /// Computes the desired table from `model`; [`Self::apply`] installs it.
+    //=> configure
     pub fn want(&mut self, model: &Model) {
         let marks = &model.global.balancing.marks;
         let name = marks.table.as_ref().filter(|_| !marks.given.is_empty());
@@ -63,10 +61,11 @@ impl Marks {
         });
     }
 
-    /// Brings the table to what is wanted; one of that name that a predecessor left is replaced.
+    /// Installs the desired table, replacing a leftover table of the same name.
     ///
     /// # Errors
-    /// The kernel's refusal; the next call tries again.
+    /// The kernel rejected a transaction; the next call tries again.
+    //=> apply
     pub fn settle(&mut self) -> Result<(), Refusal> {
         if self.wanted == self.standing {
             return Ok(());
@@ -89,7 +88,7 @@ impl Marks {
                 continue;
             }
             if !wanted[nth].is_empty() {
-                // Deleting what is not there would be an error.
+                // Create the table first, since deleting a missing one is an error.
                 let begin = [table.create(), table.delete(), table.create()];
                 self.kernel.commit(&[&begin[..], &wanted[nth]].concat())?;
             } else if self.kernel.ask(&table.get()).is_ok() {
@@ -100,14 +99,12 @@ impl Marks {
         Ok(())
     }
 
-    /// Waits until somebody else has removed some of it (`nft flush ruleset`); [`Self::settle`] puts it back. Cancel-safe.
-    ///
-    /// # Errors
-    /// The kernel's refusal to tell more.
+    /// Waits until another process removes part of the table, as `nft flush ruleset` does. [`Self::apply`]
+    /// restores it. Cancel-safe.
     pub async fn removed(&mut self) -> io::Result<()> {
         let Some((name, _)) = &self.standing else { return std::future::pending().await };
         self.notices.removal(name, Some(self.kernel.port())).await?;
-        info!("somebody removed firewall marks from the nftables table `{name}`; they are put back");
+        info!("another process removed firewall marks from the nftables table `{name}`; they are put back");
         self.standing = None;
         Ok(())
     }
@@ -119,7 +116,7 @@ impl Marks {
         }
     }
 
-    /// Deletes the table of a predecessor.
+    /// Deletes the table with this name, such as one left behind by an earlier process.
     pub fn remove_table(&mut self, name: &str) {
         for table in FAMILIES.map(|family| Table { family, name }) {
             if self.kernel.ask(&table.get()).is_ok()
@@ -131,7 +128,7 @@ impl Marks {
     }
 }
 
-/// What is in the table of one family; nothing when none is needed.
+/// The messages that fill the table of one family; empty if no table is needed.
 fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
     const CHAIN: &str = "in";
     let (address, offset) = match table.family {
@@ -165,7 +162,8 @@ fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
     maps
 }
 
-/// Which packets get which mark. As in the table of IPVS, a service with a port goes before one for all ports.
+/// The disjoint ranges and their marks. As in IPVS, a service with a port takes precedence over one for all
+/// ports.
 fn areas(model: &Model, family: Family, protocol: Protocol) -> Vec<Area> {
     let given = &model.global.balancing.marks.given;
     let of_group = |group: &VirtualServerGroup| {
@@ -183,7 +181,7 @@ fn areas(model: &Model, family: Family, protocol: Protocol) -> Vec<Area> {
     wanted.sort_by_key(|area| area.ports.0 != area.ports.1);
     let mut areas: Vec<Area> = Vec::with_capacity(wanted.len());
     for area in wanted {
-        // nftables refuses what overlaps.
+        // nftables rejects overlapping intervals.
         let parts = areas.iter().fold(vec![area], |parts, taken| {
             if parts.iter().any(|part| part.overlaps(taken)) {
                 parts.iter().flat_map(|part| part.without(taken)).collect()
@@ -204,7 +202,7 @@ impl Area {
             && other.ports.0 <= self.ports.1
     }
 
-    /// What is left of it beside another one.
+    /// The parts of this range that `other` does not cover.
     fn without(&self, other: &Self) -> Vec<Self> {
         if !self.overlaps(other) {
             return vec![*self];
@@ -243,7 +241,7 @@ fn member(area: &Area, family: Family) -> Member {
             Family::V4 => &address[12..],
             Family::V6 => &address[..],
         };
-        // Each part begins at a register of four bytes.
+        // Each field of a concatenated key is padded to a 4-byte register.
         [address, &port.to_be_bytes(), &[0; 2]].concat()
     };
     let (first, last) = (key(area.addresses.0, area.ports.0), key(area.addresses.1, area.ports.1));

@@ -1,9 +1,7 @@
-//! What touches sockets and netlink: one place for each concern of the kernel.
+//! Kernel interfaces: sockets, netlink, nftables, IPVS, sysctls, timers and inotify.
 //!
-//! Owns every socket, timer and netlink connection of the worker. In: orders of the engine ([`vrrpd_proto::engine::Action`]),
-//! carried out at once and without waiting. Out: received packets, facts about links, addresses, tracked files and
-//! processes, routes and rules that others removed, the kernel's refusals as values.
-//! Never here: what an order is for, states, schedules, configuration text.
+//! These modules execute the actions of the protocol code and report packets, state changes and kernel errors
+//! back to it. They make no protocol decisions.
 
 mod address;
 mod bfd_socket;

@@ -1,4 +1,5 @@
-//! Who may have removed addresses that are ours, and what to tell him: network managers take away what they did not add.
+//! Identifies the process that removed a virtual IP, and suggests a fix. Network managers remove addresses
+//! that they did not add.
 
 use std::fmt;
 use std::fs;
@@ -8,29 +9,31 @@ use vrrpd_model::units::IfIndex;
 
 use super::device;
 
-/// Bits of a port that are a process id when libnl chose it; the rest tells sockets of the process apart.
+/// The bits of a netlink port ID in which libnl stores the process ID. The other bits number the sockets of
+/// the process.
 const LIBNL_PROCESS: u32 = 0x3f_ffff;
 
-/// Somebody who removes addresses from an interface.
+/// The process that removed an address from an interface, as far as it is known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remover {
-    /// Name of the interface.
     interface: String,
+    //=> culprit
     who: Who,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> Culprit
 enum Who {
     Networkd,
     NetworkManager,
     Dhcpcd,
-    /// None of these: name and number.
+    /// Another process, by name and PID.
     Process(String, u32),
-    /// Ended since, such as `ip`.
+    /// A process that has exited since, such as `ip`.
     Unknown,
 }
 
-/// Who it is, and what the operator can do about it.
+/// Names the process, and how the operator can stop it from removing addresses.
 impl fmt::Display for Remover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let interface = &self.interface;
@@ -60,8 +63,8 @@ impl fmt::Display for Remover {
 }
 
 impl Remover {
-    /// Who removed an address of `interface`: by the netlink port that asked the kernel to, if that is known, else by
-    /// what network managers say of the interface below `/run`. Reads a handful of small files.
+    /// Identifies the process that removed an address from `interface`: by the netlink port of its request if
+    /// known, or else from the state files of network managers in `/run`. Reads a few small files.
     pub(super) fn find(interface: IfIndex, port: Option<u32>) -> Self {
         let who = match port.and_then(|port| of_port(port, Path::new("/proc"))) {
             Some((process, _)) if process.starts_with("systemd-network") => Who::Networkd,
@@ -74,9 +77,10 @@ impl Remover {
     }
 }
 
-/// The process that a port belongs to. The kernel gives the first socket of a process its number; libnl adds to it.
+/// The name and PID of the process that owns a netlink port. The kernel gives a process's first socket the
+/// PID as its port; libnl adds high bits to the PID.
 fn of_port(port: u32, proc: &Path) -> Option<(String, u32)> {
-    // Further sockets get numbers from the upper half, which say nothing.
+    // The kernel gives further sockets negative port IDs, which are unrelated to the PID.
     let chosen = i32::try_from(port).ok().map(|_| port & LIBNL_PROCESS);
     [Some(port), chosen].into_iter().flatten().find_map(|pid| {
         let name = fs::read_to_string(proc.join(pid.to_string()).join("comm")).ok()?;
@@ -84,15 +88,16 @@ fn of_port(port: u32, proc: &Path) -> Option<(String, u32)> {
     })
 }
 
-/// The network manager that says that the interface is his.
+/// The network manager whose state files list the interface as managed.
+//=> manager_of
 fn keeper(interface: IfIndex, run: &Path) -> Option<Who> {
-    let says = |file: &str, words: &str| {
+    let has_line = |file: &str, expected_line: &str| {
         let text = fs::read_to_string(run.join(file).join(interface.get().to_string()));
-        text.is_ok_and(|text| text.lines().any(|line| line == words))
+        text.is_ok_and(|text| text.lines().any(|line| line == expected_line))
     };
-    if says("systemd/netif/links", "ADMIN_STATE=configured") {
+    if has_line("systemd/netif/links", "ADMIN_STATE=configured") {
         Some(Who::Networkd)
-    } else if says("NetworkManager/devices", "managed=true") {
+    } else if has_line("NetworkManager/devices", "managed=true") {
         Some(Who::NetworkManager)
     } else {
         None
@@ -104,6 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> port_resolves_to_the_process_whose_pid_it_contains
     fn a_port_names_the_process_whose_number_it_is_or_holds() {
         let proc = tempfile::tempdir().unwrap();
         fs::create_dir(proc.path().join("812")).unwrap();
@@ -113,7 +119,7 @@ mod tests {
             (812, connman.clone()),
             (812 | 3 << 22, connman),
             (813, None),
-            // What the kernel gives to a second socket.
+            // A port that the kernel assigns to a second socket.
             (812 | 1 << 31, None),
         ];
         for (port, expected) in cases {
@@ -122,6 +128,7 @@ mod tests {
     }
 
     #[test]
+    //=> managers_are_identified_by_their_state_files
     fn managers_are_known_by_what_they_say_of_the_interface() {
         let run = tempfile::tempdir().unwrap();
         let (networkd, nm) =

@@ -1,4 +1,4 @@
-//! Entering a network namespace that `ip netns` made (`net_namespace`, `-s`).
+//! Enters a named network namespace created by `ip netns` (`net_namespace`, `-s`).
 
 use std::fs::File;
 use std::io;
@@ -6,13 +6,15 @@ use std::path::Path;
 
 use nix::sched::{CloneFlags, setns};
 
-/// Where `ip netns` keeps them by name.
+/// The directory in which `ip netns` mounts named namespaces.
+//=> NETNS_DIR
 const FOLDER: &str = "/run/netns";
 
-/// Brings the calling thread, and the processes and threads that it starts from now on, into the namespace.
+/// Moves the calling thread into the named network namespace. Threads and processes that it starts later
+/// inherit the namespace.
 ///
 /// # Errors
-/// There is none of that name, or the kernel's refusal for want of CAP_SYS_ADMIN.
+/// The namespace does not exist, or CAP_SYS_ADMIN is missing.
 pub fn enter_network_namespace(name: &str) -> io::Result<()> {
     if name.is_empty() || name.contains('/') {
         return Err(io::ErrorKind::InvalidInput.into());
@@ -20,7 +22,7 @@ pub fn enter_network_namespace(name: &str) -> io::Result<()> {
     enter(&Path::new(FOLDER).join(name))
 }
 
-/// The same for that of the host's first process.
+/// Moves the calling thread into the network namespace of PID 1.
 pub fn enter_first_network_namespace() -> io::Result<()> {
     enter(Path::new("/proc/1/ns/net"))
 }

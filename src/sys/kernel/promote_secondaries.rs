@@ -1,7 +1,7 @@
-//! `promote_secondaries`: the first address of a subnet may go without the others.
+//! Manages the `promote_secondaries` sysctl.
 //!
-//! Without the setting the kernel removes the secondary addresses of a subnet with its primary one, which a virtual
-//! address may be: those of other instances, and those of the host.
+//! Without it, removing a virtual IP that is the primary address of its subnet also removes all secondary
+//! addresses, including those of other instances and of the host.
 
 use nix::net::if_::if_indextoname;
 use tracing::{debug, warn};
@@ -11,7 +11,7 @@ use super::OwnInterfaces;
 use super::sysctl::{self, SettingError};
 
 impl OwnInterfaces {
-    /// Turns the setting on, if the interface exists, until [`Self::demote_secondaries`].
+    /// Enables `promote_secondaries` on the interface, if it exists, until [`Self::demote_secondaries`].
     pub fn promote_secondaries(&mut self, of: &IfName) {
         match self.settings().need(&path(of.as_str()), "1", &user(of)) {
             Err(SettingError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
@@ -20,7 +20,7 @@ impl OwnInterfaces {
         }
     }
 
-    /// Puts it back.
+    /// Restores the previous value of `promote_secondaries`.
     pub fn demote_secondaries(&mut self, of: &IfName) {
         for error in self.settings().release(&user(of)) {
             warn!("a setting stays changed: {error}");
@@ -28,7 +28,7 @@ impl OwnInterfaces {
     }
 }
 
-/// The setting on interfaces that have it off, for as long as this lives: while we remove addresses.
+/// A guard that enables `promote_secondaries` on some interfaces while addresses are being removed.
 pub(super) struct Promotion {
     changed: Vec<String>,
     refused: Vec<IfIndex>,
@@ -52,7 +52,7 @@ impl Promotion {
         Self { changed, refused }
     }
 
-    /// Interfaces that stay without it.
+    /// The interfaces on which the sysctl could not be enabled.
     pub(super) fn refused(&self) -> &[IfIndex] {
         &self.refused
     }
@@ -70,7 +70,7 @@ fn path(interface: &str) -> String {
     format!("net/ipv4/conf/{interface}/promote_secondaries")
 }
 
-/// No interface can have such a name.
+/// The user name under which the sysctl is registered. It cannot collide with an interface name.
 fn user(interface: &IfName) -> String {
     format!("promote_secondaries of {interface}")
 }

@@ -1,15 +1,16 @@
-//! What the kernel refused, to be tried again.
+//! A retry queue with backoff for addresses, routes and rules that the kernel rejected.
 
 use vrrpd_model::units::{Backoff, Instant};
 
-/// Tried again at once, some 0.2 ms each: adverts are due between them.
+/// Number of items retried in one step, at about 0.2 ms each, so that adverts can be sent between steps.
 const SLICE: usize = 16;
 
-/// What was wanted and is not there; an attempt leaves out what nobody wants any more.
+/// Items that the kernel rejected and that are retried with exponential backoff.
 #[derive(Debug)]
+//=> RetryQueue
 pub(super) struct Refused<T> {
     waiting: Vec<T>,
-    /// How many of the first of them this round has yet to try; the others have been given back.
+    /// Number of items at the front that the current round has yet to retry. The others have failed again.
     untried: usize,
     backoff: Backoff,
     at: Option<Instant>,
@@ -31,7 +32,7 @@ impl<T: PartialEq> Refused<T> {
         self.at = Some(now + self.backoff.next_pause());
     }
 
-    /// Nobody wants it any more.
+    /// Removes an item that is no longer wanted.
     pub(super) fn forget(&mut self, unwanted: &T) {
         self.waiting.retain(|waiting| waiting != unwanted);
         self.untried = self.untried.min(self.waiting.len());
@@ -41,21 +42,22 @@ impl<T: PartialEq> Refused<T> {
         self.at.filter(|_| !self.waiting.is_empty())
     }
 
-    /// The next few that are still wanted, for an attempt at `now`; what fails again is to be given back. The deadline
-    /// stays where it is until all have had their attempt.
+    /// Takes the next few items that are still wanted. The caller returns those that fail again with
+    /// [`Self::requeue`]. The deadline advances only after every item has been tried.
     pub(super) fn take(&mut self, now: Instant, is_wanted: impl Fn(&T) -> bool) -> Vec<T> {
         if self.untried == 0 {
             self.untried = self.waiting.len();
         }
-        let mut few: Vec<T> = self.waiting.drain(..self.untried.min(SLICE)).collect();
-        self.untried -= few.len();
+        let mut batch: Vec<T> = self.waiting.drain(..self.untried.min(SLICE)).collect();
+        self.untried -= batch.len();
         if self.untried == 0 {
             self.at = Some(now + self.backoff.next_pause());
         }
-        few.retain(is_wanted);
-        few
+        batch.retain(is_wanted);
+        batch
     }
 
+    //=> requeue
     pub(super) fn keep(&mut self, wanted: T) {
         self.waiting.push(wanted);
     }
@@ -70,46 +72,48 @@ mod tests {
     const FIRST: Duration = Duration::from_secs(1);
 
     #[test]
+    //=> retries_back_off_and_stop_when_the_queue_is_empty
     fn attempts_come_ever_less_often_and_end_when_nothing_waits() {
-        let (mut refused, start) = (Refused::default(), Instant::ZERO);
-        assert_eq!(refused.deadline(), None);
-        refused.push(start, 1);
-        refused.push(start, 1);
+        let (mut queue, start) = (Refused::default(), Instant::ZERO);
+        assert_eq!(queue.deadline(), None);
+        queue.push(start, 1);
+        queue.push(start, 1);
         let mut now = start;
         for pause in [1, 2, 4, 8, 16, 32, 60, 60] {
-            assert_eq!(refused.deadline(), Some(now + Duration::from_secs(pause)));
-            now = refused.deadline().unwrap();
-            let waiting = refused.take(now, |_| true);
+            assert_eq!(queue.deadline(), Some(now + Duration::from_secs(pause)));
+            now = queue.deadline().unwrap();
+            let waiting = queue.take(now, |_| true);
             assert_eq!(waiting, [1]);
-            waiting.into_iter().for_each(|wanted| refused.keep(wanted));
+            waiting.into_iter().for_each(|wanted| queue.keep(wanted));
         }
-        refused.push(now, 2);
-        assert_eq!(refused.deadline(), Some(now + FIRST));
-        refused.forget(&1);
-        refused.forget(&2);
-        assert_eq!(refused.deadline(), None);
+        queue.push(now, 2);
+        assert_eq!(queue.deadline(), Some(now + FIRST));
+        queue.forget(&1);
+        queue.forget(&2);
+        assert_eq!(queue.deadline(), None);
     }
 
     #[test]
     fn adverts_may_come_between_the_attempts_of_one_round() {
-        let mut refused = Refused::default();
-        (0..40).for_each(|one| refused.push(Instant::ZERO, one));
-        let first = refused.deadline().unwrap();
+        let mut queue = Refused::default();
+        (0..40).for_each(|one| queue.push(Instant::ZERO, one));
+        let first = queue.deadline().unwrap();
         for round in [0..16, 16..32, 32..40] {
-            assert_eq!(refused.deadline(), Some(first));
-            let few = refused.take(first, |_| true);
-            assert!(few.iter().copied().eq(round), "{few:?}");
-            few.into_iter().for_each(|one| refused.keep(one));
+            assert_eq!(queue.deadline(), Some(first));
+            let batch = queue.take(first, |_| true);
+            assert!(batch.iter().copied().eq(round), "{batch:?}");
+            batch.into_iter().for_each(|one| queue.keep(one));
         }
-        assert_eq!(refused.deadline(), Some(first + 2 * FIRST));
-        assert_eq!(refused.take(first, |_| true).first(), Some(&0));
+        assert_eq!(queue.deadline(), Some(first + 2 * FIRST));
+        assert_eq!(queue.take(first, |_| true).first(), Some(&0));
     }
 
     #[test]
+    //=> unwanted_items_are_not_retried
     fn what_nobody_wants_any_more_is_not_tried_again() {
-        let mut refused = Refused::default();
-        (1..=3).for_each(|one| refused.push(Instant::ZERO, one));
-        assert_eq!(refused.take(Instant::ZERO, |one| *one == 2), [2]);
-        assert_eq!(refused.deadline(), None);
+        let mut queue = Refused::default();
+        (1..=3).for_each(|one| queue.push(Instant::ZERO, one));
+        assert_eq!(queue.take(Instant::ZERO, |one| *one == 2), [2]);
+        assert_eq!(queue.deadline(), None);
     }
 }

@@ -1,13 +1,14 @@
-//! When something that others took or changed is put back: at once, and ever less often when that does not last.
+//! Backoff for restoring kernel state that another process has removed or changed: immediately at first, then
+//! less often if it keeps happening.
 
 use std::time::Duration;
 
 use vrrpd_model::units::{Backoff, Instant};
 
-/// After so long without trouble, trouble is new.
+/// After this time without interference, the backoff starts over.
 const QUIET: Duration = Duration::from_secs(120);
 
-/// The next attempt, if there is to be one.
+/// Schedules the next attempt to restore kernel state.
 #[derive(Debug, Default)]
 pub(super) struct Retry {
     backoff: Backoff,
@@ -16,17 +17,18 @@ pub(super) struct Retry {
 }
 
 impl Retry {
-    /// Somebody took it; answers whether that is news.
+    /// Records interference by another process and schedules a repair. Returns whether it is the first after
+    /// a quiet period.
     pub(super) fn lost(&mut self, now: Instant) -> bool {
-        let is_news = self.last.is_none_or(|last| now >= last + self.backoff.pause() + QUIET);
-        if is_news {
+        let is_first = self.last.is_none_or(|last| now >= last + self.backoff.pause() + QUIET);
+        if is_first {
             self.backoff.reset();
         }
         self.at = Some(self.last.map_or(now, |last| now.max(last + self.backoff.pause())));
-        is_news
+        is_first
     }
 
-    /// The kernel refused it.
+    /// Schedules a retry after the kernel rejected the repair.
     pub(super) fn refused(&mut self, now: Instant) {
         let pause = if self.backoff.is_fresh() { self.backoff.next_pause() } else { self.backoff.pause() };
         self.at = Some(now + pause);
@@ -36,14 +38,15 @@ impl Retry {
         self.at
     }
 
-    /// It is being put back at `now`.
+    /// Records that a repair starts at `now`.
     pub(super) fn begin(&mut self, now: Instant) {
         self.at = None;
         self.last = Some(now);
         self.backoff.next_pause();
     }
 
-    /// Nothing was wrong.
+    /// Cancels the scheduled repair, because nothing was wrong.
+    //=> cancel
     pub(super) fn calm(&mut self) {
         self.at = None;
     }
@@ -58,10 +61,11 @@ mod tests {
     }
 
     #[test]
+    //=> repeated_interference_backs_off_until_a_quiet_period
     fn in_a_fight_the_tables_come_back_ever_less_often_and_at_once_after_some_peace() {
         let (mut retry, mut now) = (Retry::default(), Instant::ZERO);
-        for (pause, news) in [(0, true), (1, false), (2, false), (4, false), (8, false)] {
-            assert_eq!(retry.lost(now), news);
+        for (pause, expect_first) in [(0, true), (1, false), (2, false), (4, false), (8, false)] {
+            assert_eq!(retry.lost(now), expect_first);
             assert_eq!(retry.deadline(), Some(now + secs(pause)));
             now = now + secs(pause);
             retry.begin(now);
@@ -73,6 +77,7 @@ mod tests {
     }
 
     #[test]
+    //=> rejected_repair_backs_off_to_one_minute
     fn what_is_refused_is_tried_again_once_a_minute_at_last() {
         let (mut retry, mut now) = (Retry::default(), Instant::ZERO);
         for pause in [1, 2, 4, 8, 16, 32, 60, 60] {

@@ -1,16 +1,16 @@
-//! Rules as netlink messages, with the attributes that keepalived sends.
+//! Builds netlink messages for policy routing rules, with the attributes that keepalived sends.
 
 use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL};
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::rule::{
-    RuleAction as Told, RuleAttribute, RuleFlags, RuleHeader, RuleMessage, RulePortRange, RuleUidRange,
+    RuleAction as NetlinkAction, RuleAttribute, RuleFlags, RuleHeader, RuleMessage, RulePortRange, RuleUidRange,
 };
 use vrrpd_model::config::{Prefix, Rule, RuleAction};
 use vrrpd_model::units::{Family, IfName};
 
 use super::route::{netlink_family, realm};
 
-/// What the kernel orders rules by; several may have the same.
+/// The address family and priority of a rule. Several rules may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct RuleKey {
     family: Family,
@@ -39,10 +39,10 @@ pub(super) fn message(rule: &Rule) -> RuleMessage {
     message
 }
 
-/// How the message that adds a rule treats one that is there.
+/// The netlink flags for adding a rule, which fail if it exists.
 pub(super) const ADD_FLAGS: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
-/// Whether `rule` has all that the message says which removes `asked`: the kernel may take it for that one.
+/// Whether a request to remove `asked` would also match `rule` in the kernel.
 pub(super) fn has_all_of(rule: &Rule, asked: &Rule) -> bool {
     let (rule, asked) = (message(rule), message(asked));
     let (has, wants) = (&rule.header, &asked.header);
@@ -55,19 +55,20 @@ pub(super) fn has_all_of(rule: &Rule, asked: &Rule) -> bool {
         && asked.attributes.iter().all(|wanted| rule.attributes.contains(wanted))
 }
 
-/// The request for all rules of a family.
+/// The dump request for the rules of one address family.
 pub(super) fn request(family: Family) -> RuleMessage {
     let mut message = RuleMessage::default();
     message.header.family = netlink_family(family);
     message
 }
 
-/// What the kernel orders this rule by.
+/// The key that the kernel will have for this rule.
 pub(super) fn key(rule: &Rule) -> RuleKey {
     RuleKey { family: rule.family, priority: rule.priority }
 }
 
-/// The key of a rule that the kernel tells of.
+/// The key of a rule in a message from the kernel.
+//=> key_of
 pub(super) fn told_key(message: &RuleMessage) -> Option<RuleKey> {
     let family = match message.header.family {
         AddressFamily::Inet => Family::V4,
@@ -81,25 +82,26 @@ pub(super) fn told_key(message: &RuleMessage) -> Option<RuleKey> {
     Some(RuleKey { family, priority: priority.unwrap_or(0) })
 }
 
-/// Whether the kernel's message, of the same key, is about this rule: it says all that we said.
-pub(super) fn is_about(told: &RuleMessage, rule: &Rule) -> bool {
-    let same_action = told.header.action == action(rule.action);
+/// Whether a kernel message with the same key describes this rule, that is, has all its attributes.
+//=> describes
+pub(super) fn is_about(reported: &RuleMessage, rule: &Rule) -> bool {
+    let same_action = reported.header.action == action(rule.action);
     let same_table = match rule.action {
-        RuleAction::Table(table) => told_table(told) == table,
+        RuleAction::Table(table) => table_of(reported) == table,
         _ => true,
     };
-    same_action && same_table && attributes(rule).iter().all(|ours| told.attributes.contains(ours))
+    same_action && same_table && attributes(rule).iter().all(|ours| reported.attributes.contains(ours))
 }
 
-fn told_table(told: &RuleMessage) -> u32 {
-    let long = told.attributes.iter().find_map(|attribute| match attribute {
+fn table_of(reported: &RuleMessage) -> u32 {
+    let long = reported.attributes.iter().find_map(|attribute| match attribute {
         RuleAttribute::Table(table) => Some(*table),
         _ => None,
     });
-    long.unwrap_or(told.header.table.into())
+    long.unwrap_or(reported.header.table.into())
 }
 
-fn action(action: RuleAction) -> Told {
+fn action(action: RuleAction) -> NetlinkAction {
     match action {
         RuleAction::Table(_) | RuleAction::L3mdev => Told::ToTable,
         RuleAction::Goto(_) => Told::Goto,
@@ -110,7 +112,7 @@ fn action(action: RuleAction) -> Told {
     }
 }
 
-/// All but the table.
+/// The attributes of a rule, except the table.
 fn attributes(rule: &Rule) -> Vec<RuleAttribute> {
     let name = |name: &IfName| name.as_str().to_owned();
     let ports = |range: Option<(u16, u16)>| range.map(|(start, end)| RulePortRange { start, end });

@@ -1,4 +1,4 @@
-//! The one file of this room with `unsafe`: what no crate wraps.
+//! The system calls of the kernel modules that no crate wraps. All their `unsafe` code is in this file.
 
 #![allow(unsafe_code)]
 
@@ -52,7 +52,7 @@ unsafe impl Owner for Inotify {
     }
 }
 
-/// What tokio registers: nothing but the descriptor of an [`Owner`].
+/// Adapts an [`Owner`] to the `AsRawFd` that tokio requires.
 struct Registered<T>(T);
 
 impl<T: Owner> AsRawFd for Registered<T> {
@@ -67,13 +67,10 @@ impl<T: Owner> AsRawFd for Registered<T> {
 pub(super) struct Watched<T: Owner>(AsyncFd<Registered<T>>);
 
 impl<T: Owner> Watched<T> {
-    /// Registers with the runtime of this thread.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Registers the descriptor with this thread's tokio runtime.
     ///
     /// # Panics
-    /// Outside a tokio runtime with I/O enabled: a fault of the program, not of its input.
+    /// Outside a tokio runtime with I/O enabled, which is a programming error.
     pub(super) fn new(owner: T) -> io::Result<Self> {
         // SAFETY: `Owner` promises an open, unchanging descriptor for as long as `owner` exists, and the `AsyncFd`
         // owns it.
@@ -81,7 +78,7 @@ impl<T: Owner> Watched<T> {
         Ok(Self(registered?))
     }
 
-    /// What is watched.
+    /// The owner of the descriptor.
     pub(super) fn get(&self) -> &T {
         &self.0.get_ref().0
     }
@@ -92,9 +89,9 @@ impl<T: Owner> Watched<T> {
         Ok(())
     }
 
-    /// Says that a read just found nothing, so that [`Self::readable`] waits for what comes next.
+    /// Clears the readiness after a read returned EAGAIN, so that [`Self::readable`] waits for new data.
     pub(super) fn drained(&self) {
-        // Not being marked ready is what is wanted, so the outcome tells nothing.
+        // Only the side effect of clearing the readiness matters.
         let _ = self.0.try_io(Interest::READABLE, |_| Err::<(), _>(io::ErrorKind::WouldBlock.into()));
     }
 }
@@ -140,7 +137,7 @@ pub(super) fn runtime_descriptor() -> io::Result<OwnedFd> {
     Err(io::Error::other("the runtime does not wait by epoll"))
 }
 
-/// Where a packet socket sends a whole frame: `interface`, with the frame's protocol and destination.
+/// The `sockaddr_ll` for sending a complete Ethernet frame through `interface`.
 pub(super) fn packet_address(interface: IfIndex, ether_type: u16, destination: MacAddr) -> SockAddr {
     let mut storage = SockAddrStorage::zeroed();
     // SAFETY: the storage is large and aligned enough for every socket address, and `sockaddr_ll` is plain integers,
@@ -155,23 +152,24 @@ pub(super) fn packet_address(interface: IfIndex, ether_type: u16, destination: M
     unsafe { SockAddr::new(storage, size_of::<libc::sockaddr_ll>() as libc::socklen_t) }
 }
 
-/// Has the multicasts of an IPv4 socket leave by this interface, else by the routes; no crate offers that by a number.
+/// Sets the outgoing interface for IPv4 multicast by index, which no crate offers. With `None`, the routing
+/// table decides.
 pub(super) fn set_multicast_interface(socket: &Socket, interface: Option<IfIndex>) -> io::Result<()> {
     let any = libc::in_addr { s_addr: 0 };
     let index = i32::try_from(interface.map_or(0, IfIndex::get)).unwrap_or(0);
     let request = libc::ip_mreqn { imr_multiaddr: any, imr_address: any, imr_ifindex: index };
     let length = size_of_val(&request) as libc::socklen_t;
     let (level, option) = (libc::IPPROTO_IP, libc::IP_MULTICAST_IF);
-    // SAFETY: the kernel reads `length` bytes of what outlives the call.
+    // SAFETY: the kernel reads `length` bytes from `request`, which outlives the call.
     let set =
         unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const request).cast(), length) };
     if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-/// What the kernel says of a packet, as far as its socket has asked for it.
+/// The metadata of a received packet. A field is set only if the corresponding socket option is enabled.
 #[derive(Debug, Default)]
 pub(super) struct Message {
-    /// Its bytes in the buffer.
+    /// The length of the packet in the buffer.
     pub(super) length: usize,
     pub(super) source: Option<IpAddr>,
     pub(super) destination: Option<IpAddr>,
@@ -179,34 +177,37 @@ pub(super) struct Message {
     pub(super) interface: u32,
     /// TTL or hop limit.
     pub(super) hop_limit: Option<u8>,
-    /// When it came in, by the wall clock.
+    /// The kernel's receive timestamp, in wall-clock time.
     pub(super) came_at: Option<Duration>,
 }
 
-/// Reads a packet without waiting for one. For each advert: what crates do for any message takes three times as long.
+/// Receives a packet without blocking. This runs for every advert, and the generic `recvmsg` wrappers of
+/// crates take three times as long.
 pub(super) fn receive(socket: &Socket, buffer: &mut [u8]) -> nix::Result<Message> {
-    // More than all of the messages below take together, aligned as they are.
+    // Large enough for all control messages below, and aligned for `cmsghdr`.
     let mut control = [0_u64; 32];
-    // SAFETY: both are integers, arrays of them and pointers, for all of which zeros are valid.
+    // SAFETY: both structs consist of integers, integer arrays and pointers, for which all zeros are valid.
     let (mut from, mut header): (libc::sockaddr_in6, libc::msghdr) = unsafe { std::mem::zeroed() };
     let mut part = libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: buffer.len() };
     (header.msg_name, header.msg_namelen) = ((&raw mut from).cast(), size_of_val(&from) as libc::socklen_t);
     (header.msg_iov, header.msg_iovlen) = (&raw mut part, 1);
     (header.msg_control, header.msg_controllen) = (control.as_mut_ptr().cast(), size_of_val(&control) as _);
-    // SAFETY: the header names memory of the lengths that it says, all of which outlives the call.
+    // SAFETY: `header` points to buffers of the stated lengths, which outlive the call.
     let length = unsafe { libc::recvmsg(socket.as_raw_fd(), &raw mut header, libc::MSG_DONTWAIT) };
     let length = Errno::result(length)?.cast_unsigned();
     let source = match i32::from(from.sin6_family) {
         libc::AF_INET6 => Some(from.sin6_addr.s6_addr.into()),
-        // SAFETY: that of IPv4 is shorter, and any bytes are one.
+        // SAFETY: `sockaddr_in` is smaller than `sockaddr_in6`, and any bit pattern is valid for it.
         libc::AF_INET => Some(ipv4(unsafe { (*(&raw const from).cast::<libc::sockaddr_in>()).sin_addr })),
         _ => None,
     };
     let mut message = Message { length, source, ..Message::default() };
-    // SAFETY: the kernel has set `msg_controllen` to what it has written, which these two calls keep to.
+    // SAFETY: the kernel has set `msg_controllen` to the length written, and the `CMSG_*` macros stay within
+    // it.
     let mut next = unsafe { libc::CMSG_FIRSTHDR(&raw const header) };
     while !next.is_null() {
-        // SAFETY: there is a whole header, and each kind of message has contents of the type that is asked for.
+        // SAFETY: `next` points to a complete header, and each message type is read as its documented payload
+        // type.
         unsafe {
             match ((*next).cmsg_level, (*next).cmsg_type) {
                 (libc::SOL_SOCKET, libc::SCM_TIMESTAMPNS) => {
@@ -241,40 +242,42 @@ fn ipv4(address: libc::in_addr) -> IpAddr {
     address.s_addr.to_ne_bytes().into()
 }
 
-/// What a control message holds, unless it was cut short.
+/// The payload of a control message; `None` if it was truncated.
 ///
 /// # Safety
-/// There is a header, with as many bytes behind it as it says, and `T` is plain numbers.
+/// `message` points to a header followed by as many bytes as it declares, and any bit pattern is valid for
+/// `T`.
 #[inline]
 unsafe fn contents<T: Copy>(message: *const libc::cmsghdr) -> Option<T> {
-    // SAFETY: as the caller says; the contents need not be aligned.
+    // SAFETY: guaranteed by the caller; the read does not require alignment.
     unsafe {
         let is_whole = (*message).cmsg_len >= libc::CMSG_LEN(size_of::<T>() as u32) as _;
         is_whole.then(|| libc::CMSG_DATA(message).cast::<T>().read_unaligned())
     }
 }
 
-/// `IFF_UP` and `IFF_RUNNING`.
+/// The `IFF_UP` and `IFF_RUNNING` flags of an interface.
 #[derive(Clone, Copy, Debug)]
+//=> LinkStatus
 pub(super) struct LinkAnswer {
     pub(super) up: bool,
     pub(super) running: bool,
 }
 
-/// What `SIOCGIFFLAGS` says of an interface.
+/// Reads the flags of an interface with `SIOCGIFFLAGS`.
 pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<LinkAnswer> {
     let mut request = interface_request(name);
     ask_interface(socket, libc::SIOCGIFFLAGS, &mut request)?;
-    // SAFETY: the kernel has just filled in the flags, and any bytes are a number.
+    // SAFETY: the kernel has just filled in the flags, and any bit pattern is a valid integer.
     let flags = i32::from(unsafe { request.ifr_ifru.ifru_flags });
     Ok(LinkAnswer { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
 }
 
-/// Whether the driver says that there is a link (`ETHTOOL_GLINK`).
+/// Whether the driver reports a carrier (`ETHTOOL_GLINK`).
 pub(super) fn ethtool_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
     const SIOCETHTOOL: libc::c_ulong = 0x8946;
     const GET_LINK: u32 = 0xa;
-    // `struct ethtool_value`: a command and its answer.
+    // `struct ethtool_value`: the command and its result.
     let mut value = [GET_LINK, 0];
     let mut request = interface_request(name);
     request.ifr_ifru.ifru_data = value.as_mut_ptr().cast();
@@ -282,7 +285,7 @@ pub(super) fn ethtool_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> 
     Ok(value[1] != 0)
 }
 
-/// Whether the status register of the PHY says that there is a link.
+/// Whether the MII status register of the PHY reports a carrier.
 pub(super) fn mii_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
     const GET_PHY: libc::c_ulong = 0x8947;
     const GET_REGISTER: libc::c_ulong = 0x8948;
@@ -291,10 +294,10 @@ pub(super) fn mii_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
     let mut request = interface_request(name);
     ask_interface(socket, GET_PHY, &mut request)?;
     let mut link = false;
-    // A loss is held until it is read, so only the second answer is of now.
+    // The register latches a link failure until it is read, so only the second read shows the current state.
     for _ in 0..2 {
-        // SAFETY: `struct mii_ioctl_data` (PHY, register, value in, value out: 16 bits each) lies within the union,
-        // whose alignment is that of a pointer, and any bytes are numbers.
+        // SAFETY: `struct mii_ioctl_data` (PHY, register, value in, value out: 16 bits each) fits in the
+        // pointer-aligned union, and any bit pattern is valid for it.
         let data = unsafe { &mut *(&raw mut request.ifr_ifru).cast::<[u16; 4]>() };
         data[1] = STATUS;
         ask_interface(socket, GET_REGISTER, &mut request)?;
@@ -308,16 +311,17 @@ pub(super) fn mii_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
 fn interface_request(name: &IfName) -> libc::ifreq {
     // SAFETY: plain integers, arrays of them and pointers, for all of which zeros are valid.
     let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
-    // A name is at most 15 bytes long, so a zero follows it.
+    // A name has at most 15 bytes, so it stays NUL-terminated.
     for (to, from) in request.ifr_name.iter_mut().zip(name.as_str().bytes()) {
         *to = from.cast_signed() as libc::c_char;
     }
     request
 }
 
+//=> interface_ioctl
 fn ask_interface(socket: &OwnedFd, what: libc::c_ulong, request: &mut libc::ifreq) -> io::Result<()> {
-    // SAFETY: `request` is an interface request for each command that is used here, and what it points to outlives
-    // the call.
+    // SAFETY: every command used here takes an `ifreq`, and the memory that `request` points to outlives the
+    // call.
     let result = unsafe { libc::ioctl(socket.as_raw_fd(), what as libc::Ioctl, request) };
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }

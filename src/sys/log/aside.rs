@@ -1,4 +1,4 @@
-//! An outlet with a thread of its own: a disk that is slow or hangs must make nobody wait.
+//! Writes to a log sink from a dedicated thread, so that a slow or hanging disk blocks no other thread.
 
 use std::io;
 use std::sync::Arc;
@@ -11,21 +11,25 @@ use vrrpd_host::resources::blocking;
 
 use super::lossy::Outlet;
 
-/// Lines that may wait, at most 4 MB; of more the later ones are lost.
+/// Capacity of the queue in lines, at most 4 MB. Further lines are dropped.
+//=> QUEUE_CAPACITY
 const ROOM: usize = 1000;
-/// A line and a path: the thread needs no more.
+/// Stack size of the log thread, which needs very little.
 const STACK: usize = 128 * 1024;
 
-/// Takes lines for another outlet.
+/// A log sink that forwards lines to another sink on a dedicated thread.
+//=> ThreadedSink
 pub(super) struct Aside<O> {
     lines: SyncSender<Vec<u8>>,
-    /// Lines that were taken and that the other one refused.
+    /// Number of queued lines that the inner sink rejected.
     refused: Arc<AtomicU64>,
-    /// Gives the other one back when everything has been written.
+    /// Returns the inner sink once all lines have been written.
     over: Receiver<O>,
 }
 
 impl<O: Outlet + Send + 'static> Aside<O> {
+    /// Starts the thread.
+    ///
     /// # Errors
     /// The thread cannot be created. `outlet` is returned with the error.
     pub(super) fn new(outlet: O) -> Result<Self, (O, io::Error)> {
@@ -39,7 +43,7 @@ impl<O: Outlet + Send + 'static> Aside<O> {
                     count.fetch_add(1, Ordering::Relaxed);
                 }
             }
-            // Nobody may want it any more.
+            // The receiver is gone if the wait has timed out.
             drop(end.send(outlet));
         };
         blocking::spawn_dedicated(
@@ -50,10 +54,10 @@ impl<O: Outlet + Send + 'static> Aside<O> {
         Ok(Self { lines, refused, over })
     }
 
-    /// The other outlet, when everything has been written within `patience`.
-    pub(super) fn end(self, patience: Duration) -> Option<O> {
+    /// Ends the thread and returns the inner sink, if all lines are written within `timeout`.
+    pub(super) fn end(self, timeout: Duration) -> Option<O> {
         drop(self.lines);
-        self.over.recv_timeout(patience).ok()
+        self.over.recv_timeout(timeout).ok()
     }
 }
 
@@ -74,7 +78,7 @@ mod tests {
     use super::super::lossy::Lossy;
     use super::*;
 
-    /// Writes when the lock is free, and never the word `no`.
+    /// A sink that blocks while the mutex is locked, and rejects the line `no`.
     #[derive(Debug)]
     struct Disk(Arc<Mutex<Vec<String>>>);
 
@@ -89,12 +93,13 @@ mod tests {
     }
 
     #[test]
+    //=> hanging_disk_does_not_block_and_lost_lines_are_counted
     fn a_disk_that_hangs_makes_nobody_wait_and_what_it_lost_is_counted() {
         let written = Arc::new(Mutex::new(Vec::new()));
         let mut log = Lossy::new(Aside::new(Disk(written.clone())).unwrap());
         let notice = |lost| format!("{lost} lost");
         let hangs = written.lock().unwrap();
-        // One more may be in the hands of the thread.
+        // The thread may already hold one more line.
         (0..ROOM + 10).for_each(|number| log.say(number.to_string().as_bytes(), notice));
         drop(hangs);
         let until = std::time::Instant::now() + Duration::from_secs(10);
@@ -112,16 +117,17 @@ mod tests {
     }
 
     #[test]
+    //=> rejected_line_is_reported_with_the_next
     fn a_line_that_the_disk_refused_is_told_with_the_next() {
         let written = Arc::new(Mutex::new(Vec::new()));
-        let mut aside = Aside::new(Disk(written.clone())).unwrap();
-        assert!(aside.offer(b"no"));
+        let mut threaded = Aside::new(Disk(written.clone())).unwrap();
+        assert!(threaded.offer(b"no"));
         let until = std::time::Instant::now() + Duration::from_secs(10);
-        while aside.refused.load(Ordering::Relaxed) == 0 {
+        while threaded.refused.load(Ordering::Relaxed) == 0 {
             assert!(std::time::Instant::now() < until);
             thread::yield_now();
         }
-        let mut log = Lossy::new(aside);
+        let mut log = Lossy::new(threaded);
         log.say(b"yes", |lost| format!("{lost} lost"));
         assert!(log.into_inner().end(Duration::from_secs(10)).is_some());
         assert_eq!(*written.lock().unwrap(), ["1 lost", "yes"]);

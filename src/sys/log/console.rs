@@ -1,4 +1,4 @@
-//! Standard error, which may be a pipe that nobody empties.
+//! Logs to standard error without blocking, since it may be a pipe that is not being read.
 
 use std::io::Write;
 use std::os::fd::AsFd;
@@ -7,13 +7,13 @@ use nix::poll::PollTimeout;
 
 use super::lossy::{Outlet, has_room};
 
-/// A descriptor that is written to only while it has room.
+/// A log sink that writes to a descriptor only when that would not block.
 pub(super) struct Console<W> {
     to: W,
 }
 
 impl<W: Write + AsFd> Console<W> {
-    /// A pipe that polls as writable takes this much without waiting (`PIPE_BUF`).
+    /// `PIPE_BUF`: a pipe that polls as writable accepts this many bytes without blocking.
     pub(super) const MAX: usize = 4096;
 
     pub(super) fn new(to: W) -> Self {
@@ -27,8 +27,8 @@ impl<W: Write + AsFd> Outlet for Console<W> {
         has_room(&self.to, PollTimeout::ZERO) && self.to.write_all(line).is_ok()
     }
 
-    fn wait(&self, patience: PollTimeout) {
-        has_room(&self.to, patience);
+    fn wait(&self, timeout: PollTimeout) {
+        has_room(&self.to, timeout);
     }
 }
 
@@ -40,6 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> full_pipe_does_not_block
     fn a_pipe_that_nobody_empties_makes_nobody_wait() {
         let (mut reader, writer) = pipe().unwrap();
         let mut console = Console::new(writer);

@@ -1,11 +1,9 @@
 //! Syslog facilities that an operator can choose (`-S`).
 
-/// Where syslog files what we say.
+/// The syslog facility of vrrpd's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Facility {
-    /// `user`.
     User,
-    /// `daemon`, the default.
     #[default]
     Daemon,
     /// `local0` to `local7`; the number is at most 7.
@@ -13,12 +11,12 @@ pub enum Facility {
 }
 
 impl Facility {
-    /// The facility of a word as `-S` takes it: `0` to `7`, `local0` to `local7`, `user` or `daemon`.
-    pub fn named(word: &str) -> Option<Self> {
-        match word {
+    /// Parses the argument of `-S`: `0` to `7`, `local0` to `local7`, `user` or `daemon`.
+    pub fn named(name: &str) -> Option<Self> {
+        match name {
             "user" => Some(Self::User),
             "daemon" => Some(Self::Daemon),
-            _ => match word.strip_prefix("local").unwrap_or(word).as_bytes() {
+            _ => match name.strip_prefix("local").unwrap_or(name).as_bytes() {
                 [digit @ b'0'..=b'7'] => Some(Self::Local(digit - b'0')),
                 _ => None,
             },
@@ -54,8 +52,8 @@ mod tests {
             ("kern", None),
             ("", None),
         ];
-        for (word, want) in cases {
-            assert_eq!(Facility::named(word).map(Facility::number), want, "{word:?}");
+        for (name, want) in cases {
+            assert_eq!(Facility::named(name).map(Facility::number), want, "{name:?}");
         }
     }
 }

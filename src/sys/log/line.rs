@@ -1,11 +1,11 @@
-//! The text of an event: `(NAME) message key=value ...` in one line.
+//! Formats a tracing event as one line: `(NAME) message key=value ...`.
 
 use std::fmt::{Debug, Write};
 
 use tracing::field::{Field, Visit};
 use vrrpd_model::units::any_bytes::readable;
 
-/// Collects the parts of an event.
+/// Collects the instance name, message and fields of a tracing event.
 #[derive(Default)]
 pub(super) struct Line {
     instance: Option<String>,
@@ -14,7 +14,7 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// Forgets the last event but keeps its memory.
+    /// Clears the buffers for the next event, keeping their allocations.
     pub(super) fn clear(&mut self) {
         self.instance = None;
         self.message.clear();
@@ -30,7 +30,8 @@ impl Line {
     }
 }
 
-/// A name or message from a file or a peer cannot begin a line of its own or steer a terminal.
+/// Appends text with control characters replaced, so that a configuration or a peer cannot forge log lines or
+/// send terminal escapes.
 fn push_clean(out: &mut String, parts: &[&str]) {
     for part in parts {
         out.extend(readable(part).chars().map(|c| if c.is_control() { ' ' } else { c }));
@@ -43,7 +44,7 @@ impl Visit for Line {
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        // Writing to a String fails only if a Debug of ours does; the part is then cut short.
+        // Writing to a `String` fails only if a `Debug` impl does; the field is then truncated.
         let _ = match field.name() {
             "message" => write!(self.message, "{value:?}"),
             "instance" => write!(self.instance.get_or_insert_default(), "{value:?}"),
@@ -52,7 +53,7 @@ impl Visit for Line {
     }
 }
 
-/// Finds the `instance` of a span.
+/// Extracts the `instance` field of a span.
 #[derive(Default)]
 pub(super) struct InstanceField(pub(super) Option<String>);
 

@@ -1,4 +1,4 @@
-//! The daemon's log: tracing events as lines to syslog, stderr and a file.
+//! The daemon's log: writes tracing events as lines to syslog, stderr and a file.
 
 use std::fmt::Write;
 use std::fs::File;
@@ -31,12 +31,11 @@ use super::lossy::{Lossy, Outlet};
 use super::stamp::Stamp;
 use super::syslog::Syslog;
 
-/// What is logged, and where to.
+/// The destinations and verbosity of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogSettings {
-    /// Tag of the process in syslog, such as `vrrpd_vrrp`.
+    /// The syslog tag of the process, such as `vrrpd_vrrp`.
     pub ident: String,
-    /// Facility in syslog.
     pub facility: Facility,
     /// Log to `/dev/log`.
     pub syslog: bool,
@@ -44,26 +43,27 @@ pub struct LogSettings {
     pub stderr: bool,
     /// Log to this file.
     pub file: Option<PathBuf>,
-    /// 0 for INFO and above, 1 for DEBUG (`-D`), more for TRACE.
+    /// The verbosity: 0 for INFO and above, 1 for DEBUG (`-D`), more for TRACE.
     pub detail: u8,
 }
 
-/// Sends the events of this process to the log from now on.
+/// Installs the log as this process's tracing subscriber and panic hook.
 ///
-/// The name of an instance is the field `instance` of an event or of a span of level INFO or above.
+/// The instance name in a line comes from the `instance` field of the event, or of a span of level INFO or
+/// above.
 ///
 /// # Errors
-/// When the process has a log already.
+/// The process already has a subscriber.
 pub fn start_log(settings: &LogSettings) -> Result<LogHandle, SetGlobalDefaultError> {
     let log = Log::new(settings, Path::new(Syslog::PATH), Box::new(Console::new(stderr())));
     let handle = log.handle.clone();
     set_global_default(Registry::default().with(log))?;
-    let told = handle.clone();
-    panic::set_hook(Box::new(move |panic| told.last_words(&panic.to_string())));
+    let hook_handle = handle.clone();
+    panic::set_hook(Box::new(move |panic| hook_handle.last_words(&panic.to_string())));
     Ok(handle)
 }
 
-/// The layer that makes lines of events.
+/// The tracing layer that formats events as log lines.
 struct Log {
     level: LevelFilter,
     handle: LogHandle,
@@ -94,7 +94,7 @@ impl Log {
     }
 }
 
-/// The instance that a span is about.
+/// The instance name stored with a span.
 struct SpanInstance(String);
 
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
@@ -123,58 +123,67 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     }
 }
 
-/// Where lines go, with the memory that they are made in.
+/// The log's destinations and formatting buffers.
+//=> Sinks
 struct Outlets {
     ident: String,
     facility: Facility,
     syslog: Option<Lossy<Syslog>>,
     console: Option<Lossy<Box<dyn Outlet + Send>>>,
-    /// Who started the daemon and waits to see how that goes, and what its lines begin with.
+    /// The console of the command that started the daemon and waits for the result, with the prefix for its
+    /// lines.
     caller: Option<(String, Lossy<Box<dyn Outlet + Send>>)>,
     file: Option<Lossy<LogFile>>,
-    /// The same when a thread writes to it.
+    /// Replaces `file` while a dedicated thread writes to it.
+    //=> threaded_file
     aside: Option<Lossy<Aside<LogFile>>>,
     stamp: Stamp,
     line: Line,
-    /// Lines that wait, when lines are to wait.
+    /// The buffered records, while output is deferred.
+    //=> deferred
     held: Option<Vec<Said>>,
+    //=> overflow
     not_held: u64,
-    /// Whether there are any, for who asks often.
+    /// Whether records are buffered; readable without the lock.
+    //=> has_deferred
     has_held: Arc<AtomicBool>,
 }
 
 impl Outlets {
-    /// Longest line in bytes: more than any of ours, less than what system logs cut off.
+    /// Maximum line length in bytes: longer than any of our messages, and below the limit of syslog daemons.
     const MAX: usize = 4000;
-    /// Lines that may wait.
+    /// Maximum number of buffered records.
+    //=> MAX_DEFERRED
     const MOST_HELD: usize = 1000;
 
+    //=> log
     fn say(&mut self, event: &Event<'_>, instance: Option<&str>) {
         self.line.clear();
         event.record(&mut self.line);
         let mut text = String::new();
         self.line.write(instance, &mut text);
-        let said = Said { at: Utc::now(), level: *event.metadata().level(), text };
-        let Some(held) = &mut self.held else { return self.write(&said) };
+        let record = Said { at: Utc::now(), level: *event.metadata().level(), text };
+        let Some(held) = &mut self.held else { return self.write(&record) };
         if held.len() < Self::MOST_HELD {
-            held.push(said);
+            held.push(record);
         } else {
             self.not_held += 1;
         }
         self.has_held.store(true, Ordering::Release);
     }
 
-    /// Makes the line of each outlet. The local time is asked for here: it may take a look at the disk.
-    fn write(&mut self, said: &Said) {
-        if said.level == Level::ERROR {
-            self.tell_caller(&said.text);
+    /// Formats a record and writes it to each sink. Conversion to local time happens only here, because it
+    /// may read the disk.
+    fn write(&mut self, record: &Said) {
+        if record.level == Level::ERROR {
+            self.tell_caller(&record.text);
         }
-        self.stamp.set(said.at);
+        self.stamp.set(record.at);
         let tag = Tag { facility: self.facility, ident: &self.ident, stamp: &self.stamp };
         if let Some(syslog) = &mut self.syslog {
             let mut line = String::new();
-            tag.write(said.level, &mut line);
-            line.push_str(&said.text);
+            tag.write(record.level, &mut line);
+            line.push_str(&record.text);
             truncate(&mut line);
             syslog.say(line.as_bytes(), |lost| tag.notice(lost));
         }
@@ -183,7 +192,7 @@ impl Outlets {
         }
         let time = self.stamp.console();
         let notice = |lost| format!("{time}: {lost} log lines lost\n");
-        let mut line = format!("{time}: {}", said.text);
+        let mut line = format!("{time}: {}", record.text);
         truncate(&mut line);
         line.push('\n');
         self.console.iter_mut().for_each(|console| console.say(line.as_bytes(), notice));
@@ -191,6 +200,7 @@ impl Outlets {
         self.aside.iter_mut().for_each(|file| file.say(line.as_bytes(), notice));
     }
 
+    //=> write_to_caller
     fn tell_caller(&mut self, text: &str) {
         if let Some((name, caller)) = &mut self.caller {
             let mut line = format!("{name}: {text}");
@@ -200,12 +210,12 @@ impl Outlets {
         }
     }
 
-    /// Writes the first lines of what was held back; answers whether that was all.
-    fn flush(&mut self, most: usize) -> bool {
+    /// Writes up to `limit` buffered records. Returns whether the buffer is now empty.
+    fn flush(&mut self, limit: usize) -> bool {
         let Some(held) = &mut self.held else { return true };
         let mut lines = std::mem::take(held);
-        let some = most.min(lines.len());
-        lines.drain(..some).for_each(|said| self.write(&said));
+        let some = limit.min(lines.len());
+        lines.drain(..some).for_each(|record| self.write(&record));
         let rest = lines.len();
         self.held = Some(lines);
         if rest > 0 {
@@ -213,28 +223,30 @@ impl Outlets {
         }
         self.has_held.store(false, Ordering::Release);
         let lost = std::mem::take(&mut self.not_held);
-        self.syslog.iter_mut().for_each(|outlet| outlet.lose(lost));
-        self.console.iter_mut().for_each(|outlet| outlet.lose(lost));
-        self.file.iter_mut().for_each(|outlet| outlet.lose(lost));
-        self.aside.iter_mut().for_each(|outlet| outlet.lose(lost));
+        self.syslog.iter_mut().for_each(|sink| sink.lose(lost));
+        self.console.iter_mut().for_each(|sink| sink.lose(lost));
+        self.file.iter_mut().for_each(|sink| sink.lose(lost));
+        self.aside.iter_mut().for_each(|sink| sink.lose(lost));
         true
     }
 }
 
-/// A line without what stands before its text.
+/// A log message before its timestamp and tag are formatted.
+//=> Record
 struct Said {
     at: DateTime<Utc>,
     level: Level,
     text: String,
 }
 
-/// The log of this process.
+/// A handle to the log of this process.
 #[derive(Clone)]
 pub struct LogHandle(Arc<Mutex<Outlets>>);
 
 impl LogHandle {
-    /// Lines wait for [`HeldLog::write_some`] as long as the answer lives: writing one may take longer than what must happen
-    /// first.
+    /// Defers output until [`DeferredLog::write_some`], for as long as the guard lives, so that writing a
+    /// line cannot delay urgent work.
+    //=> defer
     pub fn hold(self) -> HeldLog {
         let mut outlets = self.outlets();
         outlets.held.get_or_insert_default();
@@ -243,17 +255,18 @@ impl LogHandle {
         HeldLog { log: self, has_lines }
     }
 
-    /// Waits until another line would not be lost, but no longer than `patience`: for a writer of many lines who has
-    /// time.
-    pub fn wait_for_room(&self, patience: Duration) {
-        let patience = PollTimeout::try_from(patience).unwrap_or(PollTimeout::MAX);
+    /// Blocks for at most `timeout` until the sinks can take another line. For callers that log many lines
+    /// and are not time-critical.
+    pub fn wait_for_room(&self, timeout: Duration) {
+        let timeout = PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX);
         let outlets = self.outlets();
-        outlets.syslog.iter().for_each(|outlet| outlet.wait(patience));
-        outlets.console.iter().for_each(|outlet| outlet.wait(patience));
+        outlets.syslog.iter().for_each(|sink| sink.wait(timeout));
+        outlets.console.iter().for_each(|sink| sink.wait(timeout));
     }
 
-    /// As long as the answer lives a thread writes to the file, if there is one. It has the privileges that this one has
-    /// now, and this process must not split any more.
+    /// Writes the log file, if any, from a dedicated thread for as long as the guard lives. The thread keeps
+    /// the current privileges, and the process must not fork afterwards.
+    //=> spawn_file_thread
     pub fn write_aside(&self) -> LogAside {
         let file = self.outlets().file.take();
         match file.map(|file| Aside::new(file.into_inner())).transpose() {
@@ -266,68 +279,76 @@ impl LogHandle {
         LogAside(self.clone())
     }
 
-    /// Whoever waits at `console` reads errors too, behind `name`, until [`Self::leave_caller`].
+    /// Copies errors to `console`, prefixed by `name`, until [`Self::detach_caller`]. It belongs to the
+    /// command that started the daemon.
+    //=> attach_caller
     pub fn keep_caller(&self, name: &str, console: OwnedFd) {
         let console: Box<dyn Outlet + Send> = Box::new(Console::new(File::from(console)));
         self.outlets().caller = Some((name.to_owned(), Lossy::new(console)));
     }
 
-    /// Tells only them.
+    /// Writes a line only to the console of the command that started the daemon.
+    //=> write_to_caller
     pub fn tell_caller(&self, text: &str) {
         self.outlets().tell_caller(text);
     }
 
-    /// They wait no more.
+    /// Stops copying errors to the console of the command that started the daemon.
+    //=> detach_caller
     pub fn leave_caller(&self) {
         self.outlets().caller = None;
     }
 
-    /// This process has panicked, and may end before anybody writes the lines that wait.
+    /// Logs a panic and flushes the buffered records, since the process may exit before anything else does.
+    //=> log_panic
     fn last_words(&self, panic: &str) {
-        // Who did that while it wrote to the log would wait for itself.
+        // A panic that occurred while logging would deadlock on the lock.
         if !matches!(self.0.try_lock(), Err(TryLockError::WouldBlock)) {
             error!("this is a fault of vrrpd, please report it: {panic}");
             self.outlets().flush(usize::MAX);
-            // The thread that writes to the file ends with this process.
+            // Wait for the log thread, which would die with the process.
             drop(LogAside(self.clone()));
         } else {
             let _ = io::Write::write_all(&mut stderr(), format!("{panic}\n").as_bytes());
         }
-        // To write down what it had in memory takes time in which nobody advertises, and there are passwords in it.
+        // A core dump would delay the restart while no adverts are sent, and would contain passwords.
         let _ = set_dumpable(false);
     }
 
-    /// The process is called `ident` from now on.
+    /// Changes the syslog tag of the process.
     pub fn rename(&self, ident: String) {
         self.outlets().ident = ident;
     }
 
+    //=> sinks
     fn outlets(&self) -> MutexGuard<'_, Outlets> {
-        // A panic while the log was held left nothing half done that the next line would not clear.
+        // Poisoning is harmless: the next line clears any half-formatted state.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A log whose lines wait.
+/// A guard that defers log output while it lives.
+//=> DeferredLog
 pub struct HeldLog {
     log: LogHandle,
     has_lines: Arc<AtomicBool>,
 }
 
 impl HeldLog {
-    /// Writes some of the lines that wait; answers whether there are more. Each takes some 15 us.
+    /// Writes a few buffered records, at about 15 µs each. Returns whether more remain.
     pub fn write_some(&self) -> bool {
         const SOME: usize = 64;
         self.has_lines.load(Ordering::Acquire) && !self.log.outlets().flush(SOME)
     }
 
-    /// As [`LogHandle::write_aside`].
+    /// See [`LogHandle::spawn_file_thread`].
+    //=> spawn_file_thread
     pub fn write_aside(&self) -> LogAside {
         self.log.write_aside()
     }
 }
 
-/// Writes the lines that wait; later ones wait no more.
+/// Writes the buffered records and ends the deferral.
 impl Drop for HeldLog {
     fn drop(&mut self) {
         let mut outlets = self.log.outlets();
@@ -336,15 +357,17 @@ impl Drop for HeldLog {
     }
 }
 
-/// A log whose file has a thread of its own.
+/// A guard that keeps the log file on a dedicated thread while it lives.
+//=> LogThread
 pub struct LogAside(LogHandle);
 
 impl LogAside {
-    /// Time for a disk to take the last lines.
+    /// How long to wait for the thread to write the remaining lines.
+    //=> FLUSH_TIMEOUT
     const PATIENCE: Duration = Duration::from_secs(1);
 }
 
-/// Waits for the last lines; later ones are written at once.
+/// Waits for the remaining lines. Later lines are written directly.
 impl Drop for LogAside {
     fn drop(&mut self) {
         let aside = self.0.outlets().aside.take();
@@ -361,7 +384,7 @@ fn truncate(text: &mut String) {
     text.truncate(end.unwrap_or(0));
 }
 
-/// What stands before the text of a syslog message (RFC 3164 §4.1).
+/// The header of a syslog message (RFC 3164 §4.1).
 struct Tag<'a> {
     facility: Facility,
     ident: &'a str,
@@ -371,7 +394,7 @@ struct Tag<'a> {
 impl Tag<'_> {
     fn write(&self, level: Level, out: &mut String) {
         let priority = self.facility.number() * 8 + severity(level);
-        // The process may have forked since the log was started, so its number is asked for each time.
+        // The PID is read each time, since the process may have forked after the log was started.
         let _ = write!(out, "<{priority}>{} {}[{}]: ", self.stamp.syslog(), self.ident, process::id());
     }
 

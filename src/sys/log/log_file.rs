@@ -1,4 +1,4 @@
-//! A file of log lines (`-g`), each written as a whole and at once.
+//! The log file (`-g`). Each line is appended with one unbuffered write.
 
 use std::fs::{File, Metadata, OpenOptions, metadata};
 use std::io::{self, Write};
@@ -9,13 +9,13 @@ use nix::poll::PollTimeout;
 
 use super::lossy::Outlet;
 
-/// A file that is opened anew when somebody has put another one in its place, as those who rotate logs do.
+/// A log file that is reopened when another file takes its place, as after log rotation.
 pub(super) struct LogFile {
     path: PathBuf,
     open: Option<(File, Identity)>,
 }
 
-/// What tells a file from another one of its name.
+/// The device and inode number of a file.
 type Identity = (u64, u64);
 
 impl LogFile {
@@ -33,11 +33,11 @@ impl Outlet for LogFile {
         self.open.as_mut().is_some_and(|(file, _)| file.write_all(line).is_ok())
     }
 
-    /// A file always has room, or will not have any soon.
+    /// Does not wait: a file either has room, or will not have any soon.
     fn wait(&self, _: PollTimeout) {}
 }
 
-/// Never through a link, nor a pipe that would make us wait.
+/// Opens the file without following a symlink, and without blocking if it is a FIFO.
 fn open(path: &Path) -> io::Result<(File, Identity)> {
     let mut options = OpenOptions::new();
     let options = options.append(true).create(true).mode(0o644);
@@ -58,20 +58,20 @@ mod tests {
 
     #[test]
     fn a_file_that_was_rotated_away_gets_no_more_lines() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("log");
         let mut log = LogFile::new(&path);
         assert!(log.offer(b"one\n"));
-        fs::rename(&path, folder.path().join("log.1")).unwrap();
+        fs::rename(&path, directory.path().join("log.1")).unwrap();
         assert!(log.offer(b"two\n"));
-        let content = |name| fs::read_to_string(folder.path().join(name)).unwrap();
+        let content = |name| fs::read_to_string(directory.path().join(name)).unwrap();
         assert_eq!([content("log.1"), content("log")], ["one\n", "two\n"]);
     }
 
     #[test]
     fn a_line_is_never_written_through_a_link() {
-        let folder = tempfile::tempdir().unwrap();
-        let (path, target) = (folder.path().join("log"), folder.path().join("target"));
+        let directory = tempfile::tempdir().unwrap();
+        let (path, target) = (directory.path().join("log"), directory.path().join("target"));
         std::os::unix::fs::symlink(&target, &path).unwrap();
         assert!(!LogFile::new(&path).offer(b"line\n"));
         assert!(!target.exists());

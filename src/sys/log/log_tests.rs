@@ -1,4 +1,4 @@
-//! Lines as they arrive where people read them.
+//! Tests of the log lines that reach syslog and the console.
 
 use std::os::unix::net::UnixDatagram;
 
@@ -8,8 +8,8 @@ use super::*;
 
 /// Runs `act` with a log and returns what the system log received, without the time of day.
 fn logged(detail: u8, act: impl FnOnce()) -> Vec<String> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("log");
     let system = UnixDatagram::bind(&path).unwrap();
     system.set_nonblocking(true).unwrap();
     let ident = "vrrpd_vrrp".to_owned();
@@ -70,6 +70,7 @@ fn a_console_line_looks_like_one_of_keepalived() {
 }
 
 #[test]
+//=> caller_gets_only_errors_until_it_is_detached
 fn whoever_waits_for_a_start_reads_errors_only_and_only_until_then() {
     let (reader, writer) = io::pipe().unwrap();
     let (ident, facility) = ("vrrpd".to_owned(), Facility::Daemon);
@@ -84,11 +85,12 @@ fn whoever_waits_for_a_start_reads_errors_only_and_only_until_then() {
         handle.leave_caller();
         error!("later");
     });
-    let said = io::read_to_string(reader).unwrap();
-    assert_eq!(said, "vrrpd: no such file\nvrrpd: it runs already\n");
+    let output = io::read_to_string(reader).unwrap();
+    assert_eq!(output, "vrrpd: no such file\nvrrpd: it runs already\n");
 }
 
 #[test]
+//=> fields_follow_the_message
 fn facts_follow_the_text() {
     let lines = logged(0, || error!(from = %"10.0.0.1", count = 3, why = ?Some("x"), "dropped"));
     assert_eq!(lines, ["<139>vrrpd_vrrp[PID]: dropped from=10.0.0.1 count=3 why=Some(\"x\")"]);
@@ -112,8 +114,8 @@ fn nothing_in_a_text_can_begin_another_line() {
 
 #[test]
 fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_counted() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("log");
     let system = UnixDatagram::bind(&path).unwrap();
     system.set_nonblocking(true).unwrap();
     let settings = LogSettings {
@@ -156,9 +158,10 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
 }
 
 #[test]
+//=> waiting_for_room_loses_no_line
 fn who_waits_for_room_loses_no_line() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("log");
     let system = UnixDatagram::bind(&path).unwrap();
     let (ident, facility) = ("vrrpd".to_owned(), Facility::Daemon);
     let settings = LogSettings { ident, facility, syslog: true, stderr: false, file: None, detail: 0 };

@@ -1,18 +1,19 @@
-//! Outlets that may lose lines, but never make anyone wait and never lose one in silence.
+//! Log sinks that never block. They may drop lines, but always report how many.
 
 use std::os::fd::AsFd;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-/// Something that takes whole lines or refuses them at once.
+/// A log destination that accepts or rejects a whole line without blocking.
+//=> Sink
 pub(super) trait Outlet {
-    /// Whether the line was taken.
+    /// Writes a line. Returns whether it was accepted.
     fn offer(&mut self, line: &[u8]) -> bool;
 
-    /// Waits until it would take a line, but no longer than `patience`, where it can be slow.
-    fn wait(&self, _patience: PollTimeout) {}
+    /// Blocks for at most `timeout` until a line would be accepted.
+    fn wait(&self, _timeout: PollTimeout) {}
 
-    /// How many lines that were taken have been lost after all, since the last call.
+    /// The number of accepted lines that were lost later, since the last call.
     fn take_refused(&mut self) -> u64 {
         0
     }
@@ -23,8 +24,8 @@ impl Outlet for Box<dyn Outlet + Send> {
         (**self).offer(line)
     }
 
-    fn wait(&self, patience: PollTimeout) {
-        (**self).wait(patience);
+    fn wait(&self, timeout: PollTimeout) {
+        (**self).wait(timeout);
     }
 
     fn take_refused(&mut self) -> u64 {
@@ -32,8 +33,9 @@ impl Outlet for Box<dyn Outlet + Send> {
     }
 }
 
-/// An outlet with a count of the lines that it refused.
+/// A log sink with a count of the lines that it has lost.
 pub(super) struct Lossy<O> {
+    //=> sink
     outlet: O,
     lost: u64,
 }
@@ -43,22 +45,23 @@ impl<O: Outlet> Lossy<O> {
         Self { outlet, lost: 0 }
     }
 
-    /// For a writer who has time.
-    pub(super) fn wait(&self, patience: PollTimeout) {
-        self.outlet.wait(patience);
+    /// Blocks for at most `timeout` until the sink would accept a line.
+    pub(super) fn wait(&self, timeout: PollTimeout) {
+        self.outlet.wait(timeout);
     }
 
-    /// The outlet alone.
     pub(super) fn into_inner(self) -> O {
         self.outlet
     }
 
-    /// Counts lines that were lost before they came here.
+    /// Adds lines that were dropped before they reached this sink to the count.
     pub(super) fn lose(&mut self, lines: u64) {
         self.lost += lines;
     }
 
-    /// Offers a line; when lines were lost before it, `notice` makes the line that tells how many.
+    /// Writes a line. If earlier lines were lost, first writes the message that `notice` formats from their
+    /// number.
+    //=> write
     pub(super) fn say(&mut self, line: &[u8], notice: impl FnOnce(u64) -> String) {
         self.lost += self.outlet.take_refused();
         if self.lost > 0 && self.outlet.offer(notice(self.lost).as_bytes()) {
@@ -70,18 +73,19 @@ impl<O: Outlet> Lossy<O> {
     }
 }
 
-/// Whether a descriptor can be written to within `patience`.
-pub(super) fn has_room(descriptor: impl AsFd, patience: PollTimeout) -> bool {
-    let mut asked = [PollFd::new(descriptor.as_fd(), PollFlags::POLLOUT)];
-    let answered = poll(&mut asked, patience).is_ok();
-    answered && asked[0].revents().is_some_and(|events| events.contains(PollFlags::POLLOUT))
+/// Whether a descriptor becomes writable within `timeout`.
+pub(super) fn has_room(descriptor: impl AsFd, timeout: PollTimeout) -> bool {
+    let mut fds = [PollFd::new(descriptor.as_fd(), PollFlags::POLLOUT)];
+    let is_polled = poll(&mut fds, timeout).is_ok();
+    is_polled && fds[0].revents().is_some_and(|events| events.contains(PollFlags::POLLOUT))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Takes lines while it has room.
+    /// A sink that accepts a limited number of lines.
+    //=> LimitedSink
     struct Shelf {
         room: usize,
         lines: Vec<String>,
@@ -98,6 +102,7 @@ mod tests {
     }
 
     #[test]
+    //=> lost_lines_are_counted_and_reported_before_the_next_line
     fn lost_lines_are_counted_and_told_before_the_next_line() {
         let mut outlet = Lossy::new(Shelf { room: 1, lines: vec![] });
         for line in ["a", "b", "c"] {

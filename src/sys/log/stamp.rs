@@ -1,10 +1,10 @@
-//! Local time as log lines carry it.
+//! Formats the local time for log lines.
 
 use std::fmt::Write;
 
 use chrono::{DateTime, Local, Utc};
 
-/// The time of day in both forms, made anew once a second.
+/// The current time in syslog and console format, cached for one second.
 #[derive(Default)]
 pub(super) struct Stamp {
     second: Option<i64>,
@@ -13,7 +13,7 @@ pub(super) struct Stamp {
 }
 
 impl Stamp {
-    /// Sets the time that the forms show.
+    /// Updates both formats to `now`.
     pub(super) fn set(&mut self, now: DateTime<Utc>) {
         if self.second == Some(now.timestamp()) {
             return;
@@ -27,12 +27,12 @@ impl Stamp {
         let _ = write!(self.console, "{}", now.format("%a %b %e %H:%M:%S %Y"));
     }
 
-    /// `Nov  1 09:05:00` (RFC 3164 §4.1.2).
+    /// The time in syslog format, such as `Nov  1 09:05:00` (RFC 3164 §4.1.2).
     pub(super) fn syslog(&self) -> &str {
         &self.syslog
     }
 
-    /// `Sun Nov  1 09:05:00 2026`, as keepalived's console lines begin.
+    /// The time in keepalived's console format, such as `Sun Nov  1 09:05:00 2026`.
     pub(super) fn console(&self) -> &str {
         &self.console
     }

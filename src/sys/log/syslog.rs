@@ -1,4 +1,5 @@
-//! The system log: messages to `/dev/log` (RFC 3164), which takes datagrams or, with syslog-ng's `unix-stream`, a stream.
+//! Sends messages to `/dev/log` (RFC 3164), which is a datagram socket or, with syslog-ng's `unix-stream`, a
+//! stream socket.
 
 use std::io::{self, ErrorKind, Write};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -9,14 +10,14 @@ use nix::poll::PollTimeout;
 
 use super::lossy::{Outlet, has_room};
 
-/// A connection to the system log that is made again when the log was restarted.
+/// A non-blocking connection to syslog, which reconnects after the syslog daemon restarts.
 pub(super) struct Syslog {
     path: PathBuf,
     connection: Option<Connection>,
 }
 
 impl Syslog {
-    /// Where the system log listens.
+    /// The path of the syslog socket.
     pub(super) const PATH: &'static str = "/dev/log";
 
     pub(super) fn new(path: &Path) -> Self {
@@ -32,9 +33,9 @@ impl Outlet for Syslog {
     fn offer(&mut self, line: &[u8]) -> bool {
         match self.send(line) {
             Ok(()) => true,
-            // The log is there but slow: a new connection would be no faster.
+            // The daemon is alive but slow, so reconnecting would not help.
             Err(error) if is_full(&error) => false,
-            // It may have come back as the other kind.
+            // Reconnect; the daemon may now use the other socket type.
             Err(_) => {
                 self.connection = Connection::open(&self.path).ok();
                 self.send(line).is_ok()
@@ -42,9 +43,9 @@ impl Outlet for Syslog {
         }
     }
 
-    fn wait(&self, patience: PollTimeout) {
+    fn wait(&self, timeout: PollTimeout) {
         self.connection.iter().for_each(|connection| {
-            has_room(connection, patience);
+            has_room(connection, timeout);
         });
     }
 }
@@ -53,12 +54,12 @@ fn is_full(error: &io::Error) -> bool {
     error.kind() == ErrorKind::WouldBlock || error.raw_os_error() == Some(libc::ENOBUFS)
 }
 
-/// What the log listens with.
+/// A connection to syslog, of the socket type that the daemon listens on.
 enum Connection {
     Datagrams(UnixDatagram),
     Stream {
         socket: UnixStream,
-        /// The end of a message that the log has begun to take: nothing may come in between.
+        /// The unsent end of a partly written message, which must precede any other.
         rest: Vec<u8>,
     },
 }
@@ -73,7 +74,7 @@ impl AsFd for Connection {
 }
 
 impl Connection {
-    /// Ends a message in a stream, as with syslog(3).
+    /// The terminator of a message on a stream socket, as in syslog(3).
     const END: u8 = 0;
 
     fn open(path: &Path) -> io::Result<Self> {
@@ -83,7 +84,7 @@ impl Connection {
             Ok(()) => Ok(Self::Datagrams(datagrams)),
             Err(error) if error.raw_os_error() == Some(libc::EPROTOTYPE) => {
                 let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None)?;
-                // A log whose queue of callers is full must make nobody wait.
+                // `connect` must not block when the daemon's accept queue is full.
                 socket.set_nonblocking(true)?;
                 socket.connect(&socket2::SockAddr::unix(path)?)?;
                 Ok(Self::Stream { socket: socket.into(), rest: Vec::new() })
@@ -125,17 +126,17 @@ mod tests {
 
     #[test]
     fn a_restarted_log_is_found_again() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("log");
         let mut syslog = Syslog::new(&path);
-        assert!(!syslog.offer(b"too early"), "nobody listens yet");
+        assert!(!syslog.offer(b"too early"), "no listener yet");
         let first = UnixDatagram::bind(&path).unwrap();
         assert!(syslog.offer(b"one"));
         assert_eq!(received(&first), "one");
-        // Dropping it would not do: a child that another test starts may hold it for a moment.
+        // Dropping the socket is not enough: a child of another test may briefly hold a copy.
         first.shutdown(Shutdown::Both).unwrap();
         std::fs::remove_file(&path).unwrap();
-        assert!(!syslog.offer(b"nobody is there"));
+        assert!(!syslog.offer(b"no listener"));
         let second = UnixDatagram::bind(&path).unwrap();
         assert!(syslog.offer(b"two"));
         assert_eq!(received(&second), "two");
@@ -143,8 +144,8 @@ mod tests {
 
     #[test]
     fn a_log_that_listens_with_a_stream_gets_whole_messages_and_may_change_its_kind() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("log");
         let datagrams = UnixDatagram::bind(&path).unwrap();
         let mut syslog = Syslog::new(&path);
         datagrams.shutdown(Shutdown::Both).unwrap();
@@ -154,7 +155,7 @@ mod tests {
         let (stream, _) = log.accept().unwrap();
         let line = [b'x'; 3000];
         let taken = (0..100_000).take_while(|_| syslog.offer(&line)).count();
-        assert!((1..100_000).contains(&taken), "a log that does not read makes nobody wait");
+        assert!((1..100_000).contains(&taken), "a stalled syslog does not block");
         let mut messages = BufReader::new(stream).split(0).map(Result::unwrap);
         assert_eq!(messages.next().unwrap(), b"0");
         assert!((0..taken / 2).all(|_| messages.next().unwrap() == line));
@@ -168,9 +169,10 @@ mod tests {
     }
 
     #[test]
+    //=> stalled_syslog_does_not_block
     fn a_log_that_does_not_read_makes_nobody_wait() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("log");
         let log = UnixDatagram::bind(&path).unwrap();
         let mut syslog = Syslog::new(&path);
         let taken = (0..100_000).take_while(|_| syslog.offer(b"line")).count();

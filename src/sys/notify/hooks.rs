@@ -1,4 +1,4 @@
-//! The hooks as processes.
+//! Runs the notify scripts of VRRP instances and sync groups as processes.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -19,33 +19,36 @@ use super::lane::{Lane, Turn};
 use super::queue::{HookId, Queue, Step};
 use crate::script::{Group, ScriptPermissions, Starter};
 
-/// Runs the hooks of all instances.
+/// Runs the notify scripts of all instances.
 ///
-/// A hook is never killed for running long; only [`Self::kill_all`] ends it.
+/// A script is never killed for running long; only [`Self::kill_all`] ends it.
 #[derive(Debug)]
 pub struct Hooks {
     permissions: ScriptPermissions,
     queue: Queue<Call>,
     steps: Vec<Step<Call>>,
-    /// Hooks whose turn it is, and since when.
+    /// Scripts that may start, and since when.
     ready: VecDeque<(Instant, HookId, Call)>,
-    /// How many of them each instance has.
+    /// The number of scripts in `ready` for each instance.
     ready_of: HashMap<InstanceId, usize>,
     groups: HashMap<HookId, (Group, Call)>,
     starter: Starter,
-    /// Those that were ordered a moment ago and may need the processor.
+    /// Scripts that started a moment ago and may still be using the CPU.
+    //=> starting
     fresh: HashSet<HookId>,
     settled: (UnboundedSender<HookId>, UnboundedReceiver<HookId>),
     ended: JoinSet<HookId>,
 }
 
-/// A hook that ended, or makes room for another one; to be given to [`Hooks::ended`].
+/// A notify script has exited or no longer counts as starting. Pass it to [`Hooks::ended`].
 #[derive(Debug)]
+//=> HookEvent
 pub struct HookEnded(News);
 
 #[derive(Debug)]
+//=> EventKind
 enum News {
-    /// It runs on without needing the processor.
+    /// The script is still running, but is assumed to be waiting rather than using the CPU.
     Settled(HookId),
     Ended(HookId),
 }
@@ -57,19 +60,23 @@ impl Default for Hooks {
 }
 
 impl Hooks {
-    /// Fresh hooks at a time: those of a thousand new masters must not keep the processor from their adverts. No more are
-    /// lost with a worker that dies, whose successor takes them for started.
+    /// Maximum number of scripts that are starting at once. The scripts of a thousand new MASTERs must not
+    /// take the CPU from their adverts. It also bounds the scripts lost in a worker crash, since the next
+    /// worker assumes that they ran.
+    //=> MAX_STARTING
     const MOST_FRESH: usize = 4;
-    /// Whatever runs for longer is taken to wait for something.
+    /// A script that runs longer than this is assumed to be waiting for something.
+    //=> BUSY_TIME
     const FRESH: Duration = Duration::from_millis(5);
-    /// The same for one that cannot be started, since its file server is dead.
+    /// A spawn that takes longer than this, as on a dead file server, no longer delays other scripts.
+    //=> SPAWN_TIMEOUT
     const STARTING: Duration = Duration::from_secs(1);
-    /// Processes ordered at a time; adverts that are due go out between.
+    /// Number of scripts spawned in one step, so that adverts can be sent between steps.
     const BURST: usize = 2;
     /// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
     const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
-    /// Runs what `permissions` allows.
+    /// Creates a runner for the scripts that `permissions` allows.
     pub fn new(permissions: ScriptPermissions) -> Self {
         Self {
             permissions,
@@ -85,13 +92,13 @@ impl Hooks {
         }
     }
 
-    /// The decisions of a new configuration; hooks under way go on.
+    /// Applies the permissions of a new configuration. Running scripts continue.
     pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
     }
 
-    /// Takes a change of an instance; its hooks start when [`Self::due`] is called next, or when it is their turn, with `variable` in their
-    /// environment.
+    /// Queues the scripts for a change of an instance, with `variable` in their environment. They start in a
+    /// later call of [`Self::due`].
     pub fn notice(
         &mut self,
         now: Instant,
@@ -120,21 +127,23 @@ impl Hooks {
         self.take_steps(now, &notice.name);
     }
 
-    /// Whether hooks of this instance wait or run.
+    /// Whether scripts of this instance are queued or running.
+    //=> has_scripts
     pub fn has_some(&self, instance: InstanceId) -> bool {
         self.queue.has_some(instance)
     }
 
-    /// When [`Self::due`] must be called; in the past while hooks are ready to be started.
+    /// When to call [`Self::due`]; in the past while scripts are ready to start.
     pub fn deadline(&self) -> Option<Instant> {
         let ready = self.ready.front().map(|(since, ..)| *since).filter(|_| self.has_room());
         ready.or_else(|| self.queue.deadline())
     }
 
-    /// Starts hooks whose turn it is, a few at a time; just before the last of an instance, `tells` hears of it.
+    /// Starts a few of the scripts that are ready. Calls `on_last` just before the last queued script of an
+    /// instance starts.
     ///
-    /// Must be called within a runtime.
-    pub fn due(&mut self, now: Instant, mut tells: impl FnMut(InstanceId)) {
+    /// Must be called within a tokio runtime.
+    pub fn due(&mut self, now: Instant, mut on_last: impl FnMut(InstanceId)) {
         self.queue.due(now, &mut self.steps);
         self.take_steps(now, "");
         for _ in 0..Self::BURST {
@@ -145,7 +154,7 @@ impl Hooks {
             if let Some(instance) = self.queue.instance(id) {
                 self.not_ready_any_more(instance);
             }
-            self.queue.instance(id).filter(|instance| !self.wait(*instance)).into_iter().for_each(&mut tells);
+            self.queue.instance(id).filter(|instance| !self.wait(*instance)).into_iter().for_each(&mut on_last);
             if !self.start(id, call) {
                 self.ended(now, HookEnded(News::Ended(id)));
             }
@@ -156,15 +165,14 @@ impl Hooks {
         self.fresh.len() < Self::MOST_FRESH
     }
 
-    /// Waits for the next end of a hook, or for room for another one; for ever while none runs. Nothing is lost when this
-    /// is dropped.
+    /// Waits until a script exits or makes room for another; forever while none runs. Cancel-safe.
     pub async fn next(&mut self) -> HookEnded {
         loop {
             tokio::select! {
                 biased;
                 Some(id) = self.settled.1.recv() => return HookEnded(News::Settled(id)),
                 Some(ended) = self.ended.join_next() => {
-                    // None of our tasks panics or is cancelled.
+                    // These tasks neither panic nor get cancelled.
                     let Ok(id) = ended else { continue };
                     return HookEnded(News::Ended(id));
                 }
@@ -172,7 +180,7 @@ impl Hooks {
         }
     }
 
-    /// Takes the end of a hook; those that waited for it are ready now.
+    /// Handles an event from [`Self::next`], which may make queued scripts ready.
     pub fn ended(&mut self, now: Instant, ended: HookEnded) {
         let id = match ended.0 {
             News::Settled(id) => {
@@ -208,12 +216,13 @@ impl Hooks {
         self.queue.is_stopping() || !self.ready.is_empty() || !self.fresh.is_empty()
     }
 
-    /// Whether hooks of the last state of an instance have not been started.
+    /// Whether scripts of an instance have yet to be started.
+    //=> has_unstarted
     pub fn wait(&self, instance: InstanceId) -> bool {
         self.queue.waits(instance) || self.ready_of.contains_key(&instance)
     }
 
-    /// Whether no hook waits or runs.
+    /// Whether no script is queued or running.
     #[cfg(test)]
     pub fn is_idle(&self) -> bool {
         self.queue.is_empty()
@@ -235,7 +244,8 @@ impl Hooks {
         }
     }
 
-    /// `name` is the instance of a notice; only those can drop states.
+    /// Executes the steps that the queue has produced. `name` is the instance whose notice may have dropped
+    /// states.
     fn take_steps(&mut self, now: Instant, name: &str) {
         for step in self.steps.drain(..) {
             match step {
@@ -261,6 +271,7 @@ impl Hooks {
         }
     }
 
+    //=> decrement_ready
     fn not_ready_any_more(&mut self, instance: InstanceId) {
         if let Entry::Occupied(mut count) = self.ready_of.entry(instance) {
             *count.get_mut() -= 1;
@@ -270,7 +281,7 @@ impl Hooks {
         }
     }
 
-    /// Has a process started; false when it may not run.
+    /// Spawns a script in the background. Returns `false` if it is not permitted to run.
     fn start(&mut self, id: HookId, call: Call) -> bool {
         let Ok(permission) = self.permissions.get(&call.command) else { return false };
         let configured = call.command.argv.iter().skip(1);
@@ -282,7 +293,7 @@ impl Hooks {
         self.fresh.insert(id);
         let settled = self.settled.0.clone();
         self.ended.spawn(async move {
-            // An error says that nobody runs hooks any more.
+            // An error means that the receiver has been dropped.
             let settle = || {
                 let _ = settled.send(id);
             };
@@ -298,7 +309,7 @@ impl Hooks {
                 Ok(mut leader) => {
                     if timeout(Self::FRESH, leader.ended()).await.is_err() {
                         settle();
-                        // How a hook ended changes nothing.
+                        // The exit status of a notify script is ignored.
                         drop(leader.ended().await);
                     }
                 }
@@ -310,8 +321,8 @@ impl Hooks {
     }
 }
 
-/// Whose turn counts for alerts of an instance: they wait for each other, and no hook of a state waits for them.
-/// Instances are numbered from below.
+/// The queue ID for the alert scripts of an instance, so that they wait for each other but never delay state
+/// scripts. Real IDs count up from 0.
 fn alerts_of(instance: InstanceId) -> InstanceId {
     InstanceId(!instance.0)
 }

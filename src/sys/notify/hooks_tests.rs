@@ -1,4 +1,4 @@
-//! Hooks as real processes.
+//! Tests of notify scripts with real processes.
 
 use std::fs;
 use std::path::PathBuf;
@@ -19,8 +19,10 @@ const LIMIT: Duration = Duration::from_secs(10);
 const MASTER: NoticeKind = NoticeKind::Entered(State::Master);
 const BACKUP: NoticeKind = NoticeKind::Entered(State::Backup);
 
-/// A folder with hooks that write to `log`, and a clock.
+/// A temporary directory with scripts that write to `log`, and a virtual clock.
+//=> Fixture
 struct Lab {
+    //=> directory
     folder: TempDir,
     hooks: Hooks,
     now: Instant,
@@ -31,7 +33,7 @@ impl Lab {
         Self { folder: tempfile::tempdir().unwrap(), hooks: Hooks::default(), now: Instant::ZERO }
     }
 
-    /// A hook that runs `text`, in which `$L` is the log.
+    /// A script that runs `text`, in which `$L` is the log file.
     fn hook(&self, name: &str, text: &str) -> Option<Box<Command>> {
         let path = self.folder.path().join(name);
         write_executable(&path, &format!("#!/bin/sh\nL={}\n{text}\n", self.path("log").display()));
@@ -43,6 +45,7 @@ impl Lab {
         self.folder.path().join(name)
     }
 
+    //=> notify
     fn tell(&mut self, kind: NoticeKind, scripts: &Arc<NotifyScripts>) {
         let scripts = Arc::clone(scripts);
         let notice = Notice {
@@ -56,7 +59,7 @@ impl Lab {
         self.drive();
     }
 
-    /// As the worker's loop does.
+    /// Starts the scripts that are due, as the worker's event loop does.
     fn drive(&mut self) {
         while self.hooks.deadline().is_some_and(|due| due <= self.now) {
             self.hooks.due(self.now, |_| {});
@@ -66,9 +69,9 @@ impl Lab {
     async fn one_ends(&mut self) {
         let mut has_ended = false;
         while !has_ended {
-            let news = timeout(LIMIT, self.hooks.next()).await.expect("a hook ends in time");
-            has_ended = matches!(news, HookEnded(News::Ended(_)));
-            self.hooks.ended(self.now, news);
+            let event = timeout(LIMIT, self.hooks.next()).await.expect("a hook ends in time");
+            has_ended = matches!(event, HookEnded(News::Ended(_)));
+            self.hooks.ended(self.now, event);
             self.drive();
         }
     }
@@ -124,15 +127,15 @@ async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
     lab.now = lab.now + Duration::from_secs(1);
     lab.drive();
     while lab.hooks.is_stopping() {
-        let news =
+        let event =
             timeout(LIMIT, lab.hooks.next()).await.expect("the stop does not wait for the endless script");
-        lab.hooks.ended(lab.now, news);
+        lab.hooks.ended(lab.now, event);
         lab.drive();
     }
     assert!(!lab.hooks.is_idle());
     lab.hooks.kill_all();
     lab.all_end().await;
-    // The endless one may have come to its first word at any time.
+    // The endless script may have written its first line at any time.
     let log = lab.log();
     let ended: Vec<&str> = log.lines().filter(|line| *line != "started").collect();
     assert_eq!(ended, ["backup", "stop"]);
@@ -171,10 +174,10 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
         };
         lab.hooks.notice(lab.now, InstanceId(number), &notice, None);
     }
-    let mut told = Vec::new();
-    lab.hooks.due(lab.now, |instance| told.push(instance));
+    let mut reported = Vec::new();
+    lab.hooks.due(lab.now, |instance| reported.push(instance));
     assert_eq!(lab.hooks.groups.len(), Hooks::BURST);
-    assert_eq!(told, [InstanceId(0), InstanceId(1)], "a successor need not tell these");
+    assert_eq!(reported, [InstanceId(0), InstanceId(1)], "the next worker need not repeat these");
     assert_eq!(lab.hooks.deadline(), Some(lab.now), "the others are ready");
     lab.drive();
     let begun = (lab.hooks.groups.len(), lab.hooks.deadline());

@@ -1,41 +1,45 @@
-//! The hooks of one instance: which wait, which run, and who may start next.
+//! The queue of notify scripts for one instance.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// Hooks that start together because they tell of one state.
+/// The scripts for one state change, which start together.
 #[derive(Debug)]
 pub(super) struct Batch<H> {
     pub(super) hooks: Vec<H>,
+    //=> queued_at
     pub(super) told: Instant,
 }
 
-/// Why a batch may start now.
+/// Why a batch of notify scripts may start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> StartReason
 pub(super) enum Turn {
-    /// Those of the state before have ended.
+    /// The scripts of the previous state have exited.
     Due,
-    /// Those of the state before have had their time and still run.
+    /// The scripts of the previous state are still running, but their timeout has passed.
+    //=> Overlapping
     Beside,
 }
 
-/// The hooks of one instance.
+/// The queued and running notify scripts of one instance.
 #[derive(Debug)]
+//=> InstanceQueue
 pub(super) struct Lane<H> {
     waiting: VecDeque<Batch<H>>,
-    /// Hooks of the last started state that run.
+    /// Number of running scripts of the most recently started state.
     of_state: usize,
-    /// All hooks that run.
+    /// Number of all running scripts.
     alive: usize,
-    /// Number of the last started state.
+    /// Sequence number of the most recently started state.
     state: u64,
-    /// When it was started.
+    /// When the most recent state was started.
     started: Instant,
-    /// From when on nothing waits, because the stop was told.
+    /// At shutdown: the time after which scripts no longer wait for each other.
     ends_waiting: Option<Instant>,
-    /// The due time that the queue keeps for this lane.
+    /// The deadline under which the parent queue has scheduled this instance.
     pub(super) scheduled: Option<Instant>,
 }
 
@@ -55,16 +59,18 @@ impl<H> Default for Lane<H> {
 }
 
 impl<H> Lane<H> {
-    /// How long hooks of a state wait for those of the state before.
+    /// How long the scripts of a state wait for those of the previous state.
+    //=> WAIT_TIMEOUT
     pub(super) const PATIENCE: Duration = Duration::from_secs(10);
-    /// How long after the stop was told hooks still wait for those before them.
+    /// How long scripts still wait for earlier ones after the shutdown has begun.
+    //=> STOP_WAIT_TIMEOUT
     pub(super) const PATIENCE_AT_STOP: Duration = Duration::from_secs(1);
-    /// States that may wait.
+    /// Maximum number of queued states.
     pub(super) const MAX_WAITING: usize = 32;
-    /// Hooks that may run; more wait until one ends.
+    /// Maximum number of running scripts; further ones wait until one exits.
     pub(super) const MAX_ALIVE: usize = 64;
 
-    /// Queues a state; returns how many older ones, told too late to be of use, were dropped for it.
+    /// Queues the scripts of a state. Returns how many of the oldest states were dropped to make room.
     pub(super) fn push(&mut self, batch: Batch<H>) -> usize {
         self.waiting.push_back(batch);
         let excess = self.waiting.len().saturating_sub(Self::MAX_WAITING);
@@ -72,22 +78,23 @@ impl<H> Lane<H> {
         excess
     }
 
-    /// Whether a state has not been started.
+    /// Whether any state is queued.
+    //=> has_waiting
     pub(super) fn waits(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// The stop is told at `now`: soon nothing waits.
+    /// Begins the shutdown, which shortens the wait for earlier scripts.
     pub(super) fn stop(&mut self, now: Instant) {
         self.ends_waiting.get_or_insert(now + Self::PATIENCE_AT_STOP);
     }
 
-    /// Whether the stop was told.
+    /// Whether the shutdown has begun.
     pub(super) fn is_stopping(&self) -> bool {
         self.ends_waiting.is_some()
     }
 
-    /// The next state whose hooks may start at `now`, with its number.
+    /// Takes the next state whose scripts may start at `now`, with its sequence number.
     pub(super) fn next(&mut self, now: Instant) -> Option<(u64, Turn, Vec<H>)> {
         let turn = match self.due() {
             Some(due) if due <= now => self.turn(),
@@ -101,11 +108,12 @@ impl<H> Lane<H> {
         Some((self.state, turn, batch.hooks))
     }
 
+    //=> start_reason
     fn turn(&self) -> Turn {
         if self.of_state > 0 && !self.is_stopping() { Turn::Beside } else { Turn::Due }
     }
 
-    /// When the next state's hooks may start; `None` while only the end of a hook can allow it.
+    /// When the scripts of the next state may start; `None` if that depends on a script's exit.
     pub(super) fn due(&self) -> Option<Instant> {
         let first = self.waiting.front()?;
         if let Some(end) = self.ends_waiting {
@@ -114,11 +122,12 @@ impl<H> Lane<H> {
         if self.alive + first.hooks.len() > Self::MAX_ALIVE {
             return None;
         }
-        let patience = if self.of_state > 0 { Self::PATIENCE } else { Duration::ZERO };
-        Some(self.started.max(first.told) + patience)
+        let wait = if self.of_state > 0 { Self::PATIENCE } else { Duration::ZERO };
+        Some(self.started.max(first.told) + wait)
     }
 
-    /// Adds a hook to the state that runs; false when one must wait or there is no room.
+    /// Adds a script to the current state. Returns `false` if a state is queued or too many scripts are
+    /// running.
     pub(super) fn join(&mut self) -> bool {
         let joins = self.waiting.is_empty() && self.alive < Self::MAX_ALIVE;
         if joins {
@@ -128,12 +137,12 @@ impl<H> Lane<H> {
         joins
     }
 
-    /// Number of the state that started last.
+    /// Sequence number of the most recently started state.
     pub(super) fn state(&self) -> u64 {
         self.state
     }
 
-    /// A hook of the state with this number has ended.
+    /// Records the exit of a script of the state with this sequence number.
     pub(super) fn ended(&mut self, state: u64) {
         self.alive = self.alive.saturating_sub(1);
         if state == self.state {
@@ -141,7 +150,7 @@ impl<H> Lane<H> {
         }
     }
 
-    /// Whether there is nothing left to do.
+    /// Whether no script is queued or running.
     pub(super) fn is_empty(&self) -> bool {
         self.alive == 0 && self.waiting.is_empty()
     }

@@ -1,8 +1,5 @@
-//! Telling the operator: hooks (`notify*`), FIFOs, mail.
-//!
-//! In: [`vrrpd_proto::vrrp::Notice`]s with the time they happened. Out: processes, started in the order of the states; lines
-//! in FIFOs; mails.
-//! Never here: which states there are, a limit on how long a hook may run, accounts (see [`crate::script`]).
+//! Notifications about state changes: notify scripts (`notify*`), FIFOs and email alerts. They are delivered
+//! in the order of the changes.
 
 mod fifo;
 mod hooks;

@@ -1,8 +1,8 @@
-//! The order in which hooks start.
+//! Decides the order in which notify scripts start.
 //!
-//! Hooks of one instance start in the order of its states: those of one state together; those of the next wait for
-//! them at most [`Lane::PATIENCE`], then start beside them. A stop shortens that to [`Lane::PATIENCE_AT_STOP`] for all
-//! that wait. Instances do not wait for each other.
+//! The scripts of one state start together. Those of the instance's next state wait for them for at most
+//! [`InstanceQueue::WAIT_TIMEOUT`], and then start anyway. At shutdown the limit is
+//! [`InstanceQueue::STOP_WAIT_TIMEOUT`]. Instances do not wait for each other.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -11,36 +11,38 @@ use vrrpd_proto::engine::InstanceId;
 
 use super::lane::{Batch, Lane, Turn};
 
-/// Number of a started hook; never used again.
+/// Identifies a started notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct HookId(pub(super) u64);
 
-/// What is to be done, in the order given.
+/// An instruction from the queue to its owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step<H> {
-    /// Start this hook; its end must be told to [`Queue::ended`].
+    /// Start this script, and report its exit to [`Queue::ended`].
     Start(HookId, Turn, H),
-    /// Warn: so many states of the instance will not be told.
+    /// Log that this many queued states of the instance were dropped.
     Dropped(usize),
 }
 
-/// A hook that runs.
+/// The instance and state that a running script belongs to.
 #[derive(Clone, Copy, Debug)]
 struct Running {
     instance: InstanceId,
     state: u64,
 }
 
-/// All instances with hooks that wait or run.
+/// The queued and running notify scripts of all instances.
 #[derive(Debug)]
 pub(super) struct Queue<H> {
+    //=> instances
     lanes: HashMap<InstanceId, Lane<H>>,
     due: BTreeSet<(Instant, InstanceId)>,
     running: HashMap<HookId, Running>,
     last: u64,
-    /// Instances whose hook for a losing advert runs.
+    /// The running `notify_master_rx_lower_pri` script of each instance.
+    //=> lower_priority_scripts
     hears_lower: HashMap<InstanceId, HookId>,
-    /// Hooks that run and were started after the stop was told.
+    /// Running scripts that started after the shutdown began.
     stops: HashSet<HookId>,
 }
 
@@ -58,7 +60,7 @@ impl<H> Default for Queue<H> {
 }
 
 impl<H> Queue<H> {
-    /// The hooks of a new state of an instance.
+    /// Queues the scripts for a new state of an instance.
     pub(super) fn state(
         &mut self,
         now: Instant,
@@ -75,14 +77,15 @@ impl<H> Queue<H> {
         }
     }
 
-    /// The hooks of the stop of an instance: they and all that still waits start soon, in order.
+    /// Queues the stop scripts of an instance. They and all other queued scripts start soon, in order.
     pub(super) fn stop(&mut self, now: Instant, instance: InstanceId, hooks: Vec<H>, out: &mut Vec<Step<H>>) {
         self.lanes.entry(instance).or_default().stop(now);
         self.state(now, instance, hooks, out);
         self.advance(now, instance, out);
     }
 
-    /// Shortens the wait in every lane, including those of alerts and of deleted instances, which get no stop notice.
+    /// Shortens the wait in every queue, including those of alerts and of deleted instances, which get no
+    /// stop notice.
     pub(super) fn stop_all(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
         let instances: Vec<InstanceId> = self.lanes.keys().copied().collect();
         for instance in instances {
@@ -90,45 +93,46 @@ impl<H> Queue<H> {
         }
     }
 
-    /// Whether any hook waits for an earlier one.
+    /// Whether any script waits for an earlier one.
     pub(super) fn has_waiting(&self) -> bool {
         self.lanes.values().any(Lane::waits)
     }
 
-    /// The hook of a losing advert: it belongs to the state that runs. One that a peer causes while the one before
-    /// still runs, or while a state waits, is left out.
+    /// Starts `notify_master_rx_lower_pri` as part of the current state. Since a peer can trigger it at will,
+    /// it is skipped while the previous run continues or a state is queued.
+    //=> lower_priority_advert
     pub(super) fn heard_lower(&mut self, instance: InstanceId, hook: H, out: &mut Vec<Step<H>>) {
         if self.hears_lower.contains_key(&instance) {
             return;
         }
-        let lane = self.lanes.entry(instance).or_default();
-        if lane.join() {
-            let state = lane.state();
+        let queue = self.lanes.entry(instance).or_default();
+        if queue.join() {
+            let state = queue.state();
             let id = self.start(instance, state);
             self.hears_lower.insert(instance, id);
             out.push(Step::Start(id, Turn::Due, hook));
         }
     }
 
-    /// A hook has ended or could not be started.
+    /// Records that a script has exited or could not be started.
     pub(super) fn ended(&mut self, now: Instant, id: HookId, out: &mut Vec<Step<H>>) {
         let Some(Running { instance, state }) = self.running.remove(&id) else { return };
         self.stops.remove(&id);
         if self.hears_lower.get(&instance) == Some(&id) {
             self.hears_lower.remove(&instance);
         }
-        if let Some(lane) = self.lanes.get_mut(&instance) {
-            lane.ended(state);
+        if let Some(queue) = self.lanes.get_mut(&instance) {
+            queue.ended(state);
         }
         self.advance(now, instance, out);
     }
 
-    /// When [`Self::due`] must be called; `None` while only the end of a hook can change anything.
+    /// When to call [`Self::due`]; `None` if only the exit of a script can change anything.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.due.first().map(|(due, _)| *due)
     }
 
-    /// Starts what has waited long enough.
+    /// Starts the scripts whose wait has timed out.
     pub(super) fn due(&mut self, now: Instant, out: &mut Vec<Step<H>>) {
         while let Some((due, instance)) = self.due.first().copied() {
             if due > now {
@@ -138,27 +142,29 @@ impl<H> Queue<H> {
         }
     }
 
-    /// Whether hooks of a stop, or of what had not been told when it came, wait or run.
+    /// Whether scripts that the shutdown must wait for are queued or running.
     pub(super) fn is_stopping(&self) -> bool {
-        !self.stops.is_empty() || self.lanes.values().any(|lane| lane.is_stopping() && lane.waits())
+        !self.stops.is_empty() || self.lanes.values().any(|queue| queue.is_stopping() && queue.waits())
     }
 
-    /// Whether a state of this instance waits for its turn.
+    /// Whether a state of this instance is queued.
+    //=> has_queued
     pub(super) fn waits(&self, instance: InstanceId) -> bool {
         self.lanes.get(&instance).is_some_and(Lane::waits)
     }
 
-    /// Whether hooks of this instance wait or run.
+    /// Whether scripts of this instance are queued or running.
+    //=> has_scripts
     pub(super) fn has_some(&self, instance: InstanceId) -> bool {
         self.lanes.contains_key(&instance)
     }
 
-    /// Whose hook this is, until it has ended.
+    /// The instance that a running script belongs to.
     pub(super) fn instance(&self, id: HookId) -> Option<InstanceId> {
         self.running.get(&id).map(|running| running.instance)
     }
 
-    /// Whether no hook waits or runs.
+    /// Whether no script is queued or running.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.lanes.is_empty()
@@ -167,7 +173,7 @@ impl<H> Queue<H> {
     fn advance(&mut self, now: Instant, instance: InstanceId, out: &mut Vec<Step<H>>) {
         self.unschedule(instance);
         let stopping = self.lanes.get(&instance).is_some_and(Lane::is_stopping);
-        while let Some((state, turn, hooks)) = self.lanes.get_mut(&instance).and_then(|lane| lane.next(now)) {
+        while let Some((state, turn, hooks)) = self.lanes.get_mut(&instance).and_then(|queue| queue.next(now)) {
             for hook in hooks {
                 let id = self.start(instance, state);
                 if stopping {
@@ -187,19 +193,19 @@ impl<H> Queue<H> {
     }
 
     fn unschedule(&mut self, instance: InstanceId) {
-        if let Some(due) = self.lanes.get_mut(&instance).and_then(|lane| lane.scheduled.take()) {
+        if let Some(due) = self.lanes.get_mut(&instance).and_then(|queue| queue.scheduled.take()) {
             self.due.remove(&(due, instance));
         }
     }
 
     fn schedule(&mut self, instance: InstanceId) {
-        let Some(lane) = self.lanes.get_mut(&instance) else { return };
-        if lane.is_empty() {
+        let Some(queue) = self.lanes.get_mut(&instance) else { return };
+        if queue.is_empty() {
             self.lanes.remove(&instance);
             return;
         }
-        lane.scheduled = lane.due();
-        self.due.extend(lane.scheduled.map(|due| (due, instance)));
+        queue.scheduled = queue.due();
+        self.due.extend(queue.scheduled.map(|due| (due, instance)));
     }
 }
 

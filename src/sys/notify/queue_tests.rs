@@ -1,12 +1,13 @@
-//! Orders of hooks under a virtual clock.
+//! Tests of the order of notify scripts, with a virtual clock.
 
 use super::*;
 
 const A: InstanceId = InstanceId(1);
 const B: InstanceId = InstanceId(2);
 
-/// A queue of words with a clock; what it does is written down as `name`, `name!` (beside) and `-n` (dropped).
+/// A queue of script names. Its steps are rendered as `name`, `name!` (overlapping) and `-n` (dropped).
 #[derive(Default)]
+//=> Fixture
 struct Lab {
     queue: Queue<&'static str>,
     ids: HashMap<&'static str, HookId>,
@@ -24,6 +25,7 @@ impl Lab {
         self.said()
     }
 
+    //=> lower_priority_advert
     fn heard_lower(&mut self, instance: InstanceId, hook: &'static str) -> String {
         self.queue.heard_lower(instance, hook, &mut self.steps);
         self.said()
@@ -39,6 +41,7 @@ impl Lab {
         self.said()
     }
 
+    //=> take_steps
     fn said(&mut self) -> String {
         let ids = &mut self.ids;
         let words = self.steps.drain(..).map(|step| match step {
@@ -94,6 +97,7 @@ fn a_hook_that_never_ends_delays_the_next_state_by_ten_seconds_only() {
 }
 
 #[test]
+//=> stop_scripts_run_after_those_already_queued
 fn hooks_of_a_stop_come_after_those_that_waited_when_it_was_told() {
     let mut lab = Lab::default();
     lab.state(0, A, &["backup"]);
@@ -133,6 +137,7 @@ fn a_stop_without_hooks_leaves_nothing_behind() {
 }
 
 #[test]
+//=> oldest_states_are_dropped_when_the_queue_is_full
 fn when_too_many_states_wait_the_oldest_are_not_told() {
     let mut lab = Lab::default();
     lab.state(0, A, &["endless"]);
@@ -173,6 +178,7 @@ fn the_hook_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time() {
 }
 
 #[test]
+//=> duplicate_exit_is_ignored
 fn an_end_that_was_told_already_changes_nothing() {
     let mut lab = Lab::default();
     lab.state(0, A, &["one"]);

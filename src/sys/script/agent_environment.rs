@@ -24,7 +24,7 @@ const UNIT_VARIABLES: [&str; 4] = ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_US
 /// Prepares this process, which is about to execute an agent through `command`.
 pub(super) fn prepare(command: &mut Command) {
     umask(UMASK);
-    // It usually exists. If it cannot be created, the agents that need it report that themselves.
+    // The directory usually exists. If it cannot be created, the agents that need it report that themselves.
     let _ = DirBuilder::new().mode(STATE_DIRECTORY_MODE).create(STATE_DIRECTORY);
     // The daemon's working directory may be inaccessible to the service's user, or on a file system to be unmounted.
     command.current_dir("/").env("PATH", search_path(env::var_os("PATH")));

@@ -1,4 +1,5 @@
-//! Calls of the agents of services: OCF agents (API 1.1), what is called like one, and units of systemd.
+//! Runs the resource agents of services: OCF agents (API 1.1), programs with the same interface, and systemd
+//! units.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -25,7 +26,7 @@ use super::spawn::Group;
 use super::starter::Starter;
 use super::{ScriptPermission, systemd};
 
-/// Where agents find their library.
+/// `OCF_ROOT`, where agents find their shell library.
 const ROOT: &str = "/usr/lib/ocf";
 /// Environment variable with the pid of the worker that started an agent.
 pub const WORKER_VARIABLE: &str = "VRRPD_WORKER";
@@ -42,6 +43,7 @@ pub struct Agents {
     started: (UnboundedSender<AgentEvent>, UnboundedReceiver<AgentEvent>),
     ended: JoinSet<Finished>,
     /// The outcome of the last status call for each node.
+    //=> last_status
     known: HashMap<String, Outcome>,
     /// Locked, for each node, while the fence agent of a previous worker runs.
     fence_orphans: HashMap<String, Arc<Mutex<()>>>,
@@ -60,16 +62,17 @@ impl Default for Agents {
     }
 }
 
-/// Progress of a call.
+/// The progress of an agent call.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AgentEvent {
-    /// The agent runs with this pid.
+    /// The agent has started with this PID.
     Started(CallId, i32),
-    /// The call is over.
+    /// The call has completed.
     Ended(CallId, CallResult),
 }
 
-/// What is executed for a call.
+/// The program, arguments and environment of an agent call.
+//=> Invocation
 pub(super) struct Called {
     pub(super) label: Label,
     pub(super) program: PathBuf,
@@ -84,7 +87,7 @@ pub(super) struct Called {
 /// How a call appears in the log.
 #[derive(Debug)]
 pub(super) struct Label {
-    /// For example "service db".
+    /// The log prefix, such as "service db".
     pub(super) subject: String,
     pub(super) action: String,
     pub(super) logs: Logs,
@@ -100,7 +103,7 @@ impl Label {
 /// Which results of a call are logged.
 #[derive(Debug)]
 pub(super) enum Logs {
-    /// None: most nonzero statuses of a probe are normal, and the takeover logs the others.
+    /// No result is logged: most nonzero statuses of a probe are normal, and the takeover logs the others.
     Nothing,
     Failures,
     /// A failure that differs from the outcome of the last status call for this node.
@@ -115,13 +118,13 @@ struct Finished {
 }
 
 impl Agents {
-    /// Does what a takeover orders of its agents; `variable` is one more for a service of this name. Must be called within a
-    /// runtime.
-    pub fn perform(&mut self, order: Order, variable: impl FnOnce(&str) -> Option<(String, String)>) {
-        match order {
+    /// Executes a takeover's command for a service agent. `variable` returns an extra environment variable
+    /// for a service name. Must be called within a runtime.
+    pub fn perform(&mut self, command: Order, variable: impl FnOnce(&str) -> Option<(String, String)>) {
+        match command {
             Order::Call(id, service, task) => self.call(id, &service, task, variable(&service.name)),
             Order::End(id, how) => self.end(id, how),
-            // Those are for instances.
+            // These commands are for VRRP instances.
             Order::Release | Order::Withhold => {}
         }
     }
@@ -145,7 +148,7 @@ impl Agents {
         self.start(id, Called { label, program, args, variables, input: None, node: None });
     }
 
-    /// Must be called within a runtime.
+    /// Starts an agent in the background. Must be called within a runtime.
     pub(super) fn start(&mut self, id: CallId, called: Called) {
         let Called { label, program, args, mut variables, input, node } = called;
         let group = Group::default();
@@ -236,7 +239,8 @@ impl Agents {
     }
 }
 
-/// A shortage of local resources says nothing about the service or the node, so the call is repeated.
+/// The result of a call whose agent did not start. A local resource shortage is not a failure of the service
+/// or node, so the call is repeated.
 fn not_started(label: &Label, error: &io::Error) -> CallResult {
     if shortage::is_shortage(error) {
         shortage::report(format_args!("{}: cannot start the agent, retrying", label.subject), error);

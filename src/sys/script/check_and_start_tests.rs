@@ -1,4 +1,5 @@
-//! `-t` names exactly the scripts that a start leaves out.
+//! Verifies that the configuration test (`-t`) reports exactly the scripts that the daemon disables at
+//! startup.
 
 use std::ffi::OsStr;
 use std::fs::{self, Permissions};
@@ -11,7 +12,8 @@ use vrrpd_config::{Level, Reading, Request, read};
 
 use super::{ScriptPermissions, write_executable};
 
-/// Script, its user, `enable_script_security`, whether it runs. `@` is the folder of [`files`], `~` a relative path to it.
+/// Each case: script, user, `enable_script_security`, and whether it runs. `@` is the directory from
+/// [`files`], and `~` a relative path to it.
 const CASES: &[(&str, &str, bool, bool)] = &[
     ("@/good", "root", true, true),
     ("@/good", "daemon", true, true),
@@ -23,14 +25,14 @@ const CASES: &[(&str, &str, bool, bool)] = &[
     ("@/plain", "root", false, false),
     ("@/owners", "root", true, true),
     ("@/owners", "daemon", true, false),
-    // A folder that its user cannot search.
+    // A directory that the user cannot search.
     ("@/closed/good", "root", true, true),
     ("@/closed/good", "daemon", false, false),
     ("@/link", "root", true, true),
     ("@/link", "daemon", true, true),
     ("@/into_closed", "root", true, true),
     ("@/into_closed", "daemon", true, false),
-    // A folder that others can write to.
+    // A world-writable directory.
     ("@/open/good", "root", false, true),
     ("@/open/good", "root", true, false),
     ("@/open/good", "daemon", true, true),
@@ -40,19 +42,19 @@ const CASES: &[(&str, &str, bool, bool)] = &[
     ("~/good", "root", true, true),
     ("~/missing", "root", false, false),
     ("@/caf\u{e9}", "daemon", true, true),
-    // In Latin-1, which is no UTF-8.
+    // The name is in Latin-1, which is invalid UTF-8.
     ("@/caf\u{0}", "daemon", true, true),
 ];
 
 fn files() -> TempDir {
     let mode = Permissions::from_mode;
-    let folder = tempfile::Builder::new().permissions(mode(0o755)).tempdir_in("/tmp").unwrap();
-    let at = |name: &str| folder.path().join(name);
+    let directory = tempfile::Builder::new().permissions(mode(0o755)).tempdir_in("/tmp").unwrap();
+    let at = |name: &str| directory.path().join(name);
     for (name, bits) in [("closed", 0o700), ("open", 0o777)] {
         fs::create_dir(at(name)).unwrap();
         fs::set_permissions(at(name), mode(bits)).unwrap();
     }
-    let latin = folder.path().join(OsStr::from_bytes(b"caf\xe9"));
+    let latin = directory.path().join(OsStr::from_bytes(b"caf\xe9"));
     let names = ["good", "closed/good", "open/good", "plain", "owners", "caf\u{e9}"].map(at);
     for path in names.iter().chain([&latin]) {
         write_executable(path, "#!/bin/sh\n");
@@ -61,12 +63,12 @@ fn files() -> TempDir {
     fs::set_permissions(at("owners"), mode(0o700)).unwrap();
     symlink("good", at("link")).unwrap();
     symlink("closed/good", at("into_closed")).unwrap();
-    folder
+    directory
 }
 
-fn relative(folder: &Path) -> PathBuf {
+fn relative(directory: &Path) -> PathBuf {
     let up = std::env::current_dir().unwrap().components().skip(1).map(|_| "..").collect::<PathBuf>();
-    up.join(folder.strip_prefix("/").unwrap())
+    up.join(directory.strip_prefix("/").unwrap())
 }
 
 fn reading(file: &Path, level: Level) -> Reading {
@@ -83,9 +85,9 @@ fn reading(file: &Path, level: Level) -> Reading {
 
 #[test]
 fn a_check_names_the_scripts_that_a_start_leaves_out() {
-    let folder = files();
-    let (here, there) = (folder.path().display().to_string(), relative(folder.path()).display().to_string());
-    let file = folder.path().join("k.conf");
+    let directory = files();
+    let (here, there) = (directory.path().display().to_string(), relative(directory.path()).display().to_string());
+    let file = directory.path().join("k.conf");
     let instance = "interface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.100\n}\n}\n";
     for (script, user, secure, runs) in CASES {
         let path = script.replace('@', &here).replace('~', &there);

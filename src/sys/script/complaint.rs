@@ -1,6 +1,6 @@
-//! The standard error of a check or an agent, of which one line is kept to explain a failure.
+//! Captures the standard error of a track script or an agent, and keeps one line to explain a failure.
 //!
-//! The child gets no SIGPIPE when the worker is gone, and may open `/dev/stderr` whatever its user is.
+//! The child gets no SIGPIPE if the worker exits, and can open `/dev/stderr` as any user.
 
 use std::fs::File;
 use std::io;
@@ -16,9 +16,9 @@ use tokio::time::sleep;
 
 /// Permissions of the pipe. Other pipes have 0600, so a successor recognizes this one among the descriptors of an agent.
 pub const STDERR_MODE: u32 = 0o666;
-/// Characters of a line that are shown.
+/// Maximum number of characters shown from a line.
 const SHOWN: usize = 200;
-/// Bytes that a pipe holds.
+/// The capacity of a pipe in bytes.
 const PIPE: usize = 65_536;
 /// Pause after a full pipe was read, so that a flood does not take the processor from the adverts.
 const PAUSE: Duration = Duration::from_millis(1);
@@ -46,11 +46,13 @@ impl Excerpt for FirstLine {
     }
 }
 
-/// A pipe that is read while the child runs.
+/// A pipe for a child's standard error, which is read while the child runs.
 #[derive(Debug)]
+//=> StderrCapture
 pub(super) struct Complaint<E> {
     reader: Receiver,
     /// The child's end. It is open for reading too, so the pipe has a reader for as long as it has a writer.
+    //=> child_end
     theirs: File,
     excerpt: E,
 }
@@ -73,7 +75,7 @@ impl<E: Excerpt> Complaint<E> {
         Ok(Self { reader: Receiver::from_file(reader)?, theirs, excerpt: E::default() })
     }
 
-    /// What the child gets.
+    /// A copy of the child's end of the pipe.
     pub(super) fn writer(&self) -> Option<File> {
         self.theirs.try_clone().ok()
     }
@@ -89,7 +91,7 @@ impl<E: Excerpt> Complaint<E> {
         (result, self.finish())
     }
 
-    /// Reads for ever. Cancel-safe.
+    /// Reads the pipe until the future is dropped. Cancel-safe.
     async fn listen(&mut self) {
         while self.reader.readable().await.is_ok() {
             if drain(&mut self.excerpt, |buffer| self.reader.try_read(buffer)) {
@@ -105,7 +107,7 @@ impl<E: Excerpt> Complaint<E> {
         // Those processes would otherwise block for ever once the pipe is full.
         let flags = fcntl(&self.theirs, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
         let flags = flags.map(|flags| FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK));
-        // It cannot fail for a pipe.
+        // `fcntl` cannot fail for a pipe.
         let _ = flags.and_then(|flags| fcntl(&self.theirs, flags));
         self.excerpt.into_line()
     }
@@ -154,38 +156,41 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_secs(10);
 
-    /// Runs `text` with the folder as its argument: how it exited, and what it complained of.
-    async fn run(folder: &Path, text: &str) -> (Option<i32>, Option<String>) {
-        let script = folder.join("check.sh");
+    /// Runs the script `text` with `directory` as its argument. Returns its exit status and the first line of
+    /// its standard error.
+    async fn run(directory: &Path, text: &str) -> (Option<i32>, Option<String>) {
+        let script = directory.join("check.sh");
         write_executable(&script, text);
         let argv = vec![script.to_str().unwrap().to_owned()];
         let mut permissions = ScriptPermissions::default();
         let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
-        let args = vec![folder.to_str().unwrap().to_owned()];
-        let complaint = Complaint::<FirstLine>::open().unwrap();
-        let leader = Starter::default().start(Group::default(), permission, args, complaint.writer()).await;
+        let args = vec![directory.to_str().unwrap().to_owned()];
+        let stderr = Complaint::<FirstLine>::open().unwrap();
+        let leader = Starter::default().start(Group::default(), permission, args, stderr.writer()).await;
         let mut leader = leader.unwrap();
-        let ended = timeout(LIMIT, complaint.read_until(leader.ended())).await;
+        let ended = timeout(LIMIT, stderr.read_until(leader.ended())).await;
         let (status, line) = ended.expect("it ends in time");
         (status.unwrap().code(), line)
     }
 
     #[tokio::test]
+    //=> large_output_does_not_block_and_the_first_line_is_kept
     async fn megabytes_hold_nobody_up_and_the_first_line_is_kept() {
-        let folder = TempDir::new().unwrap();
+        let directory = TempDir::new().unwrap();
         let text = "#!/bin/sh\necho no such process >&2\nhead -c 5000000 /dev/zero >&2 && exit 3\n";
-        let said = Some("no such process".to_owned());
-        assert_eq!(run(folder.path(), text).await, (Some(3), said));
+        let expected = Some("no such process".to_owned());
+        assert_eq!(run(directory.path(), text).await, (Some(3), expected));
     }
 
     #[tokio::test]
+    //=> background_process_neither_blocks_nor_gets_sigpipe
     async fn what_is_left_in_the_background_neither_waits_nor_dies_for_want_of_a_reader() {
-        let folder = TempDir::new().unwrap();
-        let gate = folder.path().join("gate");
+        let directory = TempDir::new().unwrap();
+        let gate = directory.path().join("gate");
         nix::unistd::mkfifo(&gate, Mode::S_IRWXU).unwrap();
         let text = "#!/bin/sh\n(read x <$1/gate; head -c 200000 /dev/zero >&2; echo x >&2; echo lives >$1/gate) &\n\
                     echo left >&2\nexit 1\n";
-        assert_eq!(run(folder.path(), text).await, (Some(1), Some("left".to_owned())));
+        assert_eq!(run(directory.path(), text).await, (Some(1), Some("left".to_owned())));
         let rest = tokio::task::spawn_blocking(move || {
             fs::write(&gate, "go\n").unwrap();
             fs::read_to_string(&gate).unwrap()
@@ -194,6 +199,7 @@ mod tests {
     }
 
     #[test]
+    //=> first_line_is_truncated_and_escaped
     fn the_first_line_is_cut_and_steers_no_terminal() {
         let long = "x".repeat(300);
         let cases: [(&[u8], Option<&str>); 6] = [

@@ -12,14 +12,14 @@ const KEPT: usize = 1024;
 enum Rank {
     #[default]
     Other,
-    /// Contains `ERROR`, as the lines of `ocf_log err` do.
+    /// The line contains `ERROR`, as those of `ocf_log err` do.
     Error,
-    /// Has the prefix after other text: output without a final newline, or a shell trace.
+    /// The line has the prefix after other text: output without a final newline, or a shell trace.
     EmbeddedReason,
     Reason,
 }
 
-/// The best line so far.
+/// The line of an agent's standard error that best explains a failure so far.
 #[derive(Debug, Default)]
 pub(super) struct ExitReason {
     /// The line that has not ended yet.

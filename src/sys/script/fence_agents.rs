@@ -1,5 +1,5 @@
-//! Calls of the agents that switch nodes off (`fence_*`): options by their standard input, where no list of processes shows a
-//! password.
+//! Runs fence agents (`fence_*`). Their options are passed on standard input, so that passwords do not appear
+//! in the process list.
 
 use std::fs::File;
 use std::io::{self, Seek, Write};
@@ -16,9 +16,9 @@ use super::agents::{Agents, Called, Label, Logs};
 pub const NODE_VARIABLE: &str = "VRRPD_FENCE";
 
 impl Agents {
-    /// Does what is ordered of fence agents. Must be called within a runtime.
-    pub fn fence(&mut self, order: Order) {
-        match order {
+    /// Executes a command for a fence agent. Must be called within a runtime.
+    pub fn fence(&mut self, command: Order) {
+        match command {
             Order::Call(id, node, task) => self.call_for(id, &node, task, options(&node, task)),
             Order::End(id, how) => self.end(id, how),
             Order::Late(id) => self.end(id, How::Politely),
@@ -45,7 +45,7 @@ impl Agents {
     }
 }
 
-/// What the agent reads.
+/// A memfd with the options for the agent's standard input.
 fn options(node: &FenceNode, task: Task) -> io::Result<File> {
     let mut file = File::from(memfd_create(c"fence options", MFdFlags::MFD_CLOEXEC)?);
     writeln!(file, "action={task}")?;

@@ -1,7 +1,8 @@
-//! What our own processes have otherwise than their children, who get it as the daemon was started with it.
+//! Process settings that vrrpd changes for itself, and restores to their original values for its children.
 //!
-//! Open files: the worker needs one for each link, children may count on the limit (`ulimit -n`). Some close every number
-//! below it, or cannot use large ones. Huge pages: the kernel would clear two megabytes where we use some hundred kilobytes.
+//! The open file limit is raised because the worker needs a descriptor per interface. Children get the
+//! original limit, since some close every descriptor below it or cannot handle large numbers. Transparent
+//! huge pages are disabled because the kernel would clear 2 MB where a few hundred kB are used.
 
 use std::ffi::OsString;
 use std::io;
@@ -11,21 +12,22 @@ use nix::sys::prctl::{get_thp_disable, set_thp_disable};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tracing::{debug, warn};
 
-/// The soft limit before it was raised.
+/// The soft open file limit before it was raised.
 static FILES: OnceLock<u64> = OnceLock::new();
-/// There were huge pages before.
+/// Set if transparent huge pages were enabled originally.
 static HUGE_PAGES: OnceLock<()> = OnceLock::new();
 
-/// Word for huge pages on the command line of a child.
+/// The argument that makes the script role enable huge pages again.
 const HUGE: &str = "huge-pages";
 
-/// Lets this process open as many as the host allows (the hard limit).
+/// Raises the soft limit of open files to the hard limit.
+//=> raise_open_file_limit
 pub fn open_as_many_as_allowed() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
         if soft < hard {
             setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
             debug!("open files: {hard} instead of {soft}");
-            // Only the first call knows.
+            // Only the first call sees the original limit.
             let _ = FILES.set(soft);
         }
         Ok(())
@@ -33,36 +35,39 @@ pub fn open_as_many_as_allowed() {
     raised.unwrap_or_else(|error| warn!("the limit of open files cannot be raised: {error}"));
 }
 
-/// Has the kernel give this process small pages only; one that cannot is no worse than before.
+/// Disables transparent huge pages for this process. A failure is harmless and ignored.
+//=> disable_huge_pages
 pub fn do_without_huge_pages() {
     if get_thp_disable() == Ok(false) && set_thp_disable(true).is_ok() {
         let _ = HUGE_PAGES.set(());
     }
 }
 
-/// What a child gets back.
+/// The original process settings to restore in a child.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Inherited {
-    /// Most open files.
+    /// The soft limit of open files.
     pub(super) files: Option<u64>,
     pub(super) huge_pages: bool,
 }
 
 impl Inherited {
-    /// Where that is not what it would inherit from this process.
+    /// The original settings that differ from this process's current ones.
     pub(super) fn of_children() -> Self {
         Self { files: FILES.get().copied(), huge_pages: HUGE_PAGES.get().is_some() }
     }
 
-    /// As words of a command line.
+    /// Encodes the settings as command-line arguments.
+    //=> to_args
     pub(super) fn words(self) -> impl Iterator<Item = OsString> {
         let huge = self.huge_pages.then(|| HUGE.to_owned());
         self.files.map(|files| files.to_string()).into_iter().chain(huge).map(OsString::from)
     }
 
-    /// What [`Self::words`] said.
-    pub(super) fn read(words: &[OsString]) -> Option<Self> {
-        let (huge_pages, files) = match words {
+    /// Parses the output of [`Self::to_args`].
+    //=> from_args
+    pub(super) fn read(args: &[OsString]) -> Option<Self> {
+        let (huge_pages, files) = match args {
             [files @ .., last] if last == HUGE => (true, files),
             files => (false, files),
         };
@@ -74,7 +79,8 @@ impl Inherited {
         Some(Self { files, huge_pages })
     }
 
-    /// Gives it to this process.
+    /// Applies the settings to this process.
+    //=> apply
     pub(super) fn take(self) -> io::Result<()> {
         if self.huge_pages {
             set_thp_disable(false)?;

@@ -1,7 +1,6 @@
-//! Children: who they run as, whether they may run, how they start and end.
-//!
-//! In: commands of the model, orders to run and to kill. Out: [`vrrpd_proto::track::Outcome`]s.
-//! Never here: when a check is due, what its outcome means, the order of hooks and of services.
+//! Runs child processes: track scripts, notify scripts, and service and fence agents. Decides under which
+//! user a command runs and whether it may, starts it without stalling the event loop, and reports how it
+//! ended.
 
 mod agent_environment;
 mod agents;

@@ -1,4 +1,5 @@
-//! Which commands of a configuration may run, decided once and not in the worker's time.
+//! Decides which commands of a configuration may run, and as which user. This happens once, outside the
+//! workers' event loops.
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -13,18 +14,19 @@ use vrrpd_model::config::{
 
 use super::spawn::SHELL;
 
-/// What is needed to run a command.
+/// A command that may run: its resolved program and user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptPermission {
     /// The file to execute.
     #[serde(with = "vrrpd_host::any_path")]
     pub program: PathBuf,
-    /// What it is called by: programs of several names, such as busybox, go by it.
+    /// The program's `argv[0]`, on which multi-call binaries such as busybox depend.
     #[serde(with = "vrrpd_host::any_path")]
     pub called: PathBuf,
-    /// Who it runs as.
+    /// The user and groups to run as.
     pub identity: Identity,
-    /// Whether it is a service or fence agent, which runs in the environment that Pacemaker would provide.
+    /// Whether the program is a service or fence agent, which runs in the environment that Pacemaker would
+    /// provide.
     #[serde(skip)]
     pub(super) is_agent: bool,
 }
@@ -36,29 +38,30 @@ impl ScriptPermission {
     }
 }
 
-/// The decisions for all commands of a configuration.
+/// The permission decisions for all commands of a configuration.
 ///
-/// User databases may be slow (LDAP), so the supervisor makes this and hands it to the worker with the model.
+/// User databases such as LDAP may be slow, so the decisions are made in advance and sent to the workers with
+/// the model.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ScriptPermissions {
-    /// `script_user`.
+    /// The `script_user` setting.
     default_account: Option<Account>,
-    /// Who that is, or who it is without; `None` while nothing needs it.
+    /// The identity for commands without their own user; `None` until one needs it.
     default: Option<Result<Identity, AccountError>>,
     script_security: bool,
-    /// `set_supplementary_groups`.
+    /// The `set_supplementary_groups` setting.
     supplementary_groups: bool,
-    /// `use_symlink_paths`: a script finds itself by the path that was written.
+    /// `use_symlink_paths`: execute a script by its configured path instead of the resolved one.
     symlink_paths: bool,
     known: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
-    /// `startup_script` and `shutdown_script`, which no worker runs.
+    /// The decisions for `startup_script` and `shutdown_script`, which no worker runs.
     of_daemon: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
-    /// Whom commands run as and FIFOs are made for.
+    /// The resolved users of commands and owners of FIFOs.
     accounts: FxHashMap<Account, Result<Identity, AccountError>>,
 }
 
 impl ScriptPermissions {
-    /// Decides for every command of `model`, and finds everybody whom it names.
+    /// Decides for every command in `model`, and resolves every account that it names.
     pub fn of(model: &Model) -> Self {
         Self::with_servers(model, &model.virtual_servers)
     }
@@ -88,7 +91,8 @@ impl ScriptPermissions {
         made
     }
 
-    /// Asks for an account once, however many commands name it: each answer may take seconds.
+    /// Resolves an account once, however many commands name it, since each lookup may take seconds.
+    //=> resolve_account
     fn find(&mut self, account: Option<&Account>) {
         match account {
             None => self.default = Some(self.owner(None)),
@@ -115,10 +119,10 @@ impl ScriptPermissions {
         }
     }
 
-    /// Whom a command runs as or a FIFO is made for.
+    /// The identity that a command runs as, or that owns a FIFO.
     ///
     /// # Errors
-    /// When the host does not know the account.
+    /// The account does not exist on this host.
     pub fn owner(&self, account: Option<&Account>) -> Result<Identity, AccountError> {
         match account {
             Some(account) => self.accounts.get(account).cloned(),
@@ -143,33 +147,34 @@ impl ScriptPermissions {
         })
     }
 
-    /// The commands that are disabled, with the reason; in no order.
+    /// The disabled commands with their reasons, in no particular order.
     pub fn refusals(&self) -> impl Iterator<Item = (&Command, &BadProgram)> {
         self.known.iter().filter_map(|(command, verdict)| Some((command, verdict.as_ref().err()?)))
     }
 
-    /// Whether a command runs as root although its file was not judged (no `enable_script_security`).
+    /// Whether a command runs as root without its file permissions being checked (no
+    /// `enable_script_security`).
     pub fn runs_unchecked_as_root(&self) -> bool {
         let as_root = |(command, verdict): (&Command, &Result<ScriptPermission, BadProgram>)| {
-            // A shell that only asks the network runs no file.
-            let asks = command.argv.last().and_then(|word| word.strip_prefix('<')).is_some_and(asks_network);
-            !asks && verdict.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
+            // A shell that only opens `/dev/tcp` or `/dev/udp` executes no script file.
+            let is_network = command.argv.last().and_then(|name| name.strip_prefix('<')).is_some_and(asks_network);
+            !is_network && verdict.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
         };
         !self.script_security && self.known.iter().any(as_root)
     }
 
-    /// Whether any command runs.
+    /// Whether any command is permitted.
     pub fn run_anything(&self) -> bool {
         self.known.values().any(Result::is_ok)
     }
 
-    /// Whether a command runs as another user than this process does.
+    /// Whether any command runs as a user other than that of this process.
     pub fn run_as_others(&self) -> bool {
         let own = Identity::own().uid;
         self.known.values().flatten().any(|permission| permission.identity.uid != own)
     }
 
-    /// Tells the operator, in keepalived's words where it has them, what is disabled and what is dangerous.
+    /// Logs the disabled commands and security warnings, in keepalived's wording where it has one.
     pub fn log(&self) {
         for (command, refusal) in self.refusals() {
             warn!("Script {} {refusal} - disabling", command.argv.join(" "));
@@ -179,10 +184,10 @@ impl ScriptPermissions {
         }
     }
 
-    /// The decision for one command; one that is not known yet is decided now.
+    /// The decision for one command. An unknown command is decided now, which may block.
     ///
     /// # Errors
-    /// Says why the command is disabled.
+    /// Why the command is disabled.
     pub fn get(&mut self, command: &Command) -> Result<&ScriptPermission, &BadProgram> {
         if let Some(verdict) = self.of_daemon.get(command) {
             return verdict.as_ref();
@@ -199,21 +204,21 @@ impl ScriptPermissions {
 
     fn decide(&self, command: &Command) -> Result<ScriptPermission, BadProgram> {
         let identity = self.owner(command.account.as_ref())?;
-        let word = command.argv.first().map_or("", String::as_str);
-        let Program { written, real } = find_program(word, &identity, self.script_security)?;
+        let name = command.argv.first().map_or("", String::as_str);
+        let Program { written, real } = find_program(name, &identity, self.script_security)?;
         let program = if self.symlink_paths { written.clone() } else { real };
         Ok(ScriptPermission { program, called: written, identity, is_agent: false })
     }
 }
 
-/// As ourselves, whoever else this host knows, with nothing decided yet.
+/// Runs commands as the current user by default, with no decisions made yet.
 impl Default for ScriptPermissions {
     fn default() -> Self {
         Self { default: Some(Ok(Identity::own())), ..Self::without_commands(&GlobalDefs::default()) }
     }
 }
 
-/// The command that a check executes, if it does more than open a file.
+/// The command that a track script executes; `None` if it only opens a file.
 pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
     match test {
         Test::Run(command) => Some(Cow::Borrowed(command)),
@@ -225,7 +230,8 @@ pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
     }
 }
 
-/// Where the shell is bash, opening such a path asks whether something listens there.
+/// Whether bash would treat this path as a network connection.
+//=> is_network_path
 fn asks_network(path: &str) -> bool {
     path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/")
 }
@@ -260,17 +266,17 @@ mod tests {
 
     fn command(argv: &[&str], user: Option<&str>) -> Command {
         let account = user.map(|user| Account { user: user.to_owned(), group: None });
-        Command { argv: argv.iter().map(|word| (*word).to_owned()).collect(), account }
+        Command { argv: argv.iter().map(|name| (*name).to_owned()).collect(), account }
     }
 
     #[test]
     fn decisions_survive_the_way_to_the_worker() {
         let mut made = ScriptPermissions::default();
         let (good, missing) = (command(&["/bin/true"], Some("daemon")), command(&["/nonexistent"], None));
-        // A path of the host need not be text, though what a file says is.
-        let folder = tempfile::tempdir().unwrap();
+        // A resolved path need not be UTF-8, although the configuration is.
+        let directory = tempfile::tempdir().unwrap();
         let (link, program) =
-            (folder.path().join("link"), folder.path().join(OsStr::from_bytes(b"pr\xfcfen")));
+            (directory.path().join("link"), directory.path().join(OsStr::from_bytes(b"pr\xfcfen")));
         fs::copy("/bin/true", &program).unwrap();
         symlink(&program, &link).unwrap();
         let strange = command(&[link.to_str().unwrap()], None);

@@ -1,9 +1,10 @@
-//! `vrrpd __script UID GID GROUPS [FILES] [huge-pages] [agent] -- PROGRAM NAME ARG...`: changes the user, then executes
-//! PROGRAM under the name NAME with a limit of FILES open files. `agent` selects the environment of service and fence agents.
+//! `vrrpd __script UID GID GROUPS [FILES] [huge-pages] [agent] -- PROGRAM NAME ARG...`: changes the user,
+//! then executes PROGRAM under the name NAME with a limit of FILES open files. `agent` selects the
+//! environment of service and fence agents.
 //!
-//! A child that changes its user between fork and exec must be forked, which copies the page tables of a process that
-//! may be large and stalls its timers. This small detour through our own executable lets the worker spawn it instead. It
-//! also lets signals through, which a daemon that starts holds back.
+//! Changing the user between fork and exec would require a real fork, which copies the page tables of a large
+//! process and stalls its timers. Going through our own executable lets the worker use `posix_spawn` instead.
+//! It also unblocks the signals that a starting daemon blocks.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -19,7 +20,7 @@ use vrrpd_host::resources::shortage;
 use super::inherited::Inherited;
 use super::{Identity, ScriptPermission, agent_environment};
 
-/// First argument that asks for this role.
+/// The first argument that selects the script role.
 pub const SCRIPT_ROLE: &str = "__script";
 
 /// Argument that marks the program as a service or fence agent.
@@ -27,11 +28,13 @@ const AGENT: &str = "agent";
 
 /// Exit status when the program cannot be executed, as in a shell.
 const CANNOT_EXECUTE: u8 = 126;
-/// Exit status when the arguments make no sense.
+/// Exit status for invalid arguments.
+//=> USAGE_ERROR
 const MISUSED: u8 = 125;
 
-/// Carries out the words after [`SCRIPT_ROLE`]; returns the status to exit with if the program did not replace this
-/// process. That happens when it cannot be executed, and for the `monitor` action of an LSB init script.
+/// Runs the script role with the arguments after [`SCRIPT_ROLE`]. Returns an exit status only if the program
+/// did not replace this process: when it cannot be executed, and for the `monitor` action of an LSB init
+/// script.
 pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     let Some(Wish { identity, inherited, is_agent, words }) = parse(args) else { return MISUSED };
     let report = match (!identity.is_own()).then(take_report_pipe).transpose() {
@@ -39,13 +42,13 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
         Err(error) => return failed(&error, Some(io::stdout())),
     };
     super::spawn::leave_to_the_oom_killer(&"self");
-    // One that cannot be had is no reason to run nothing.
+    // The script runs even if the original settings cannot be restored.
     let _ = inherited.take();
     // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
     if !identity.is_own() && become_user(&identity).is_err() && !identity.has_own_ids() {
         return CANNOT_EXECUTE;
     }
-    // Only a failure comes back. `exec` also gives SIGPIPE its default action again.
+    // `exec` returns only on failure. It also resets SIGPIPE to its default action.
     let [program, name, args @ ..] = &words[..] else { return MISUSED };
     if is_agent && args == ["monitor"] && init_script::is_init_script(program.as_ref()) {
         let mut command = Command::new(program);
@@ -83,13 +86,15 @@ fn failed(error: &io::Error, report: Option<impl Write>) -> u8 {
     CANNOT_EXECUTE
 }
 
-/// What the arguments ask for.
+/// The parsed arguments of the script role.
 #[derive(Debug, PartialEq, Eq)]
+//=> Request
 struct Wish {
     identity: Identity,
     inherited: Inherited,
     is_agent: bool,
-    /// Program, name, its arguments.
+    /// The program, its `argv[0]`, and its arguments.
+    //=> command_line
     words: Vec<OsString>,
 }
 
@@ -121,7 +126,7 @@ fn number(word: &OsStr) -> Option<u32> {
     word.to_str()?.parse().ok()
 }
 
-/// Groups first: afterwards the right to change them is gone.
+/// Changes the user. The groups come first, because `setuid` drops the right to change them.
 fn become_user(identity: &Identity) -> io::Result<()> {
     let groups: Vec<Gid> = identity.groups.iter().copied().map(Gid::from_raw).collect();
     setgroups(&groups)?;
@@ -135,6 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> arguments_round_trip
     fn arguments_say_what_parse_reads() {
         for (groups, files, huge_pages, is_agent) in [
             (vec![], None, true, false),
@@ -156,6 +162,7 @@ mod tests {
     }
 
     #[test]
+    //=> invalid_arguments_run_nothing
     fn words_that_make_no_sense_run_nothing() {
         for line in [
             "",

@@ -1,4 +1,4 @@
-//! The runs of checks: at most one of each at a time.
+//! Runs track scripts (`vrrp_script`), at most one run of each at a time.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::fs::OpenOptions;
@@ -25,29 +25,31 @@ use super::spawn::Group;
 use super::starter::Starter;
 use super::{ScriptPermission, ScriptPermissions};
 
-/// What becomes of a run.
+/// The progress of one run of a track script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// Its process is there.
+    /// The process has started.
     Started(ScriptId),
-    /// The host lacks the resources to start it, so it has no outcome.
+    /// The host lacks the resources to start the script, so the run has no outcome.
     Postponed(ScriptId),
-    /// It is over.
+    /// The run has completed.
     Ended(ScriptId, Outcome),
 }
 
-/// Runs checks and says how they ended.
+/// Runs track scripts and reports their outcomes.
 #[derive(Debug)]
 pub struct Runner {
     permissions: ScriptPermissions,
-    /// The process groups of the runs that are under way.
+    /// The process groups of the runs in progress.
     runs: HashMap<ScriptId, Group>,
     starter: Starter,
-    /// For first runs that are listened to.
+    /// Limits the number of first runs whose standard error is captured.
+    //=> capture_permits
     listeners: Arc<Semaphore>,
     started: (UnboundedSender<ScriptId>, UnboundedReceiver<ScriptId>),
     ended: JoinSet<(ScriptId, Result<Outcome, NotStarted>)>,
-    /// Checks of which the operator knows that they cannot be started.
+    /// Scripts whose failure to start has been logged.
+    //=> logged
     told: HashSet<ScriptId>,
     ready: VecDeque<(ScriptId, Outcome)>,
 }
@@ -59,10 +61,11 @@ impl Default for Runner {
 }
 
 impl Runner {
-    /// First runs that are listened to at a time: each takes two descriptors more.
+    /// Maximum number of runs whose standard error is captured at once, at two extra descriptors each.
+    //=> MAX_CAPTURES
     const LISTENERS: usize = 64;
 
-    /// Runs what `permissions` allows.
+    /// Creates a runner for the scripts that `permissions` allows.
     pub fn new(permissions: ScriptPermissions) -> Self {
         Self {
             permissions,
@@ -76,16 +79,17 @@ impl Runner {
         }
     }
 
-    /// The decisions of a new configuration; runs under way go on.
+    /// Applies the permissions of a new configuration. Runs in progress continue.
     pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
         self.told.clear();
     }
 
-    /// Starts a run; [`Self::next`] tells how it ended. What the `first` one complains of is logged when it fails.
+    /// Starts a run, whose result [`Self::next`] reports. If the `first` run fails, its standard error is
+    /// logged.
     ///
-    /// While the previous run of the same check is alive nothing is started and nothing will be told. Must be called
-    /// within a runtime.
+    /// While the previous run of the script is alive, nothing is started or reported. Must be called within a
+    /// runtime.
     pub fn run(&mut self, id: ScriptId, script: &VrrpScript, first: bool) {
         if self.runs.contains_key(&id) {
             warn!("Track script {} is already running: previous run still alive - skipping run", script.name);
@@ -93,7 +97,7 @@ impl Runner {
         }
         let group = Group::default();
         if let Some(command) = executed(&script.test) {
-            // What may not run was told when that was decided.
+            // The reason for a disabled script has already been logged.
             let Ok(permission) = self.permissions.get(&command) else {
                 self.ready.push_back((id, Outcome::Refused));
                 return;
@@ -106,10 +110,10 @@ impl Runner {
                 started: (id, self.started.0.clone()),
             };
             let starter = self.starter.clone();
-            let listener = first.then(|| self.listeners.clone().try_acquire_owned().ok()).flatten();
+            let permit = first.then(|| self.listeners.clone().try_acquire_owned().ok()).flatten();
             self.ended.spawn(async move {
                 let outcome =
-                    if first { run.watched(&starter, listener).await } else { run.alone(&starter).await };
+                    if first { run.watched(&starter, permit).await } else { run.alone(&starter).await };
                 (id, outcome)
             });
         } else if let Test::Readable(path) = &script.test {
@@ -120,7 +124,7 @@ impl Runner {
         self.runs.insert(id, group);
     }
 
-    /// Signals the process group of the run that is under way, if there is one.
+    /// Signals the process group of the script's current run, if there is one.
     pub fn kill(&self, id: ScriptId, signal: Signal) {
         if let Some(group) = self.runs.get(&id) {
             group.end(match signal {
@@ -130,18 +134,18 @@ impl Runner {
         }
     }
 
-    /// Kills every run that is under way: the daemon stops.
+    /// Kills all runs in progress, at shutdown.
     pub fn kill_all(&self) {
         self.runs.values().for_each(|group| group.end(Number::SIGKILL));
     }
 
-    /// Whether no run is under way and every end was told.
+    /// Whether no run is in progress and every result has been reported.
     #[cfg(test)]
     pub fn is_idle(&self) -> bool {
         self.ready.is_empty() && self.runs.is_empty()
     }
 
-    /// Waits for the next start or end of a run; for ever while none is under way. Cancel-safe.
+    /// Waits for the next start or end of a run; forever while none is in progress. Cancel-safe.
     pub async fn next(&mut self) -> Progress {
         if let Some((id, outcome)) = self.ready.pop_front() {
             return Progress::Ended(id, outcome);
@@ -151,7 +155,7 @@ impl Runner {
                 biased;
                 Some(id) = self.started.1.recv() => return Progress::Started(id),
                 Some(ended) = self.ended.join_next() => {
-                    // A task that panicked or was cancelled has no outcome; none of ours does either.
+                    // These tasks neither panic nor get cancelled.
                     let Ok((id, ended)) = ended else { continue };
                     self.runs.remove(&id);
                     return self.progress_of(id, ended);
@@ -160,7 +164,7 @@ impl Runner {
         }
     }
 
-    /// Logs why a check cannot be started, without repeating that for every attempt.
+    /// Converts the result of a run. Logs why a script cannot be started, but not for every attempt.
     fn progress_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Progress {
         match ended {
             Ok(outcome) => {
@@ -184,23 +188,24 @@ impl Runner {
     }
 }
 
-/// There is no process.
+/// A track script whose process could not be started.
 struct NotStarted {
     name: String,
     error: io::Error,
 }
 
-/// One run of a check that executes a program.
+/// One run of a track script that executes a program.
 struct Run {
     group: Group,
     permission: ScriptPermission,
     args: Vec<String>,
     name: String,
-    /// Hears of the start.
+    /// The channel on which the start is reported.
     started: (ScriptId, UnboundedSender<ScriptId>),
 }
 
 impl Run {
+    //=> execute
     async fn alone(self, starter: &Starter) -> Result<Outcome, NotStarted> {
         let name = self.name;
         match starter.start(self.group, self.permission, self.args, None).await {
@@ -212,44 +217,47 @@ impl Run {
         }
     }
 
-    /// Listens to what it complains of, and tells the operator when it fails.
+    /// Runs the script with its standard error captured, and logs a failure.
+    //=> execute_capturing
     async fn watched(
         self,
         starter: &Starter,
-        listener: Option<OwnedSemaphorePermit>,
+        permit: Option<OwnedSemaphorePermit>,
     ) -> Result<Outcome, NotStarted> {
         let name = self.name;
-        let complaint = listener.as_ref().and_then(|_| Complaint::<FirstLine>::open().ok());
-        let errors = complaint.as_ref().and_then(Complaint::writer);
+        let stderr = permit.as_ref().and_then(|_| Complaint::<FirstLine>::open().ok());
+        let errors = stderr.as_ref().and_then(Complaint::writer);
         let started = starter.start(self.group, self.permission, self.args, errors).await;
         let mut leader = match started {
             Ok(leader) => leader,
             Err(error) => return Err(NotStarted { name, error }),
         };
         tell(&self.started);
-        let (status, line) = heard_out(leader.ended(), complaint).await;
+        let (status, line) = heard_out(leader.ended(), stderr).await;
         let outcome = status.map_or(Outcome::NotStarted, outcome);
         if outcome != Outcome::Exited(0) {
-            let said = line
+            let detail = line
                 .map_or_else(|| "it wrote nothing to stderr".to_owned(), |line| format!("stderr: {line}"));
-            warn!("Track script {name} fails from its first run on: {outcome}; {said}");
+            warn!("Track script {name} fails from its first run on: {outcome}; {detail}");
         }
         Ok(outcome)
     }
 }
 
-/// An error says that the runner is gone.
+/// Reports the start of a run. A send error means that the runner has been dropped.
+//=> report_start
 fn tell((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
     let _ = runner.send(*id);
 }
 
 /// Waits for the exit of a process while reading its standard error, if there is a pipe. Returns the selected line too.
+//=> wait_capturing
 pub(super) async fn heard_out<T>(
     exit: impl Future<Output = T>,
-    complaint: Option<Complaint<impl Excerpt>>,
+    stderr: Option<Complaint<impl Excerpt>>,
 ) -> (T, Option<String>) {
-    match complaint {
-        Some(complaint) => complaint.read_until(exit).await,
+    match stderr {
+        Some(stderr) => stderr.read_until(exit).await,
         None => (exit.await, None),
     }
 }

@@ -1,4 +1,4 @@
-//! Checks as real processes.
+//! Tests of track scripts with real processes.
 
 use std::fs;
 use std::num::NonZeroU32;
@@ -20,8 +20,10 @@ const A: ScriptId = ScriptId(1);
 const B: ScriptId = ScriptId(2);
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// A folder with scripts, and a runner that runs them as ourselves.
+/// A temporary directory with scripts, and a runner that runs them as the current user.
+//=> Fixture
 struct Lab {
+    //=> directory
     folder: TempDir,
     runner: Runner,
 }
@@ -35,7 +37,7 @@ impl Lab {
         self.folder.path().join(name)
     }
 
-    /// A check that runs `text` with the folder as its argument.
+    /// A track script that runs `text` with the directory as its argument.
     fn script(&self, name: &str, text: &str) -> VrrpScript {
         let path = self.path(name);
         write_executable(&path, text);
@@ -58,7 +60,7 @@ impl Lab {
         self.ended().await.1
     }
 
-    /// The process number that a script wrote to the file.
+    /// Waits for the PID that a script writes to the file `name`.
     async fn process(&self, name: &str) -> Pid {
         let path = self.path(name);
         until(|| fs::read_to_string(&path).ok()?.trim().parse().ok().map(Pid::from_raw)).await
@@ -80,7 +82,7 @@ fn check(test: Test) -> VrrpScript {
     }
 }
 
-/// Waits for what another process does, which nothing else announces.
+/// Polls for the effect of another process, for which there is no event.
 async fn until<T>(mut found: impl FnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
@@ -92,13 +94,14 @@ async fn until<T>(mut found: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Gone, or a zombie that its adoptive parent has not collected.
+/// Whether the process is gone, or is a zombie that its new parent has not reaped.
 fn is_gone(process: Pid) -> bool {
     let state = fs::read_to_string(format!("/proc/{process}/stat"));
     kill(process, None) == Err(Errno::ESRCH) || state.is_ok_and(|text| text.contains(") Z "))
 }
 
 #[tokio::test]
+//=> exit_statuses_and_fatal_signals_are_reported
 async fn exit_statuses_and_deadly_signals_are_told() {
     let mut lab = Lab::new();
     assert_eq!(lab.outcome_of("#!/bin/sh\nexit 0\n").await, Outcome::Exited(0));
@@ -113,10 +116,11 @@ async fn a_text_without_an_interpreter_runs_in_a_shell() {
 }
 
 #[tokio::test]
+//=> start_failure_is_reported
 async fn what_cannot_be_started_says_so() {
     let mut lab = Lab::new();
     assert_eq!(lab.outcome_of("#!/nonexistent/interpreter\n").await, Outcome::NotStarted);
-    // Which is known before anything is tried.
+    // A missing program is detected before any attempt to start it.
     let argv = vec!["/nonexistent".to_owned()];
     lab.runner.run(A, &check(Test::Run(Command { argv, account: None })), true);
     assert_eq!(lab.ended().await, (A, Outcome::Refused));
@@ -199,7 +203,7 @@ async fn open_gate(gate: &Path) {
     io::Write::write_all(&mut writer, b"go\n").unwrap();
 }
 
-/// What comes of it depends on the shell: one that is not bash finds no such file.
+/// The result depends on the shell: only bash supports `/dev/tcp`.
 #[tokio::test]
 async fn a_network_address_as_a_path_is_left_to_the_shell() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -211,6 +215,7 @@ async fn a_network_address_as_a_path_is_left_to_the_shell() {
 }
 
 #[test]
+//=> network_path_is_resolved_before_privileges_are_dropped
 fn who_asks_the_network_is_cleared_before_rights_are_given_up() {
     let mut model =
         Model { scripts: vec![check(Test::Readable("/dev/tcp/192.0.2.1/80".into()))], ..Model::default() };

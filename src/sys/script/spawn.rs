@@ -1,4 +1,4 @@
-//! The start of a child, for checks and hooks alike.
+//! Spawns a child in its own process group, and signals and awaits it.
 
 use std::borrow::Cow;
 use std::ffi::{OsStr, OsString};
@@ -21,34 +21,38 @@ use vrrpd_model::units::any_bytes::word_of;
 use super::inherited::Inherited;
 use super::{ScriptPermission, role};
 
-/// Runs files that are no executable format of the kernel.
+/// The shell that runs scripts without a `#!` line.
 pub(super) const SHELL: &str = "/bin/sh";
-/// Ourselves, also after the file was replaced by an upgrade.
+/// The running binary, even after an upgrade has replaced its file.
 pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
-/// Variables that would steer a shell or the loader of another user's program.
+/// Environment variables that could subvert the shell or loader of another user's program.
 const DANGEROUS: [&str; 3] = ["IFS", "LD_PRELOAD", "LD_LIBRARY_PATH"];
 
-/// A child that leads a process group of its own.
+/// A child process that leads its own process group.
 #[derive(Debug)]
 pub struct Leader {
     child: Child,
     group: Group,
 }
 
-/// The process group of a child, which may have yet to be started.
+/// A handle to the process group of a child, which may not have been started yet.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
+    //=> state
     fate: Arc<Fate>,
 }
 
-/// What those who signal a group, the one who starts its leader and the one who waits for that know of each other.
+/// The state of a process group, shared by the tasks that start, signal and await its leader.
 #[derive(Debug, Default)]
+//=> GroupState
 struct Fate {
-    /// Its number; 0 until it has one.
+    /// The process group ID; 0 until the leader has started.
     id: AtomicI32,
-    /// The last signal that told it to end, so that what outlives its leader is killed; 0 for none.
+    /// The last termination signal requested, or 0. If set, processes that outlive the leader are killed.
+    //=> end_signal
     told_to_end: AtomicI32,
-    /// Its leader is gone, so its number may belong to others.
+    /// The leader has exited, so the group ID may have been reused.
+    //=> has_exited
     over: AtomicBool,
 }
 
@@ -69,8 +73,8 @@ impl Group {
         }
     }
 
-    /// Tells all its processes to end; once the leader has, the rest is killed. Nothing happens after that. One that has yet
-    /// to be started ends as soon as it is.
+    /// Sends `signal` to the group, or to its leader as soon as that starts. The rest of the group is killed
+    /// when the leader exits. Does nothing after that.
     pub fn end(&self, signal: Signal) {
         if !self.fate.over.load(Ordering::SeqCst) {
             self.fate.told_to_end.store(signal as i32, Ordering::SeqCst);
@@ -78,16 +82,16 @@ impl Group {
         }
     }
 
-    /// That no process is left is no error.
+    /// Signals the group. It is not an error if no process is left.
     fn send(&self, signal: Signal) {
         match self.fate.id.load(Ordering::SeqCst) {
-            // Which would be our own group.
+            // Group 0 would be our own.
             0 => {}
             id => drop(killpg(Pid::from_raw(id), signal)),
         }
     }
 
-    /// Its leader has been started.
+    /// Records the PID of the started leader, and delivers a pending signal.
     fn begin(&self, id: i32) {
         self.fate.id.store(id, Ordering::SeqCst);
         if let Some(signal) = self.told_to_end() {
@@ -95,24 +99,28 @@ impl Group {
         }
     }
 
+    //=> end_signal
     fn told_to_end(&self) -> Option<Signal> {
         Signal::try_from(self.fate.told_to_end.load(Ordering::SeqCst)).ok()
     }
 }
 
-/// Whether a child would inherit that signals are blocked: its own role lets them through.
+/// Whether this thread blocks signals. A child would inherit the mask, so it must go through the script role,
+/// which clears it.
+//=> blocks_signals
 fn holds_signals_back() -> bool {
     SigSet::thread_get_mask().is_ok_and(|mask| mask.iter().next().is_some())
 }
 
-/// `OOMScoreAdjust` of the unit is for the daemon: of its children the kernel may end any. `process` is its number, or
-/// `self`.
+/// Resets the OOM score of a child, since the unit's `OOMScoreAdjust` is meant only for the daemon. `process`
+/// is a PID or `self`.
+//=> reset_oom_score
 pub(super) fn leave_to_the_oom_killer(process: &dyn Display) {
     static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
         fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.trim_start().starts_with('-'))
     });
     if *PROTECTED {
-        // One that has ended needs none.
+        // The process may already have exited.
         let _ = fs::write(format!("/proc/{process}/oom_score_adj"), "0");
     }
 }
@@ -152,11 +160,8 @@ impl Leader {
         Err(io::Error::from_raw_os_error(errno))
     }
 
-    /// The same as the leader of this group, with these variables in its environment, with something to read and somebody who
-    /// hears what it complains of.
-    ///
-    /// # Errors
-    /// The system's reason, when no process could be started.
+    /// Spawns the program as the leader of `group`, with extra environment `variables`. `files` are its
+    /// standard input and standard error.
     pub(super) fn start_in<'a>(
         group: Group,
         permission: &ScriptPermission,
@@ -165,7 +170,7 @@ impl Leader {
         files: [Option<&File>; 2],
     ) -> io::Result<Self> {
         let args: Vec<Cow<'_, OsStr>> = args.into_iter().map(word_of).collect();
-        let args: Vec<&OsStr> = args.iter().map(|word| &**word).collect();
+        let args: Vec<&OsStr> = args.iter().map(|arg| &**arg).collect();
         let child = Self::spawn_cleared(permission, &args, variables, files)?;
         let id = child.id().and_then(|id| i32::try_from(id).ok());
         let id = id.ok_or_else(|| io::Error::other("the child has no number"))?;
@@ -174,6 +179,7 @@ impl Leader {
         Ok(Self { child, group })
     }
 
+    //=> spawn_permitted
     fn spawn_cleared(
         permission: &ScriptPermission,
         args: &[&OsStr],
@@ -185,11 +191,11 @@ impl Leader {
         // `posix_spawn` cannot set an agent's umask. The executable of the unit tests has no script role.
         let needs_environment = permission.is_agent && !cfg!(test);
         if !permission.identity.is_own() || holds_signals_back() || differs || needs_environment {
-            let words = role::arguments(permission, inherited);
-            let words: Vec<&OsStr> =
-                words.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
+            let argv = role::arguments(permission, inherited);
+            let argv: Vec<&OsStr> =
+                argv.iter().map(OsString::as_os_str).chain(args.iter().copied()).collect();
             let output = if permission.identity.is_own() { Stdio::null() } else { Stdio::piped() };
-            return Self::spawn(Path::new(OWN_EXECUTABLE), None, &words, variables, files, output);
+            return Self::spawn(Path::new(OWN_EXECUTABLE), None, &argv, variables, files, output);
         }
         match Self::spawn(
             &permission.program,
@@ -201,14 +207,14 @@ impl Leader {
         ) {
             Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
                 let program = permission.program.as_os_str();
-                let words: Vec<&OsStr> = [program].into_iter().chain(args.iter().copied()).collect();
-                Self::spawn(Path::new(SHELL), None, &words, variables, files, Stdio::null())
+                let argv: Vec<&OsStr> = [program].into_iter().chain(args.iter().copied()).collect();
+                Self::spawn(Path::new(SHELL), None, &argv, variables, files, Stdio::null())
             }
             started => started,
         }
     }
 
-    /// Only what `posix_spawn` can do: a fork would copy our page tables while adverts are due.
+    /// Uses only options that `posix_spawn` supports: a fork would copy our page tables and delay adverts.
     fn spawn(
         program: &Path,
         name: Option<&Path>,
@@ -238,12 +244,12 @@ impl Leader {
         self.group.fate.id.load(Ordering::SeqCst)
     }
 
-    /// A handle to its group.
+    /// A handle to the child's process group.
     pub fn group(&self) -> Group {
         self.group.clone()
     }
 
-    /// Waits for the end of the leader; the rest of its group lives on unless it was told to end.
+    /// Waits for the leader to exit. The rest of the group is killed only if it was signalled before.
     pub async fn ended(&mut self) -> io::Result<ExitStatus> {
         let status = self.child.wait().await;
         self.group.leader_exited();

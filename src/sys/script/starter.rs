@@ -1,5 +1,5 @@
-//! Processes begun beside the event loop: how long that takes is for the processor and for the file server of the program
-//! to say, and no advert waits for them.
+//! Starts processes on a helper thread. `posix_spawn` blocks until the child calls `exec`, which a busy CPU
+//! or a slow file server can delay, and adverts must not wait for that.
 
 use std::fs::File;
 use std::io;
@@ -13,7 +13,7 @@ use vrrpd_host::resources::{blocking, shortage};
 use super::ScriptPermission;
 use super::spawn::{Group, Leader};
 
-/// Starts one process after the other, in the order in which they were asked for.
+/// Starts processes one at a time, in the order of the requests.
 #[derive(Clone, Debug)]
 pub struct Starter {
     turn: Arc<Semaphore>,
@@ -28,14 +28,12 @@ impl Default for Starter {
 }
 
 impl Starter {
-    /// How long one whose program does not come, from a dead file server, holds up those behind it.
+    /// How long a stalled start, as on a dead file server, delays the ones behind it.
+    //=> TURN_TIMEOUT
     const PATIENCE: Duration = Duration::from_secs(1);
 
-    /// Starts the cleared program as the leader of `group`; what it writes to its standard error goes to `errors`. Needs the
-    /// runtime.
-    ///
-    /// # Errors
-    /// The system's reason, when no process could be started.
+    /// Starts the permitted program as the leader of `group`, with its standard error redirected to `errors`.
+    /// Needs a tokio runtime.
     pub(crate) async fn start(
         &self,
         group: Group,
@@ -46,10 +44,8 @@ impl Starter {
         self.start_with(group, permission, args, Vec::new(), [None, errors]).await
     }
 
-    /// The same with these variables in its environment, and with something to read and a place for its complaints.
-    ///
-    /// # Errors
-    /// As [`Self::start`].
+    /// Like [`Self::start`], with extra environment `variables`. `files` are the standard input and standard
+    /// error.
     pub(crate) async fn start_with(
         &self,
         group: Group,

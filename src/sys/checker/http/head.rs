@@ -82,6 +82,7 @@ impl Head {
     }
 
     /// Checks the status against `status_code`.
+    //=> check_status
     pub(super) fn judge(self, url: &Url) -> Result<(), Fault> {
         let expected = if url.status_codes.is_empty() { &[SUCCESS][..] } else { &url.status_codes };
         if expected.iter().any(|(first, last)| (*first..=*last).contains(&self.status)) {

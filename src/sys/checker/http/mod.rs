@@ -1,7 +1,4 @@
-//! `HTTP_GET` and `SSL_GET`: a page that is answered as it should be.
-//!
-//! In: an [`HttpProbe`], what the server answers, in pieces. Out: the request, the verdict.
-//! Never here: sockets, keys, which page is next.
+//! `HTTP_GET` and `SSL_GET`: requests one URL and checks the status, digest and pattern of the response.
 
 mod body;
 mod digest;
@@ -28,14 +25,15 @@ const MAX_HEAD: usize = 64 * 1024;
 /// Bytes of a response that `--genhash --verbose` prints.
 const MAX_RECORDED: usize = 1024 * 1024 + MAX_HEAD;
 
+//=> check
 pub(super) async fn look(target: &Target, probe: &HttpProbe, client: &Client) -> Result<(), Fault> {
     let mut http = Http::new(probe, target);
     let result = if probe.tls {
-        let announces_end = probe.url.tls_compliant.unwrap_or(probe.tls_compliant);
+        let sends_close_notify = probe.url.tls_compliant.unwrap_or(probe.tls_compliant);
         let context = Deadline::after(target.timeout).keep(client.context()).await;
         let context =
             context.unwrap_or_else(|| Err(Fault::Host("files for TLS take too long".to_owned())))?;
-        hold(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), announces_end)?).await
+        hold(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), sends_close_notify)?).await
     } else {
         hold(target, &mut http).await
     };
@@ -64,15 +62,15 @@ pub(super) async fn digest(
     (found, recorder.received)
 }
 
-/// Status and page of an answer that is whole.
-pub fn answer(heard: &[u8]) -> Option<(u16, &[u8])> {
-    let (head, page) = heard.split_at_checked(head::end(heard, 0)?)?;
+/// Splits a complete HTTP response into its status code and body.
+pub fn answer(response: &[u8]) -> Option<(u16, &[u8])> {
+    let (head, page) = response.split_at_checked(head::end(response, 0)?)?;
     Some((Head::read(head).ok()?.status, page))
 }
 
-/// What the server said before the page, and the page.
-pub(super) fn parts(heard: &[u8]) -> (&[u8], &[u8]) {
-    heard.split_at(head::end(heard, 0).unwrap_or(heard.len()))
+/// Splits a response into its header section and its body.
+pub(super) fn parts(response: &[u8]) -> (&[u8], &[u8]) {
+    response.split_at(head::end(response, 0).unwrap_or(response.len()))
 }
 
 /// The dialogue of `--genhash`: records the response, and succeeds at its end whatever the digest is.

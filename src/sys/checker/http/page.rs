@@ -67,6 +67,7 @@ impl<'u> Page<'u> {
     }
 
     /// The result if the response ends here. As in keepalived, a body may be shorter than its header declares.
+    //=> evaluate
     pub(super) async fn judge(&mut self) -> Result<(), Fault> {
         if let (Some((digest, keepalived)), Some(expected)) = (&self.digests, &self.url.digest) {
             let (found, length) = (digest.hex(), digest.length());

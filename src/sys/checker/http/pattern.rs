@@ -15,10 +15,10 @@ const WINDOW: usize = 1024 * 1024;
 /// Bytes that consecutive windows share, so that a match up to this length is always found. keepalived's limit is 4 KiB.
 const OVERLAP: usize = 64 * 1024;
 
-/// KiB that a search may take unless `regex_stack` allows more.
+/// Memory limit of a search in KiB, unless `regex_stack` allows more.
 const MEMORY: u32 = 64 * 1024;
 
-/// `regex_options` with their bits of PCRE2.
+/// The `regex_options` names and their PCRE2 option bits.
 const OPTIONS: [(&str, u32); 24] = [
     ("allow_empty_class", 0x1),
     ("alt_bsux", 0x2),
@@ -46,7 +46,7 @@ const OPTIONS: [(&str, u32); 24] = [
     ("use_offset_limit", 0x80_0000),
 ];
 const UTF: u32 = 0x8_0000;
-/// What is no UTF-8 is never found, but what stands around it is.
+/// `PCRE2_MATCH_INVALID_UTF`: invalid UTF-8 never matches, but the text around it is still searched.
 const MATCH_INVALID_UTF: u32 = 0x400_0000;
 
 /// Searches one response.
@@ -110,6 +110,7 @@ impl<'u> Matcher<'u> {
     }
 
     /// The result if the response ends here.
+    //=> evaluate
     pub(super) async fn judge(&mut self) -> Result<(), Fault> {
         for subject in &self.subjects {
             self.found = self.found || subject.search(self.url, usize::MAX, self.timeout).await?;
@@ -148,7 +149,8 @@ impl Subject {
     }
 }
 
-/// Why nothing can ever be found by the `regex` of this page; `None` also where no PCRE2 can say so.
+/// Why the `regex` of this URL does not compile. Returns `None` if it compiles, or if PCRE2 is not installed.
+//=> pattern_error
 pub fn fault_of_pattern(url: &Url) -> Option<String> {
     let pattern = url.regex.as_deref().filter(|_| are_patterns_known())?;
     let options = match options(&url.regex_options) {

@@ -1,4 +1,4 @@
-//! The request, byte for byte keepalived's.
+//! Builds the HTTP request, which is byte for byte the same as keepalived's.
 
 use std::net::SocketAddr;
 

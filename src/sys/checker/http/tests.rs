@@ -1,4 +1,4 @@
-//! Answers in pieces of every size, and servers that misbehave.
+//! Tests of HTTP checks with responses split at every size, and with misbehaving servers.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use super::*;
 use crate::checker::genhash;
 use crate::checker::lab::{PASSED, SHORT, failed, look_at, server, target};
 
-/// Of "hello\n".
+/// The MD5 digest of "hello\n".
 const MD5: &str = "B1946AC92492D2347C6235B4D2611184";
 
 fn probe(url: Url) -> HttpProbe {
@@ -31,15 +31,15 @@ fn probe(url: Url) -> HttpProbe {
     }
 }
 
-/// The verdict on an answer that comes in pieces of this size, after which the connection is closed.
-async fn verdict(url: &Url, answer: &[u8], size: usize) -> Outcome {
-    let (probe, there) = (probe(url.clone()), target("192.0.2.1:80".parse().unwrap()));
-    let mut http = Http::new(&probe, &there);
+/// The result for a response that arrives in pieces of `size` bytes, followed by a close.
+async fn verdict(url: &Url, response: &[u8], size: usize) -> Outcome {
+    let (probe, endpoint) = (probe(url.clone()), target("192.0.2.1:80".parse().unwrap()));
+    let mut http = Http::new(&probe, &endpoint);
     http.begin().unwrap();
-    for piece in answer.chunks(size) {
+    for piece in response.chunks(size) {
         match http.hear(piece).await {
             Ok(Turn::Listen) => {}
-            Ok(Turn::Over(words)) if words.is_empty() => return PASSED,
+            Ok(Turn::Over(text)) if text.is_empty() => return PASSED,
             Ok(turn) => panic!("{turn:?}"),
             Err(fault) => return fault.into(),
         }
@@ -75,15 +75,16 @@ fn the_request_is_keepalived_s() {
             "GET /x HTTP/1.1\r\nUser-Agent: KeepAliveClient\r\nConnection: close\r\nHost: a.example\r\n\r\n",
         ),
     ];
-    for (protocol, virtualhost, there, want) in cases {
+    for (protocol, virtualhost, endpoint, want) in cases {
         let virtualhost = virtualhost.map(str::to_owned);
         let probe = HttpProbe { protocol, virtualhost, ..probe(Url::default()) };
-        let request = request::request(&probe, &target(there.parse().unwrap()));
+        let request = request::request(&probe, &target(endpoint.parse().unwrap()));
         assert_eq!(String::from_utf8(request).unwrap(), want);
     }
 }
 
 #[tokio::test]
+//=> result_is_independent_of_how_the_response_is_split
 async fn answers_are_judged_however_they_are_cut() {
     let any = Url::default();
     let moved = Url { status_codes: vec![(200, 200), (301, 302)], ..Url::default() };
@@ -131,9 +132,9 @@ async fn answers_are_judged_however_they_are_cut() {
             ),
         ),
     ];
-    for (url, answer, want) in cases {
+    for (url, response, want) in cases {
         for size in [1, 2, 3, 7, 1000] {
-            assert_eq!(verdict(url, answer.as_bytes(), size).await, *want, "{answer:?} in pieces of {size}");
+            assert_eq!(verdict(url, response.as_bytes(), size).await, *want, "{response:?} in pieces of {size}");
         }
     }
     assert_eq!(
@@ -142,8 +143,8 @@ async fn answers_are_judged_however_they_are_cut() {
     );
 }
 
-/// Reads the request, so that a close is one and no reset.
-async fn heard(mut stream: TcpStream) -> TcpStream {
+/// Reads the request, so that closing the socket sends a FIN and not a reset.
+async fn read_request(mut stream: TcpStream) -> TcpStream {
     let mut request = Vec::new();
     while !request.ends_with(b"\r\n\r\n") {
         request.push(stream.read_u8().await.unwrap());
@@ -151,26 +152,26 @@ async fn heard(mut stream: TcpStream) -> TcpStream {
     stream
 }
 
-async fn look_for(there: &Target, url: Url) -> Outcome {
-    look_at(there, ProbeKind::Http(Box::new(probe(url)))).await
+async fn check_url(endpoint: &Target, url: Url) -> Outcome {
+    look_at(endpoint, ProbeKind::Http(Box::new(probe(url)))).await
 }
 
 #[tokio::test]
 async fn a_page_passes_when_the_server_closes_and_when_it_is_whole() {
     let url = Url { digest: Some(MD5.to_owned()), ..Url::default() };
-    let (there, _task) = server(|stream| async {
-        heard(stream).await.write_all(b"HTTP/1.0 200 OK\r\n\r\nhello\n").await.unwrap();
+    let (endpoint, _task) = server(|stream| async {
+        read_request(stream).await.write_all(b"HTTP/1.0 200 OK\r\n\r\nhello\n").await.unwrap();
     })
     .await;
-    assert_eq!(look_for(&there, url.clone()).await, PASSED);
-    let (there, task) = server(|stream| async {
-        let mut stream = heard(stream).await;
+    assert_eq!(check_url(&endpoint, url.clone()).await, PASSED);
+    let (endpoint, task) = server(|stream| async {
+        let mut stream = read_request(stream).await;
         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello\n").await.unwrap();
-        // It is the client who ends this.
+        // The client closes the connection first.
         assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
     })
     .await;
-    assert_eq!(look_for(&there, url).await, PASSED);
+    assert_eq!(check_url(&endpoint, url).await, PASSED);
     task.await.unwrap();
 }
 
@@ -182,7 +183,7 @@ async fn a_pattern_is_searched_in_the_header_and_the_body() {
         regex_options: options.iter().map(|option| (*option).to_owned()).collect(),
         ..Url::default()
     };
-    let unknown = |words: &str| Outcome::Unknown(words.to_owned());
+    let unknown = |text: &str| Outcome::Unknown(text.to_owned());
     let cases = [
         (url("^gr.n$", false, &[]), PASSED),
         (url("GR.N", false, &["caseless", "dotall"]), PASSED),
@@ -198,11 +199,11 @@ async fn a_pattern_is_searched_in_the_header_and_the_body() {
         (url("gr[", false, &[]), unknown("missing terminating ] for character class at 3 of the regex")),
     ];
     for (url, want) in cases {
-        let (there, _task) = server(|stream| async {
-            heard(stream).await.write_all(b"HTTP/1.0 200 OK\r\nServer: x\r\n\r\ngr\xfcn").await.unwrap();
+        let (endpoint, _task) = server(|stream| async {
+            read_request(stream).await.write_all(b"HTTP/1.0 200 OK\r\nServer: x\r\n\r\ngr\xfcn").await.unwrap();
         })
         .await;
-        assert_eq!(look_for(&there, url.clone()).await, want, "{url:?}");
+        assert_eq!(check_url(&endpoint, url.clone()).await, want, "{url:?}");
     }
 }
 
@@ -211,7 +212,7 @@ async fn a_long_body_is_searched_to_its_end_and_across_windows() {
     const MIB: usize = 1024 * 1024;
     let head = "HTTP/1.0 200 OK\r\n\r\n";
     for at in [MIB - 64 * 1024, MIB - 3, 2 * MIB] {
-        let answer = format!("{head}{}needle{}", "x".repeat(at), "y".repeat(MIB));
+        let response = format!("{head}{}needle{}", "x".repeat(at), "y".repeat(MIB));
         let offset = u32::try_from(at).unwrap();
         for (regex, min, max, passes) in [
             ("needle", 0, None, true),
@@ -227,7 +228,7 @@ async fn a_long_body_is_searched_to_its_end_and_across_windows() {
                 ..Url::default()
             };
             assert_eq!(
-                verdict(&url, answer.as_bytes(), 16 * 1024).await == PASSED,
+                verdict(&url, response.as_bytes(), 16 * 1024).await == PASSED,
                 passes,
                 "at {at}: {url:?}"
             );
@@ -237,32 +238,33 @@ async fn a_long_body_is_searched_to_its_end_and_across_windows() {
 
 #[tokio::test]
 async fn a_mismatch_is_reported_although_the_server_keeps_the_connection_open() {
-    let (mut there, _task) = server(|stream| async {
-        let mut stream = heard(stream).await;
+    let (mut endpoint, _task) = server(|stream| async {
+        let mut stream = read_request(stream).await;
         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").await.unwrap();
         assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
     })
     .await;
-    there.timeout = SHORT;
+    endpoint.timeout = SHORT;
     let url = Url { regex: Some("absent".to_owned()), ..Url::default() };
-    assert_eq!(look_for(&there, url).await, failed("the page has no match of the regex"));
+    assert_eq!(check_url(&endpoint, url).await, failed("the page has no match of the regex"));
 }
 
-/// It has a runtime of its own.
-async fn digest_of(answer: &'static str, verbose: bool) -> (String, String) {
-    let (there, _task) = server(move |stream| async move {
-        heard(stream).await.write_all(answer.as_bytes()).await.unwrap();
+/// Runs `genhash` on a blocking thread, because it creates its own runtime.
+async fn digest_of(response: &'static str, verbose: bool) -> (String, String) {
+    let (endpoint, _task) = server(move |stream| async move {
+        read_request(stream).await.write_all(response.as_bytes()).await.unwrap();
     })
     .await;
-    spawn_blocking(move || genhash(&there, &probe(Url::default()), verbose)).await.unwrap()
+    spawn_blocking(move || genhash(&endpoint, &probe(Url::default()), verbose)).await.unwrap()
 }
 
 #[tokio::test]
+//=> genhash_prints_the_digest_that_the_check_expects
 async fn a_digest_is_that_of_the_check() {
     let digest = MD5.to_lowercase();
-    for (answer, out, err) in [
+    for (response, out, err) in [
         ("HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nhello\n", format!("{digest}\n"), ""),
-        // Whatever the status is.
+        // The status is ignored.
         ("HTTP/1.0 404 Not Found\r\n\r\nhello\n", format!("{digest}\n"), ""),
         ("HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 200 OK\r\n\r\nhello\n", format!("{digest}\n"), ""),
         // Chunks are not decoded, as in keepalived.
@@ -273,7 +275,7 @@ async fn a_digest_is_that_of_the_check() {
         ),
         ("SSH-2.0\r\n", String::new(), "the answer is not HTTP: `SSH-2.0\\r\\n`\n"),
     ] {
-        assert_eq!(digest_of(answer, false).await, (out, err.to_owned()), "{answer:?}");
+        assert_eq!(digest_of(response, false).await, (out, err.to_owned()), "{response:?}");
     }
     let (out, _) = digest_of("HTTP/1.0 200 OK\r\n\r\nhello\n", true).await;
     let row = "0000  68 65 6c 6c 6f 0a       -                           hello.          ";
@@ -282,24 +284,25 @@ async fn a_digest_is_that_of_the_check() {
 }
 
 #[tokio::test]
+//=> python_http_server_passes_and_fails_by_status
 async fn a_server_of_python_has_some_pages_and_not_others() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("x"), "hello\n").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("x"), "hello\n").unwrap();
     let mut command = Command::new("python3");
     command
         .args(["-u", "-m", "http.server", "0", "--bind", "127.0.0.1"])
-        .current_dir(&folder)
+        .current_dir(&directory)
         .kill_on_drop(true);
     let mut python =
         command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("python3 is installed");
     let mut line = String::new();
     BufReader::new(python.stdout.take().unwrap()).read_line(&mut line).await.unwrap();
     let port = line.split("port ").nth(1).and_then(|rest| rest.split(' ').next()).unwrap();
-    let there = target(format!("127.0.0.1:{port}").parse().unwrap());
+    let endpoint = target(format!("127.0.0.1:{port}").parse().unwrap());
     let url = Url { digest: Some(MD5.to_owned()), ..Url::default() };
-    assert_eq!(look_for(&there, url.clone()).await, PASSED);
-    std::fs::remove_file(folder.path().join("x")).unwrap();
-    assert_eq!(look_for(&there, url).await, failed("status 404, expected 200 to 299"));
+    assert_eq!(check_url(&endpoint, url.clone()).await, PASSED);
+    std::fs::remove_file(directory.path().join("x")).unwrap();
+    assert_eq!(check_url(&endpoint, url).await, failed("status 404, expected 200 to 299"));
 }
 
 #[tokio::test]
@@ -310,8 +313,8 @@ async fn a_trickling_response_is_limited_to_ten_timeouts() {
         ("HTTP/1.1 200 OK\r\n\r\n", "no end of the page in 10 s"),
     ];
     join_all(cases.map(async |(begin, want)| {
-        let (mut there, _task) = server(move |stream| async move {
-            let mut stream = heard(stream).await;
+        let (mut endpoint, _task) = server(move |stream| async move {
+            let mut stream = read_request(stream).await;
             let mut sent = stream.write_all(begin.as_bytes()).await;
             while sent.is_ok() {
                 sleep(Duration::from_millis(10)).await;
@@ -319,37 +322,38 @@ async fn a_trickling_response_is_limited_to_ten_timeouts() {
             }
         })
         .await;
-        there.timeout = SHORT;
-        assert_eq!(look_for(&there, Url::default()).await, failed(want));
+        endpoint.timeout = SHORT;
+        assert_eq!(check_url(&endpoint, Url::default()).await, failed(want));
     }))
     .await;
 }
 
 #[tokio::test]
 async fn an_endless_header_fails() {
-    let (there, task) = server(|stream| async {
-        let mut stream = heard(stream).await;
+    let (endpoint, task) = server(|stream| async {
+        let mut stream = read_request(stream).await;
         let mut sent = stream.write_all(b"HTTP/1.1 200 OK\r\nX: ").await;
         while sent.is_ok() {
             sent = stream.write_all(&[b'x'; 65_536]).await;
         }
     })
     .await;
-    assert_eq!(look_for(&there, Url::default()).await, failed("a header without end"));
+    assert_eq!(check_url(&endpoint, Url::default()).await, failed("a header without end"));
     task.await.unwrap();
 }
 
 #[tokio::test]
+//=> dropped_probe_closes_its_connection
 async fn a_look_that_is_dropped_closes_its_connection() {
     let (asked, was_asked) = oneshot::channel();
-    let (there, task) = server(|stream| async {
-        let mut stream = heard(stream).await;
+    let (endpoint, task) = server(|stream| async {
+        let mut stream = read_request(stream).await;
         asked.send(()).unwrap();
         assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
     })
     .await;
-    let look = tokio::spawn(async move { look_for(&there, Url::default()).await });
+    let probe_task = tokio::spawn(async move { check_url(&endpoint, Url::default()).await });
     was_asked.await.unwrap();
-    look.abort();
+    probe_task.abort();
     task.await.unwrap();
 }

@@ -1,4 +1,5 @@
-//! Addresses that were given up, until they were seen to be gone: one that stays is held by two nodes.
+//! Tracks removed virtual IPs until they are confirmed absent. A VIP that stays behind would be held by two
+//! nodes.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -6,23 +7,25 @@ use std::net::IpAddr;
 use vrrpd_model::units::{Backoff, IfIndex, Instant};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-/// What has to be looked for, and when; at most what is configured.
+/// The removed addresses that have yet to be verified, and when to verify them. Bounded by the configured
+/// addresses.
 #[derive(Debug, Default)]
+//=> PendingRemovals
 pub(super) struct Departed {
     waiting: HashMap<(IfIndex, IpAddr), InterfaceAddress>,
     backoff: Backoff,
-    /// `None` is at once.
+    /// Time of the next verification; `None` means immediately.
     at: Option<Instant>,
 }
 
 impl Departed {
-    /// It was given up just now.
+    /// Records an address that has just been removed.
     pub(super) fn push(&mut self, placed: &InterfaceAddress) {
         self.waiting.insert(key(placed), placed.clone());
         self.at = None;
     }
 
-    /// It is wanted again.
+    /// Stops tracking an address because it is being added again.
     pub(super) fn forget(&mut self, placed: &InterfaceAddress) {
         if !self.waiting.is_empty() {
             self.waiting.remove(&key(placed));
@@ -37,16 +40,19 @@ impl Departed {
         std::mem::take(&mut self.waiting)
     }
 
-    /// All were gone.
+    /// Resets the backoff after all addresses were confirmed absent.
+    //=> reset_backoff
     pub(super) fn rest(&mut self) {
         self.backoff.reset();
     }
 
-    /// Some were not: puts the next look off; answers whether that is news.
+    /// Schedules another verification because some addresses remain. Returns whether this is the first such
+    /// failure.
+    //=> postpone
     pub(super) fn put_off(&mut self, now: Instant) -> bool {
-        let is_news = self.backoff.is_fresh();
+        let is_first = self.backoff.is_fresh();
         self.at = Some(now + self.backoff.next_pause());
-        is_news
+        is_first
     }
 }
 

@@ -1,5 +1,5 @@
-//! Addresses that the kernel removes by itself unless they are given more time: they go also when every process that looks
-//! after them hangs or is dead.
+//! Virtual IPs with a limited lifetime (`valid_lft`). The kernel removes them unless they are renewed, even
+//! if all of vrrpd's processes hang or die.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -12,43 +12,49 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 use super::{AddressError, Addresses, message};
 use crate::kernel::holders::Holder;
 
-/// The kernel was seen to remove addresses up to 1.07 s late.
+/// Safety margin for address lifetimes: the kernel has been measured to remove expired addresses up to 1.07 s
+/// late.
+//=> KERNEL_DELAY
 const LATENESS: Duration = Duration::from_millis(1_200);
-/// Addresses that are given time in one go: adverts are due in between.
+/// Number of addresses renewed in one step, so that adverts can be sent between steps.
 const SLICE: usize = 16;
 
-/// The time of one holder, and what there is of it.
+/// The expiry time of one holder's addresses, and those addresses.
 #[derive(Debug, Default)]
 struct Limit {
-    /// `None` is for ever.
+    /// `None` means that the addresses never expire.
     ends: Option<Instant>,
+    //=> addresses
     placed: VecDeque<Placed>,
-    /// So many of the first have yet to be given that time.
+    /// Number of addresses at the front of `addresses` whose lifetime has yet to be updated.
+    //=> pending
     waiting: usize,
 }
 
 #[derive(Debug)]
 struct Placed {
     address: InterfaceAddress,
-    /// The kernel gives it no time, which was said.
+    /// The kernel rejected the last lifetime update, and that has been reported.
     is_refused: bool,
 }
 
 impl Limit {
-    /// Whole seconds that an address has.
+    /// The lifetime to give an address now, in whole seconds.
+    //=> lifetime
     fn left(&self, now: Instant) -> Option<u32> {
         let left = self.ends?.since(now).saturating_sub(LATENESS).as_secs();
-        // None of 0 can be added. Whoever runs removes it before that.
+        // The kernel rejects a lifetime of 0. A running vrrpd removes the address in time anyway.
         Some(u32::try_from(left).unwrap_or(u32::MAX).max(1))
     }
 }
 
-/// Holders whose addresses have an end.
+/// The address lifetimes of each holder that has an expiry time.
 #[derive(Debug, Default)]
 pub(super) struct Expiries(HashMap<Holder, Limit>);
 
 impl Expiries {
-    /// Whole seconds that an address of this holder has; `None` is for ever.
+    /// The lifetime in whole seconds for an address of `holder`; `None` means forever.
+    //=> lifetime
     pub(super) fn left(&self, now: Instant, holder: Holder) -> Option<u32> {
         self.0.get(&holder)?.left(now)
     }
@@ -66,20 +72,24 @@ impl Expiries {
         let Some(limit) = self.0.get_mut(&holder) else { return };
         limit.placed.retain(|placed| !gone.contains(&placed.address));
         if limit.waiting > 0 {
-            // Who they were is not known.
+            // It is unknown which of the remaining addresses were pending.
             limit.waiting = limit.placed.len();
         }
     }
 
-    /// Some were added without an end that may have one.
+    /// Marks all addresses for renewal, because a retry may have added some without a lifetime.
+    //=> mark_all_pending
     pub(super) fn give_all_again(&mut self) {
         self.0.values_mut().for_each(|limit| limit.waiting = limit.placed.len());
     }
 }
 
 impl Addresses {
-    /// Has the kernel remove what is added for `holder` from now on, or has been since the first call, shortly before `ends`,
-    /// unless it is told another time until then. `None` takes that back. [`Self::give_time`] tells it of what is there.
+    /// Makes the kernel remove the addresses of `holder` shortly before `ends`, unless a later call extends
+    /// the time. `None` cancels the expiry.
+    ///
+    /// It applies to addresses added since the first call for this holder. [`Self::renew_lifetimes`] updates
+    /// those that already exist.
     pub fn expire(&mut self, holder: Holder, ends: Option<Instant>) {
         let limit = self.expiries.0.entry(holder).or_default();
         (limit.ends, limit.waiting) = (ends, limit.placed.len());
@@ -88,31 +98,34 @@ impl Addresses {
         }
     }
 
-    /// Whether [`Self::give_time`] has something to do.
+    /// Whether [`Self::renew_lifetimes`] has work to do.
+    //=> has_pending_lifetimes
     pub fn owes_time(&self) -> bool {
         self.expiries.0.values().any(|limit| limit.waiting > 0)
     }
 
-    /// Tells the kernel the end of the next few addresses; answers what it refuses and has not refused before.
+    /// Updates the lifetime of the next few addresses. Returns the errors for addresses whose previous update
+    /// did not fail.
+    //=> renew_lifetimes
     pub fn give_time(&mut self, now: Instant) -> Vec<AddressError> {
         let next = self.expiries.0.iter_mut().find(|(_, limit)| limit.waiting > 0);
         let Some((holder, limit)) = next else { return Vec::new() };
         let (holder, left, count) = (*holder, limit.left(now), limit.waiting.min(SLICE));
         limit.waiting -= count;
-        let mut few: Vec<Placed> = limit.placed.drain(..count).collect();
-        let messages = few.iter().map(|placed| message::to_add_for(&placed.address, left));
+        let mut batch: Vec<Placed> = limit.placed.drain(..count).collect();
+        let messages = batch.iter().map(|placed| message::to_add_for(&placed.address, left));
         let messages = messages.map(RouteNetlinkMessage::NewAddress);
-        let answers = self.requests.perform(messages, NLM_F_CREATE | NLM_F_REPLACE);
-        let mut news = Vec::new();
-        for (placed, answer) in few.iter_mut().zip(answers) {
-            let was_refused = std::mem::replace(&mut placed.is_refused, answer.is_err());
-            news.extend(answer.err().filter(|_| !was_refused).map(AddressError::Add));
+        let results = self.requests.perform(messages, NLM_F_CREATE | NLM_F_REPLACE);
+        let mut errors = Vec::new();
+        for (placed, result) in batch.iter_mut().zip(results) {
+            let was_refused = std::mem::replace(&mut placed.is_refused, result.is_err());
+            errors.extend(result.err().filter(|_| !was_refused).map(AddressError::Add));
         }
-        limit.placed.extend(few);
+        limit.placed.extend(batch);
         if limit.ends.is_none() && limit.waiting == 0 {
             self.expiries.0.remove(&holder);
         }
-        news
+        errors
     }
 }
 
@@ -123,6 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> address_expires_before_its_etcd_lease
     fn an_address_is_gone_before_the_store_gives_it_to_others() {
         let at = |ms| Instant::ZERO + Duration::from_millis(ms);
         let holder = Some(InstanceId(1));
@@ -131,7 +145,7 @@ mod tests {
         expiries.0.insert(holder, Limit { ends: Some(at(6_000)), ..Limit::default() });
         for (now, left) in [(0, 4), (800, 4), (801, 3), (3_800, 1), (4_000, 1)] {
             assert_eq!(expiries.left(at(now), holder), Some(left), "{now}");
-            // The kernel is up to 1.07 s late.
+            // The kernel removes addresses up to 1.07 s late.
             assert!(now + u64::from(left) * 1_000 + 1_070 < 6_000 + 100, "{now}");
         }
         assert_eq!(expiries.left(at(0), Some(InstanceId(2))), None);

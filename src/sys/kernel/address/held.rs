@@ -1,4 +1,5 @@
-//! Which addresses stand for whom: two instances may have the same one, or an instance and `static_ipaddress`.
+//! Reference counting for addresses. Two instances, or an instance and `static_ipaddress`, may configure the
+//! same address.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -9,50 +10,53 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::super::holders::{Holder, Holders};
 
-/// Addresses that were added for somebody.
+/// The addresses that vrrpd has added, with the holders of each.
 #[derive(Debug, Default)]
+//=> HeldAddresses
 pub(super) struct Held(HashMap<Key, Standing>);
 
-/// The kernel takes an IPv4 address once with each prefix length, an IPv6 address once.
+/// Identifies an address as the kernel does: the prefix length is part of the identity for IPv4 only.
 type Key = (IfIndex, IpAddr, Option<u8>);
 
 #[derive(Debug)]
+//=> HeldAddress
 struct Standing {
-    /// Prefix length of whoever came first: the others adopted it.
+    /// The prefix length of the first holder; later holders adopt the existing address.
     length: u8,
     holders: Holders,
 }
 
 impl Held {
-    /// It was added for `holder`, or adopted.
+    /// Records that `holder` has added or adopted the address.
     pub(super) fn insert(&mut self, holder: Holder, placed: &InterfaceAddress) {
         let length = placed.address.prefix.length();
         let new = || Standing { length, holders: Holders::default() };
         self.0.entry(key(placed)).or_insert_with(new).holders.insert(holder);
     }
 
-    /// `holder` gives it up: what has to be removed for that, if nobody else wants it.
+    /// Releases the address for `holder`. Returns the address to remove from the kernel if no other holder
+    /// remains.
     pub(super) fn release(&mut self, holder: Holder, placed: &InterfaceAddress) -> Option<InterfaceAddress> {
         let key = key(placed);
         let mut gone = placed.clone();
-        if let Some(standing) = self.0.get_mut(&key) {
-            standing.holders.remove(holder);
-            if !standing.holders.is_empty() {
+        if let Some(held) = self.0.get_mut(&key) {
+            held.holders.remove(holder);
+            if !held.holders.is_empty() {
                 return None;
             }
-            let prefix = Prefix::new(placed.address.prefix.address(), standing.length);
+            let prefix = Prefix::new(placed.address.prefix.address(), held.length);
             gone.address.prefix = prefix.unwrap_or(placed.address.prefix);
             self.0.remove(&key);
         }
         Some(gone)
     }
 
-    /// Whether others than `holder` want it.
+    /// Whether the address has a holder other than `holder`.
     pub(super) fn is_shared(&self, holder: Holder, placed: &InterfaceAddress) -> bool {
-        self.0.get(&key(placed)).is_some_and(|standing| standing.holders.iter().any(|other| other != holder))
+        self.0.get(&key(placed)).is_some_and(|held| held.holders.iter().any(|other| other != holder))
     }
 
-    /// The interface is gone, and with it its addresses.
+    /// Forgets the addresses of a deleted interface.
     pub(super) fn forget_interface(&mut self, gone: IfIndex) {
         self.0.retain(|(interface, ..), _| *interface != gone);
     }

@@ -1,4 +1,4 @@
-//! Address messages with exactly the attributes that keepalived sends.
+//! Builds netlink address messages with exactly the attributes that keepalived sends.
 
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::address::{
@@ -8,7 +8,7 @@ use vrrpd_model::config::VirtualAddress;
 use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-/// `IFA_PROTO` of what keepalived adds, by which `ip addr` and other daemons know it.
+/// keepalived's `IFA_PROTO` value, by which `ip addr` and other daemons recognize its addresses.
 const KEEPALIVED: AddressProtocol = AddressProtocol::Other(18);
 
 /// The message that adds an address with its options.
@@ -29,11 +29,12 @@ pub(super) fn to_add(placed: &InterfaceAddress) -> AddressMessage {
     message
 }
 
-/// The same for one that the kernel removes after so many seconds; `None` is never.
-pub(super) fn to_add_for(placed: &InterfaceAddress, left: Option<u32>) -> AddressMessage {
+/// The message that adds an address which expires after `seconds`; `None` means never.
+//=> to_add_with_lifetime
+pub(super) fn to_add_for(placed: &InterfaceAddress, seconds: Option<u32>) -> AddressMessage {
     let mut message = to_add(placed);
     message.attributes.retain(|attribute| !matches!(attribute, AddressAttribute::CacheInfo(_)));
-    let valid = left.unwrap_or(VirtualAddress::FOREVER);
+    let valid = seconds.unwrap_or(VirtualAddress::FOREVER);
     let preferred = match placed.address.prefix.family() {
         Family::V4 => valid,
         Family::V6 => valid.min(placed.address.preferred_lifetime),
@@ -44,7 +45,7 @@ pub(super) fn to_add_for(placed: &InterfaceAddress, left: Option<u32>) -> Addres
     message
 }
 
-/// The message that removes an address, whatever its options have become.
+/// The message that removes an address, regardless of its current options.
 pub(super) fn to_remove(placed: &InterfaceAddress) -> AddressMessage {
     let address = &placed.address;
     let mut message = message(placed);
@@ -72,19 +73,19 @@ fn message(placed: &InterfaceAddress) -> AddressMessage {
 }
 
 fn flags(address: &VirtualAddress) -> AddressFlags {
-    let words = address.flags;
-    let without_detection = address.prefix.family() == Family::V6 && !words.detect_duplicates;
+    let options = address.flags;
+    let without_detection = address.prefix.family() == Family::V6 && !options.detect_duplicates;
     let chosen = [
         (without_detection, AddressFlags::Nodad),
-        (words.home, AddressFlags::Homeaddress),
-        (words.mngtmpaddr, AddressFlags::Managetempaddr),
-        (words.noprefixroute, AddressFlags::Noprefixroute),
-        (words.autojoin, AddressFlags::Mcautojoin),
+        (options.home, AddressFlags::Homeaddress),
+        (options.mngtmpaddr, AddressFlags::Managetempaddr),
+        (options.noprefixroute, AddressFlags::Noprefixroute),
+        (options.autojoin, AddressFlags::Mcautojoin),
     ];
     chosen.into_iter().filter(|(on, _)| *on).fold(AddressFlags::empty(), |all, (_, flag)| all | flag)
 }
 
-/// `preferred_lft`; keepalived reads it on an IPv4 line too, but acts on it for IPv6 only.
+/// The `preferred_lft` attribute. keepalived accepts the option for IPv4 too, but applies it only to IPv6.
 fn lifetime(address: &VirtualAddress) -> Option<CacheInfo> {
     let limited = address.preferred_lifetime != VirtualAddress::FOREVER;
     (limited && address.prefix.family() == Family::V6).then(|| {
@@ -164,19 +165,20 @@ mod tests {
     }
 
     #[test]
+    //=> lifetime_is_set_and_can_be_reset_to_forever
     fn an_address_with_an_end_says_when_and_one_that_has_none_any_more_says_that() {
-        for (ip, length, left, want) in [
+        for (ip, length, seconds, want) in [
             ("10.0.0.100", 24, Some(4), (4, 4)),
             ("10.0.0.100", 24, None, (u32::MAX, u32::MAX)),
             ("2001:db8::2", 128, Some(4), (0, 4)),
             ("2001:db8::2", 64, Some(4), (4, 4)),
         ] {
-            let message = to_add_for(&placed(ip, length, |_| {}), left);
+            let message = to_add_for(&placed(ip, length, |_| {}), seconds);
             let lifetimes = message.attributes.iter().filter_map(|attribute| match attribute {
                 AddressAttribute::CacheInfo(times) => Some((times.ifa_preferred, times.ifa_valid)),
                 _ => None,
             });
-            assert_eq!(lifetimes.collect::<Vec<_>>(), [want], "{ip}/{length} {left:?}");
+            assert_eq!(lifetimes.collect::<Vec<_>>(), [want], "{ip}/{length} {seconds:?}");
         }
     }
 }

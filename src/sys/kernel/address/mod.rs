@@ -1,8 +1,4 @@
-//! Virtual addresses on the interfaces of this host.
-//!
-//! Owns one netlink request socket. In: addresses to add or remove, each with its interface and options. Out: those
-//! that the kernel refused, with its reason; the addresses that exist.
-//! Never here: when an address is held, waiting for the kernel (it answers within the call), announcing.
+//! Adds and removes virtual IPs through synchronous netlink requests.
 
 mod departed;
 mod expiry;
@@ -39,20 +35,22 @@ use super::refused::Refused;
 /// Why an address could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// The kernel refused to add it.
+    /// The kernel rejected adding the address.
     #[error("adding: {0}")]
     Add(#[source] Refusal),
-    /// The kernel refused to remove it.
+    /// The kernel rejected removing the address.
     #[error("removing: {0}")]
     Remove(#[source] Refusal),
 }
 
-/// Adds and removes addresses.
+/// Adds and removes IP addresses, retries rejected ones, and verifies removals.
 pub struct Addresses {
     requests: Requests,
     own: OwnRemovals,
+    //=> pending_removals
     departed: Departed,
     held: Held,
+    //=> retries
     refused: Refused<InterfaceAddress>,
     expiries: Expiries,
     /// Wanted addresses that the kernel rejected or that another process removed.
@@ -60,10 +58,8 @@ pub struct Addresses {
 }
 
 impl Addresses {
-    /// `own` is told of what is removed here, for the [`super::Monitor`] that was given the same value.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a netlink socket.
+    /// Opens the netlink socket. Removals are recorded in `own`, which must be shared with the
+    /// [`super::LinkMonitor`].
     pub fn new(own: OwnRemovals) -> io::Result<Self> {
         Ok(Self {
             requests: Requests::new()?,
@@ -76,19 +72,19 @@ impl Addresses {
         })
     }
 
-    /// Room for the kernel's answers.
+    /// Sets the receive buffer size of the netlink socket.
     pub fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         self.requests.set_receive_buffer(wanted);
     }
 
-    /// Whether addresses can be changed at all: who cannot take them must not claim them.
+    /// Checks that this process may change addresses. A node that cannot add its VIPs must not become MASTER.
     ///
     /// # Errors
     /// [`io::ErrorKind::PermissionDenied`] without CAP_NET_ADMIN.
     pub fn check_permission(&mut self) -> io::Result<()> {
         let Some(interface) = IfIndex::new(i32::MAX.unsigned_abs()) else { return Ok(()) };
         let address = VirtualAddress::plain(Prefix::host(Ipv4Addr::LOCALHOST.into()));
-        // The kernel asks for permission before it looks for the interface, which does not exist.
+        // The kernel checks the permission before it looks up the interface, which does not exist.
         let failed = self.add(&[InterfaceAddress { interface, address }]);
         let denied = failed.iter().any(|(_, error)| match error {
             AddressError::Add(refusal) | AddressError::Remove(refusal) => refusal.is(Errno::EPERM),
@@ -96,14 +92,16 @@ impl Addresses {
         if denied { Err(io::ErrorKind::PermissionDenied.into()) } else { Ok(()) }
     }
 
-    /// Puts addresses on their interfaces, in order; one that exists already is adopted as it is.
+    /// Adds addresses in order. An address that already exists is adopted unchanged.
     ///
-    /// Returns the place in `addresses` of each that the kernel refused, with the reason; the others are there now.
+    /// Returns the index and error of each address that the kernel rejected.
     pub fn add(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         self.add_for(addresses, None)
     }
 
-    /// For so many seconds, also one that exists.
+    /// Like [`Self::add`], but sets a lifetime in seconds if one is given, also on addresses that already
+    /// exist.
+    //=> add_with_lifetime
     fn add_for(&mut self, addresses: &[InterfaceAddress], left: Option<u32>) -> Vec<(usize, AddressError)> {
         addresses.iter().for_each(|placed| self.departed.forget(placed));
         let message = |placed| match left {
@@ -112,14 +110,14 @@ impl Addresses {
         };
         let messages = addresses.iter().map(|placed| RouteNetlinkMessage::NewAddress(message(placed)));
         let replaces = if left.is_some() { NLM_F_REPLACE } else { 0 };
-        let answers = self.requests.perform(messages, NLM_F_CREATE | replaces);
+        let results = self.requests.perform(messages, NLM_F_CREATE | replaces);
         let mut failed = Vec::new();
-        for (place, (answer, placed)) in answers.into_iter().zip(addresses).enumerate() {
-            match answer {
+        for (index, (result, placed)) in results.into_iter().zip(addresses).enumerate() {
+            match result {
                 Ok(()) => self.own.note_added(placed.interface, placed.address.prefix),
                 Err(refusal) if refusal.is(Errno::EEXIST) => {}
                 Err(refusal) => {
-                    failed.push((place, AddressError::Add(refusal)));
+                    failed.push((index, AddressError::Add(refusal)));
                     continue;
                 }
             }
@@ -128,8 +126,9 @@ impl Addresses {
         failed
     }
 
-    /// As [`Self::add`] for one who gives them up by [`Self::give_up`]; what was refused is tried again at
-    /// [`Self::retry_at`] until then.
+    /// Adds addresses on behalf of `holder`, until [`Self::release`]. Rejected addresses are retried at
+    /// [`Self::retry_at`].
+    //=> acquire
     pub fn keep(
         &mut self,
         now: Instant,
@@ -139,8 +138,8 @@ impl Addresses {
         addresses.iter().for_each(|placed| self.held.insert(holder, placed));
         self.expiries.added(holder, addresses);
         let failed = self.add_for(addresses, self.expiries.left(now, holder));
-        for (place, _) in &failed {
-            let placed = &addresses[*place];
+        for (index, _) in &failed {
+            let placed = &addresses[*index];
             self.mark_missing(placed.interface, placed.address.prefix.address());
             self.refused.push(now, placed.clone());
         }
@@ -162,20 +161,20 @@ impl Addresses {
         self.missing.remove(&(interface, address));
     }
 
-    /// When [`Self::retry`] wants to be called.
+    /// When to call [`Self::retry`].
     pub fn retry_at(&self) -> Option<Instant> {
         self.refused.deadline()
     }
 
-    /// Tries again what was refused and is still wanted; answers what is there now.
+    /// Retries rejected addresses that are still wanted. Returns those that have now been added.
     pub fn retry(
         &mut self,
         now: Instant,
         is_wanted: impl Fn(&InterfaceAddress) -> bool,
     ) -> Vec<InterfaceAddress> {
         let mut waiting = self.refused.take(now, is_wanted);
-        for (place, error) in self.add(&waiting).into_iter().rev() {
-            let placed = waiting.remove(place);
+        for (index, error) in self.add(&waiting).into_iter().rev() {
+            let placed = waiting.remove(index);
             debug!(address = %placed.address.prefix, interface = placed.interface.get(), %error, "still refused");
             self.refused.keep(placed);
         }
@@ -183,7 +182,8 @@ impl Addresses {
         waiting
     }
 
-    /// As [`Self::remove`] for the `part` whose turn it is, but what others than `holder` want as well stays.
+    /// Releases `addresses[part]` for `holder`, and removes those that have no other holder.
+    //=> release
     pub fn give_up(
         &mut self,
         holder: Holder,
@@ -192,7 +192,7 @@ impl Addresses {
     ) -> Vec<(usize, AddressError)> {
         self.expiries.removed(holder, &addresses[part.clone()]);
         let promotion = promotion(&addresses[part.clone()]);
-        // Each interface once, with the first of its addresses.
+        // Handle each interface once, with the first slice that contains one of its addresses.
         let is_new = |of: &IfIndex| addresses[..part.start].iter().all(|placed| placed.interface != *of);
         let refused: Vec<IfIndex> = promotion.refused().iter().copied().filter(is_new).collect();
         if !refused.is_empty() {
@@ -200,22 +200,23 @@ impl Addresses {
             let own: Vec<InterfaceAddress> = own.cloned().collect();
             self.remove_sparing_others(&own, &refused);
         }
-        let release = |place| Some((place, self.held.release(holder, &addresses[place])?));
-        let (places, gone): (Vec<usize>, Vec<InterfaceAddress>) = part.filter_map(release).unzip();
+        let release = |index| Some((index, self.held.release(holder, &addresses[index])?));
+        let (indices, gone): (Vec<usize>, Vec<InterfaceAddress>) = part.filter_map(release).unzip();
         let failed = self.take_off(&gone);
-        failed.into_iter().map(|(place, error)| (places[place], error)).collect()
+        failed.into_iter().map(|(index, error)| (indices[index], error)).collect()
     }
 
-    /// An interface is gone, and with it its addresses.
+    /// Forgets the addresses of a deleted interface.
     pub fn forget_interface(&mut self, gone: IfIndex) {
         self.held.forget_interface(gone);
         self.missing.retain(|(interface, _)| *interface != gone);
     }
 
-    /// Takes addresses off, in order; one that is absent, or whose interface is, counts as taken off.
+    /// Removes addresses in order, and preserves other addresses in their subnets. A missing address or
+    /// interface is not an error.
     ///
-    /// Other addresses of their subnets stay. Returns the place in `addresses` of each that the kernel refused, with the
-    /// reason; whether all are gone is for [`Self::verify`] to see.
+    /// Returns the index and error of each removal that the kernel rejected. [`Self::verify`] later confirms
+    /// the removals.
     pub fn remove(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         let promotion = promotion(addresses);
         if !promotion.refused().is_empty() {
@@ -224,6 +225,7 @@ impl Addresses {
         self.take_off(addresses)
     }
 
+    //=> delete
     fn take_off(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         for placed in addresses {
             self.refused.forget(placed);
@@ -232,24 +234,25 @@ impl Addresses {
         }
         let messages =
             addresses.iter().map(|placed| RouteNetlinkMessage::DelAddress(message::to_remove(placed)));
-        let answers = self.requests.perform(messages, 0);
+        let results = self.requests.perform(messages, 0);
         let mut failed = Vec::new();
-        for (place, (answer, placed)) in answers.into_iter().zip(addresses).enumerate() {
-            match answer {
+        for (index, (result, placed)) in results.into_iter().zip(addresses).enumerate() {
+            match result {
                 Ok(()) => self.own.note(placed.interface, placed.address.prefix),
                 Err(refusal) if refusal.is(Errno::EADDRNOTAVAIL) || refusal.is(Errno::ENODEV) => {}
-                Err(refusal) => failed.push((place, AddressError::Remove(refusal))),
+                Err(refusal) => failed.push((index, AddressError::Remove(refusal))),
             }
         }
         failed
     }
 
-    /// When [`Self::verify`] wants to be called.
+    /// When to call [`Self::verify`].
     pub fn deadline(&self) -> Option<Instant> {
         self.departed.deadline()
     }
 
-    /// Looks for removed addresses among those that are `present` at this moment, and removes again what is there.
+    /// Checks that no removed address is among those `present` on the host, and removes any such address
+    /// again.
     pub fn verify<'a>(&mut self, now: Instant, present: impl Iterator<Item = &'a LinkAddress>) {
         let departed = self.departed.take();
         let mut left = Vec::new();
@@ -258,7 +261,8 @@ impl Addresses {
             if placed.address.prefix.length() == found.prefix_len {
                 left.push(placed.clone());
             } else {
-                // It may be the host's own, without which nobody would reach it.
+                // With another prefix length it may be the host's own address, and removing it would cut the
+                // host off.
                 let (address, length) = (found.address, found.prefix_len);
                 warn!(
                     "{address}/{length} stays on interface {}; it is not ours, but two nodes may hold it",
@@ -279,15 +283,12 @@ impl Addresses {
         debug!(left = left.len(), refused = refused.len(), "addresses stay");
     }
 
-    /// Who else removed an address last, as far as that can be known; `interface` is where.
+    /// Identifies, as far as possible, the other process that last removed an address from `interface`.
     pub fn remover(&self, interface: IfIndex) -> Remover {
         Remover::find(interface, self.own.other())
     }
 
-    /// All addresses of this host, in the kernel's order.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Reads all addresses of this host, in the kernel's order.
     pub fn dump(&mut self) -> io::Result<Vec<LinkAddress>> {
         let entries = self.requests.dump(&request_addresses())?;
         let addresses = entries.iter().filter_map(|entry| match entry {
@@ -297,12 +298,13 @@ impl Addresses {
         Ok(addresses.collect())
     }
 
-    /// Removes those of `configured` that exist: what a predecessor which died left behind.
+    /// Removes those addresses in `configured` that exist, left behind by a process that crashed.
     ///
-    /// Returns what [`Self::remove`] does, by the place in `configured`.
+    /// Returns the index and error of each removal that the kernel rejected.
     ///
     /// # Errors
-    /// The kernel's refusal to tell its addresses; then nothing was removed.
+    /// The host's addresses cannot be read; nothing has been removed.
+    //=> remove_leftovers
     pub fn remove_found(
         &mut self,
         configured: &[InterfaceAddress],
@@ -316,15 +318,15 @@ impl Addresses {
             let prefix = placed.address.prefix;
             present.contains(&(placed.interface, prefix.address(), prefix.length()))
         };
-        let (places, found): (Vec<usize>, Vec<InterfaceAddress>) =
+        let (indices, found): (Vec<usize>, Vec<InterfaceAddress>) =
             configured.iter().cloned().enumerate().filter(|(_, placed)| is_present(placed)).unzip();
         debug!(found = found.len(), configured = configured.len(), "addresses of a predecessor");
         let failed = self.remove(&found);
-        Ok(failed.into_iter().map(|(place, error)| (places[place], error)).collect())
+        Ok(failed.into_iter().map(|(index, error)| (indices[index], error)).collect())
     }
 }
 
-/// Lets other addresses of the same subnets stay for as long as the value lives, if that can be had.
+/// Enables `promote_secondaries` on the interfaces of `addresses` until the result is dropped.
 fn promotion(addresses: &[InterfaceAddress]) -> Promotion {
     let ipv4 = addresses.iter().filter(|placed| placed.address.prefix.family() == Family::V4);
     Promotion::on(ipv4.map(|placed| placed.interface))

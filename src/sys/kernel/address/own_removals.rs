@@ -1,4 +1,4 @@
-//! Which notices of removed addresses are the echo of our own orders, and who caused the last one that is not.
+//! Distinguishes netlink notifications of vrrpd's own address removals from removals by other processes.
 
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
@@ -9,49 +9,55 @@ use vrrpd_model::config::Prefix;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::LinkAddress;
 
-/// What tells addresses apart: interface, address, prefix length.
+/// Identifies an address by interface, IP address and prefix length.
 pub(in super::super) type AddressKey = (IfIndex, IpAddr, u8);
 
 pub(in super::super) fn key_of(address: &LinkAddress) -> AddressKey {
     (address.interface, address.address, address.prefix_len)
 }
 
-/// Counts removals that the kernel has yet to tell of. Clones share the count.
+/// The address changes of this process whose netlink notification has not arrived yet. Clones share the
+/// state.
 #[derive(Clone, Debug, Default)]
 pub struct OwnRemovals(Rc<RefCell<Pending>>);
 
 #[derive(Debug, Default)]
 struct Pending {
     removed: HashMap<AddressKey, u32>,
-    /// Added, and the kernel has yet to say so: if it never does they may be gone without a word.
+    /// Addresses added but not yet notified. If notifications are lost, they may disappear without any trace.
     added: HashSet<AddressKey>,
+    //=> foreign_port
     other: Option<u32>,
 }
 
 impl OwnRemovals {
-    /// One removal was carried out; the kernel tells of it exactly once.
+    /// Records a removal, for which the kernel sends exactly one notification.
+    //=> record_removal
     pub(super) fn note(&self, interface: IfIndex, prefix: Prefix) {
         let (mut pending, key) = (self.0.borrow_mut(), (interface, prefix.address(), prefix.length()));
         *pending.removed.entry(key).or_default() += 1;
         pending.added.remove(&key);
     }
 
-    /// An address was added.
+    /// Records that this process has added an address.
+    //=> record_addition
     pub(super) fn note_added(&self, interface: IfIndex, prefix: Prefix) {
         self.0.borrow_mut().added.insert((interface, prefix.address(), prefix.length()));
     }
 
-    /// The kernel has told of an address that came.
+    /// Records that the notification for an added address has arrived.
+    //=> confirm_addition
     pub(in super::super) fn told(&self, added: &LinkAddress) {
         self.0.borrow_mut().added.remove(&key_of(added));
     }
 
-    /// Addresses that were added of which the kernel has not told.
+    /// Takes the added addresses whose notification has not arrived.
+    //=> take_unconfirmed
     pub(in super::super) fn take_untold(&self) -> HashSet<AddressKey> {
         std::mem::take(&mut self.0.borrow_mut().added)
     }
 
-    /// Whether the kernel's notice of this address being gone is the echo of a removal noted before; uses it up.
+    /// Whether a removal notification matches a removal by this process. A match consumes the record.
     pub(in super::super) fn take(&self, gone: &LinkAddress) -> bool {
         let mut pending = self.0.borrow_mut();
         let key = key_of(gone);
@@ -63,17 +69,20 @@ impl OwnRemovals {
         true
     }
 
-    /// Somebody else removed an address by a request from this netlink port; the kernel names none for IPv6.
+    /// Records the netlink port of another process that removed an address. For IPv6 the kernel reports port
+    /// 0.
+    //=> record_foreign_removal
     pub(in super::super) fn note_other(&self, port: u32) {
         self.0.borrow_mut().other = (port != 0).then_some(port);
     }
 
-    /// The netlink port from which an address was removed last, but for our own.
+    /// The netlink port of the last other process that removed an address.
+    //=> foreign_port
     pub(super) fn other(&self) -> Option<u32> {
         self.0.borrow().other
     }
 
-    /// The notices were lost, or all have been seen.
+    /// Forgets the pending removals, after their notifications were lost or discarded.
     pub(in super::super) fn forget(&self) {
         self.0.borrow_mut().removed.clear();
     }
@@ -84,6 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> each_removal_matches_one_notification
     fn as_many_notices_are_ours_as_there_were_removals() {
         let own = OwnRemovals::default();
         let (interface, address) = (IfIndex::new(3).unwrap(), IpAddr::from([192, 0, 2, 1]));

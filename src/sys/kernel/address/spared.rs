@@ -1,5 +1,5 @@
-//! Addresses that would go with the first one of their subnet, where `promote_secondaries` cannot be switched on because
-//! `/proc/sys` is read-only, as in many containers.
+//! Preserves secondary addresses when the primary address of their subnet is removed and
+//! `promote_secondaries` cannot be enabled, because `/proc/sys` is read-only as in many containers.
 
 use std::collections::HashSet;
 
@@ -16,31 +16,33 @@ use super::super::netlink::{address_of, request_addresses};
 use super::Addresses;
 use super::own_removals::{AddressKey, key_of};
 
-/// The whole of an IPv4 address.
+/// The prefix length of an IPv4 host address.
 const HOST: u8 = 32;
 
-/// An address with all that the kernel tells of it.
-type Told = (LinkAddress, AddressMessage);
+/// An address together with the kernel's full message about it.
+type Dumped = (LinkAddress, AddressMessage);
 
 impl Addresses {
-    /// Removes those of `gone` on these interfaces with which the kernel would remove others that stay.
+    /// Removes those addresses in `gone` that are primary on one of `interfaces` and have secondaries that
+    /// must stay.
+    //=> remove_preserving_secondaries
     pub(super) fn remove_sparing_others(&mut self, gone: &[InterfaceAddress], interfaces: &[IfIndex]) {
         let entries = match self.requests.dump(&request_addresses()) {
             Ok(entries) => entries,
             Err(error) => return warn!("other addresses of the same subnets may go as well: {error}"),
         };
-        let is_there = |one: &Told| interfaces.contains(&one.0.interface);
-        let told: Vec<Told> = entries.into_iter().filter_map(told).filter(is_there).collect();
-        let present: HashSet<AddressKey> = told.iter().map(key).collect();
+        let is_there = |one: &Dumped| interfaces.contains(&one.0.interface);
+        let dumped: Vec<Dumped> = entries.into_iter().filter_map(dumped).filter(is_there).collect();
+        let present: HashSet<AddressKey> = dumped.iter().map(key).collect();
         let of = |placed: &InterfaceAddress| {
             let prefix = placed.address.prefix;
             (placed.interface, prefix.address(), prefix.length())
         };
         let gone: HashSet<AddressKey> = gone.iter().map(of).collect();
-        for first in told.iter().filter(|one| !one.0.secondary && gone.contains(&key(one))) {
-            let followers = told.iter().filter(|one| one.0.secondary && subnet(one) == subnet(first));
-            let (going, staying): (Vec<&Told>, Vec<&Told>) =
-                followers.partition(|one| gone.contains(&key(one)));
+        for first in dumped.iter().filter(|one| !one.0.secondary && gone.contains(&key(one))) {
+            let secondaries = dumped.iter().filter(|one| one.0.secondary && subnet(one) == subnet(first));
+            let (going, staying): (Vec<&Dumped>, Vec<&Dumped>) =
+                secondaries.partition(|one| gone.contains(&key(one)));
             if !staying.is_empty() {
                 debug!(first = %first.0.address, others = staying.len(), "others of its subnet are added again");
                 self.exchange_first(first, &going, &staying, &present);
@@ -48,60 +50,62 @@ impl Addresses {
         }
     }
 
-    /// One message to the kernel. Each that stays is there as a lone address meanwhile, so that no route that needs it goes.
+    /// Removes a primary address and re-adds its secondaries, in one netlink batch. Meanwhile each secondary
+    /// exists as a /32, so that routes that depend on it survive.
+    //=> replace_primary
     fn exchange_first(
         &mut self,
-        first: &Told,
-        going: &[&Told],
-        staying: &[&Told],
+        first: &Dumped,
+        going: &[&Dumped],
+        staying: &[&Dumped],
         present: &HashSet<AddressKey>,
     ) {
-        let is_missing = |one: &&Told| !present.contains(&(one.0.interface, one.0.address, HOST));
-        let stand_ins: Vec<&Told> = staying.iter().copied().filter(is_missing).collect();
+        let is_missing = |one: &&Dumped| !present.contains(&(one.0.interface, one.0.address, HOST));
+        let placeholders: Vec<&Dumped> = staying.iter().copied().filter(is_missing).collect();
         let add = |message: AddressMessage| (RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE);
         let remove = |message: AddressMessage| (RouteNetlinkMessage::DelAddress(message), 0);
-        let requests = stand_ins
+        let requests = placeholders
             .iter()
-            .map(|one| add(lone(one)))
+            .map(|one| add(as_host(one)))
             .chain([remove(first.1.clone())])
             .chain(staying.iter().map(|one| add(one.1.clone())))
-            .chain(stand_ins.iter().map(|one| remove(lone(one))));
-        let answers = self.requests.perform_each(requests);
-        // The kernel tells of each that goes, also of those that are back.
+            .chain(placeholders.iter().map(|one| remove(as_host(one))));
+        let results = self.requests.perform_each(requests);
+        // The kernel notifies every removal, including those of the addresses that were re-added.
         for one in [first].iter().chain(going).chain(staying) {
             self.own.note(one.0.interface, prefix(one));
         }
-        for one in &stand_ins {
+        for one in &placeholders {
             self.own.note(one.0.interface, Prefix::host(one.0.address));
         }
-        for refusal in answers.into_iter().filter_map(Result::err) {
+        for refusal in results.into_iter().filter_map(Result::err) {
             warn!("an address may have gone with {}: {refusal}", first.0.address);
         }
     }
 }
 
-fn told(entry: RouteNetlinkMessage) -> Option<Told> {
+fn dumped(entry: RouteNetlinkMessage) -> Option<Dumped> {
     let RouteNetlinkMessage::NewAddress(message) = entry else { return None };
     let one = address_of(&message).filter(|one| one.address.is_ipv4())?;
     Some((one, message))
 }
 
-/// The same address without a subnet.
-fn lone((one, message): &Told) -> AddressMessage {
-    let mut lone = message.clone();
-    lone.header.prefix_len = HOST;
-    lone.attributes = vec![AddressAttribute::Local(one.address), AddressAttribute::Address(one.address)];
-    lone
+/// A copy of the address as a /32.
+fn as_host((one, message): &Dumped) -> AddressMessage {
+    let mut as_host = message.clone();
+    as_host.header.prefix_len = HOST;
+    as_host.attributes = vec![AddressAttribute::Local(one.address), AddressAttribute::Address(one.address)];
+    as_host
 }
 
-fn key((one, _): &Told) -> AddressKey {
+fn key((one, _): &Dumped) -> AddressKey {
     key_of(one)
 }
 
-fn prefix((one, _): &Told) -> Prefix {
+fn prefix((one, _): &Dumped) -> Prefix {
     Prefix::new(one.address, one.prefix_len).unwrap_or(Prefix::host(one.address))
 }
 
-fn subnet(one: &Told) -> (IfIndex, Prefix) {
+fn subnet(one: &Dumped) -> (IfIndex, Prefix) {
     (one.0.interface, prefix(one).subnet())
 }

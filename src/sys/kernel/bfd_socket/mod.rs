@@ -1,7 +1,5 @@
-//! BFD sockets: a receiver for each port, address family and VRF that a session needs, and a sender for each session.
-//!
-//! In: packets to send. Out: what was received, with how far it has come.
-//! Never here: what a packet says, when one is due.
+//! BFD sockets: a receiver for each port, address family and VRF that a session needs, and a sender for each
+//! session.
 
 mod device;
 mod receive;

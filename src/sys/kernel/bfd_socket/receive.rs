@@ -13,19 +13,19 @@ use vrrpd_proto::bfd::{Arrival, MULTIHOP_PORT, SINGLE_HOP_PORT, Scope};
 use super::device;
 use crate::kernel::sys::{Message, receive};
 
-/// Room for what waits while this process does not run: some seconds of a hundred fast sessions.
+/// Receive buffer size: several seconds of packets from a hundred fast sessions, in case this process is not
+/// scheduled.
 const BUFFER: usize = 4 << 20;
-/// Larger than any Length field. The kernel discards padding beyond it.
+/// Packet buffer size, larger than any BFD Length field. The kernel discards padding beyond it.
+//=> MAX_PACKET
 const LONGEST: usize = 256;
 
-/// What a receiver listens on.
+/// The port, address family and VRF that a BFD receiver listens on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BfdEndpoint {
-    /// The UDP port.
     pub port: u16,
-    /// The address family.
     pub family: Family,
-    /// As in [`Scope::vrf`].
+    /// The VRF device; `None` for the VRF of this process.
     pub vrf: Option<IfIndex>,
 }
 
@@ -60,7 +60,7 @@ impl BfdReceiver {
                 setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
             }
         }
-        // Without the privilege it is as large as others may be.
+        // Without CAP_NET_ADMIN, `net.core.rmem_max` limits the size.
         if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
             socket.set_recv_buffer_size(BUFFER)?;
         }
@@ -85,6 +85,7 @@ impl BfdReceiver {
     ///
     /// # Errors
     /// The socket is not a BFD receiver, or its VRF has been deleted.
+    //=> adopt
     pub fn left(socket: OwnedFd) -> io::Result<Self> {
         let socket = Socket::from(socket);
         let address = socket.local_addr()?.as_socket();
@@ -101,16 +102,16 @@ impl BfdReceiver {
         self.endpoint
     }
 
-    /// One packet, if there is one.
+    /// Receives one packet without blocking.
     pub fn receive(&mut self) -> Option<(Arrival, &[u8])> {
         loop {
             let message = match receive(&self.socket, &mut self.buffer) {
                 Ok(message) => message,
                 Err(Errno::EINTR) => continue,
-                // What else there may be is told once, with the next call.
+                // A socket error is reported only once, so the next call proceeds normally.
                 Err(_) => return None,
             };
-            // The kernel says all of that of every packet.
+            // The socket options make the kernel supply these fields for every packet.
             let Message {
                 length,
                 source: Some(source),

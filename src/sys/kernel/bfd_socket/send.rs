@@ -1,4 +1,4 @@
-//! The socket from which the packets of one session leave: always the same port, as RFC 5881 §4 wants it.
+//! The socket that sends the packets of one BFD session, from a fixed source port as RFC 5881 §4 requires.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -10,13 +10,15 @@ use vrrpd_proto::bfd::{MULTIHOP_PORT, SINGLE_HOP_PORT};
 
 use super::device;
 
-/// Ports from which packets may come (RFC 5881 §4).
+/// The range of allowed source ports (RFC 5881 §4).
+//=> FIRST_PORT
 const FIRST: u16 = 49_152;
+//=> PORT_COUNT
 const COUNT: u16 = u16::MAX - FIRST;
-/// Ports that others may have before one is free.
+/// Number of source ports to try before giving up.
 const ATTEMPTS: u16 = 1024;
 
-/// A socket for one neighbour.
+/// A UDP socket that sends to one BFD neighbor.
 pub struct BfdSender {
     socket: Socket,
     neighbor: SockAddr,
@@ -25,9 +27,6 @@ pub struct BfdSender {
 
 impl BfdSender {
     /// Opens the socket on `port`, or on the next free port, and binds it to the interface or VRF `device`.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
     pub fn open(session: &BfdInstance, device: Option<IfIndex>, port: u16) -> io::Result<Self> {
         let (domain, any): (_, IpAddr) = match session.neighbor {
             IpAddr::V4(_) => (Domain::IPV4, Ipv4Addr::UNSPECIFIED.into()),
@@ -37,7 +36,7 @@ impl BfdSender {
         socket.set_nonblocking(true)?;
         device::bind(&socket, device)?;
         let ttl = session.ttl.get().into();
-        // The address may be one that comes later.
+        // The source address may not be configured yet.
         if session.neighbor.is_ipv4() {
             socket.set_freebind_v4(true)?;
             socket.set_ttl_v4(ttl)?;
@@ -51,15 +50,15 @@ impl BfdSender {
         Ok(Self { socket, neighbor: SocketAddr::new(session.neighbor, to).into(), port })
     }
 
-    /// Where its packets come from.
+    /// The source port.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Sends a packet now or never.
+    /// Sends a packet without blocking.
     ///
     /// # Errors
-    /// The kernel's: there is no route or no such address of ours, or somebody forbids it.
+    /// There is no route, the source address is missing, or a firewall rejects the packet.
     pub fn send(&self, packet: &[u8]) -> io::Result<()> {
         self.socket.send_to(packet, &self.neighbor).map(drop)
     }

@@ -1,34 +1,35 @@
-//! What stands in the sets of the tables: everything that changes there is a member of one of them.
+//! The elements of the nftables sets. All dynamic state of the firewall tables consists of such elements.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use vrrpd_model::units::{Family, IfIndex, IfName};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-/// What a part of a table is for. Nobody pays for one that he has no use for.
+/// A group of rules in a firewall table. Each is installed only if it is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Part {
-    /// Drops packets from and to virtual addresses.
+    /// Drops packets from and to virtual IPs.
     Addresses,
-    /// Keeps what does not belong there from leaving by a VMAC.
+    /// Keeps the kernel's own packets from leaving through a VMAC.
     Vmacs,
 }
 
-/// A member of a set.
+/// An element of one of the firewall's sets.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Entry {
-    /// No packet may come from it or go to it.
+    /// An IPv4 virtual IP whose packets are dropped in both directions.
     V4(Ipv4Addr),
-    /// The same.
+    /// An IPv6 virtual IP whose packets are dropped in both directions.
     V6(Ipv6Addr),
-    /// The same; such an address may serve others elsewhere.
+    /// A link-local virtual IP, dropped only on this interface, since the address may be in use on other
+    /// links.
     LinkLocal(Ipv6Addr, IfIndex),
-    /// What this VMAC reports of the groups that it listens to leaves by its parent, whose number that is; 0 while
-    /// there is none.
+    /// Redirects the IGMP or MLD reports of a VMAC to the parent interface with this index; 0 if the parent
+    /// does not exist.
     Reports(Family, IfName, u32),
-    /// This VMAC asks for no routers.
+    /// Drops the router solicitations of a VMAC.
     Solicitations(IfName),
-    /// This VMAC does not answer for an address of its parent.
+    /// Drops a VMAC's neighbour advertisements for this address of its parent.
     ParentsAddress(Ipv6Addr, IfName),
 }
 

@@ -1,4 +1,5 @@
-//! The thread that keeps the tables: a transaction takes 15 ms and more, which nobody else is to wait for.
+//! The thread that applies firewall changes. An nftables transaction takes 15 ms or more, which must not
+//! delay adverts.
 
 use std::sync::Arc;
 use std::{io, thread};
@@ -19,29 +20,32 @@ use crate::kernel::nftables::{Notices, Removal};
 use crate::kernel::now;
 use crate::kernel::retry::Retry;
 
-/// Room for a transaction, which lies on the heap, and for the runtime.
+/// Stack size of the firewall thread. Transactions are built on the heap.
 const STACK: usize = 256 * 1024;
 
-/// Something that is to be otherwise.
+/// A requested change to the firewall.
 #[derive(Debug)]
 pub(super) enum Change {
     Block(InstanceId, Arc<[InterfaceAddress]>),
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
-    /// What is to be in the tables because of this VMAC, from now on.
+    /// Replaces the set elements that belong to this VMAC.
     Vmac(IfName, Vec<Entry>),
     Reconfigure(FirewallTable),
     Sweep,
     Remove,
 }
 
-/// The worker's hold on the thread, which ends when this is dropped.
+/// The handle of the firewall thread. Dropping it ends the thread.
+//=> FirewallThread
 pub(super) struct Keeper {
     batches: mpsc::Sender<Vec<Change>>,
-    /// How many batches have been dealt with.
+    /// The number of batches that have been processed.
     done: watch::Receiver<u64>,
 }
 
 impl Keeper {
+    /// Starts the thread.
+    ///
     /// # Errors
     /// The thread or the descriptors of its runtime cannot be created.
     pub(super) fn start(settings: FirewallTable) -> io::Result<Self> {
@@ -60,17 +64,18 @@ impl Keeper {
         Ok(Self { batches: sender, done })
     }
 
-    /// The next batch; there is room when the one before is done.
+    /// Sends a batch to the thread. The previous batch must have completed.
+    //=> submit
     pub(super) fn order(&self, batch: Vec<Change>) {
         if self.batches.try_send(batch).is_err() {
             error!("the firewall is not kept any more");
         }
     }
 
-    /// Waits for progress; answers how many batches are done. Cancel-safe.
+    /// Waits for progress and returns the number of completed batches. Cancel-safe.
     ///
     /// # Errors
-    /// The thread has ended, which is a fault of ours.
+    /// The thread has ended, which is a bug.
     pub(super) async fn progress(&mut self) -> io::Result<u64> {
         let gone = |_| io::Error::other("the thread of the firewall has ended");
         self.done.changed().await.map_err(gone)?;
@@ -82,7 +87,7 @@ struct Thread {
     tables: Tables,
     notices: Option<Notices>,
     retry: Retry,
-    /// The operator knows that something is not as it should be.
+    /// A failure has been logged, and no transaction has succeeded since.
     failed: bool,
     progress: watch::Sender<u64>,
 }
@@ -90,7 +95,8 @@ struct Thread {
 impl Thread {
     fn new(settings: FirewallTable, progress: watch::Sender<u64>) -> Self {
         let notices = Notices::new().inspect_err(|error| {
-            // A kernel without it has no tables either, which is told when one is wanted.
+            // A kernel without this subscription has no nftables either, which is logged when a table is
+            // needed.
             trace!(%error, "what others remove from nftables will not be noticed");
         });
         let tables = Tables::new(settings);
@@ -104,7 +110,8 @@ impl Thread {
                 biased;
                 batch = batches.recv() => {
                     let Some(batch) = batch else { return };
-                    // What is wanted takes the place of what was left; only then is it known what nobody wants.
+                    // Sweep last: only after the needed tables have replaced leftover ones is it known which
+                    // are unused.
                     let sweeps = batch.iter().any(|change| matches!(change, Change::Sweep));
                     batch.into_iter().for_each(|change| self.apply(change));
                     self.settle();
@@ -117,7 +124,7 @@ impl Thread {
                 () = at(deadline) => {
                     self.retry.begin(now());
                     self.settle();
-                    // Nothing is done that the worker waits for, but there may be something to log.
+                    // No batch has completed, but the worker may have log lines to flush.
                     self.progress.send_modify(|_| {});
                 }
             }
@@ -153,12 +160,14 @@ impl Thread {
         }
     }
 
+    //=> apply_tables
     fn settle(&mut self) {
         let done = self.tables.settle();
         self.note(done);
     }
 
-    /// Tells of a refusal once, until something has gone well again.
+    /// Logs the first failure of a series and the recovery, and schedules a retry after a failure.
+    //=> record_result
     fn note(&mut self, done: Result<(), super::FirewallError>) {
         match done {
             Ok(()) if self.failed => info!("the firewall stands now"),
@@ -175,15 +184,16 @@ impl Thread {
         self.failed = false;
     }
 
+    //=> handle_removal
     fn lost(&mut self, removal: io::Result<Removal>) {
         match removal {
             Ok(removal) => {
                 self.tables.distrust();
-                let is_news = self.retry.lost(now());
+                let is_first = self.retry.lost(now());
                 if let Removal::By(name) = removal
-                    && is_news
+                    && is_first
                 {
-                    let (table, by) = (self.tables.name(), name.as_deref().unwrap_or("somebody"));
+                    let (table, by) = (self.tables.name(), name.as_deref().unwrap_or("another process"));
                     warn!(
                         "{by} removed rules from nftables table `{table}`; it is put back, after a while if that goes on"
                     );

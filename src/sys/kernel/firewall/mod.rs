@@ -1,11 +1,8 @@
-//! Rules of nftables: they keep packets from virtual addresses whose master does not accept them (`no_accept`,
-//! `strict_mode`), and what the kernel says by itself from leaving by a VMAC.
+//! nftables rules that drop packets to virtual IPs when the MASTER must not accept them (`no_accept`,
+//! `strict_mode`), and that keep the kernel's own packets from leaving through a VMAC.
 //!
-//! Owns one table for each family, from the first use to the end of the daemon, and the thread that changes them; a
-//! table that a predecessor left is replaced in one transaction, and one that somebody flushed is put back.
-//! In: addresses to block and to unblock, each for an instance; VMACs. Out: which orders have been carried out. What the
-//! kernel refuses is told in the log and tried again.
-//! Never here: who accepts packets and when, rules of anybody else.
+//! There is one table per address family, maintained by a dedicated thread. A leftover table is replaced in
+//! one transaction, and a flushed one is restored. Rejected changes are logged and retried.
 
 mod entry;
 mod keeper;
@@ -34,25 +31,24 @@ use super::netlink::Refusal;
 use super::nftables::may_have_tables;
 use super::{now, rest_until};
 
-/// Why the tables are not as they should be.
+/// Why a firewall table could not be changed.
 #[derive(Debug, thiserror::Error)]
 enum FirewallError {
-    /// There is no socket to order it by.
+    /// The netlink socket cannot be opened.
     #[error("no netlink socket for nftables: {0}")]
     Socket(#[source] io::Error),
-    /// The kernel refused a change of the table.
+    /// The kernel rejected a transaction.
     #[error("nftables table `{table}`: {why}")]
     Refused {
-        /// The table's name.
         table: String,
-        /// The kernel's answer.
         #[source]
         why: Refusal,
     },
 }
 
 impl FirewallError {
-    /// Whether this kernel cannot do it at all: it has no nftables, or not all of it.
+    /// Whether the kernel lacks nftables, or a feature that the rules need.
+    //=> is_unsupported
     fn is_for_want_of_support(&self) -> bool {
         match self {
             Self::Socket(_) => true,
@@ -61,32 +57,39 @@ impl FirewallError {
     }
 }
 
-/// Stands for an order that has been given: all orders are carried out in turn, many of them at once.
+/// Identifies a submitted firewall change, for waiting until it has been applied. Changes are applied in
+/// order, in batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+//=> FirewallTicket
 pub struct Ordered(u64);
 
-/// The firewall as the worker has it: nothing here waits but what says so.
+/// The VRRP process's handle to the firewall. Only the `async` methods and [`Self::sweep_now`] wait for the
+/// kernel.
 pub struct Firewall {
     settings: FirewallTable,
-    /// Orders for the next batch: while one is being carried out, others wait here. An instance that has given one waits
-    /// for it, so there are never more than two or three of each.
+    /// Changes for the next batch. An instance waits for its change, so there are at most two or three per
+    /// instance.
     waiting: Vec<Change>,
+    //=> thread
     keeper: Option<Keeper>,
     /// Changes for which the thread could not be started, and when to retry. No instance waits for them.
     postponed: Option<(Instant, Vec<Change>)>,
-    /// By which it was asked whether anything was left over: whoever closes such a socket waits for nftables.
+    /// The socket that was used to look for leftover tables. It stays open because closing it would block on
+    /// nftables.
+    //=> sweep_socket
     looked_for: Option<Tables>,
-    /// What was ordered for VMACs.
+    /// The set elements requested for each VMAC.
     guarded: HashMap<IfName, Vec<Entry>>,
-    /// Batches that were handed over, and those of them that are done.
+    /// The number of batches submitted, and the number completed.
     begun: u64,
     done: u64,
-    /// A batch is done, for better or worse, and [`Self::progress`] has not said so.
+    /// A batch was postponed and counts as completed, and [`Self::progress`] has not reported that yet.
+    //=> has_unreported_progress
     untold: bool,
 }
 
 impl Firewall {
-    /// Touches nothing yet.
+    /// Creates the handle without touching the kernel.
     pub fn new(settings: FirewallTable) -> Self {
         Self {
             settings,
@@ -101,18 +104,18 @@ impl Firewall {
         }
     }
 
-    /// No packets to these addresses, nor from them.
+    /// Drops all packets to and from these addresses, on behalf of instance `id`.
     pub fn block(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> Ordered {
         self.order(Change::Block(id, addresses))
     }
 
-    /// Takes [`Self::block`] of this instance back.
+    /// Reverts [`Self::block`] for this instance.
     pub fn unblock(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> Ordered {
         self.order(Change::Unblock(id, addresses))
     }
 
-    /// Lets nothing leave by a VMAC that does not belong there; `link_local` is the address of its parent that it has a
-    /// copy of.
+    /// Keeps the kernel's own packets from leaving through a VMAC. `link_local` is the parent's address, if
+    /// the VMAC has a copy of it.
     pub fn guard(&mut self, own: &OwnInterface, link_local: Option<Ipv6Addr>) -> Ordered {
         let OwnKind::Vmac(_) = own.kind else { return Ordered::default() };
         let entries = vmac::entries(own, link_local);
@@ -123,23 +126,23 @@ impl Firewall {
         self.order(Change::Vmac(own.name.clone(), entries))
     }
 
-    /// The same for those that are not guarded yet, whether or not they exist.
+    /// Calls [`Self::guard`] for each interface that is not guarded yet, whether or not it exists.
     pub fn guard_all(&mut self, own: &[OwnInterface]) -> Ordered {
         let is_new = |own: &&OwnInterface| !self.guarded.contains_key(&own.name);
         let new: Vec<&OwnInterface> = own.iter().filter(is_new).collect();
         let known = if new.iter().any(|own| own.copies_link_local) { link_locals() } else { HashMap::new() };
-        let ordered = new.into_iter().map(|own| self.guard(own, known.get(own.parent.as_str()).copied()));
-        ordered.max().unwrap_or_default()
+        let ticket = new.into_iter().map(|own| self.guard(own, known.get(own.parent.as_str()).copied()));
+        ticket.max().unwrap_or_default()
     }
 
-    /// It is gone.
+    /// Removes the rules for a VMAC that has been deleted.
     pub fn unguard(&mut self, own: &OwnInterface) {
         if self.guarded.remove(&own.name).is_some() {
             self.order(Change::Vmac(own.name.clone(), Vec::new()));
         }
     }
 
-    /// From now on the tables are these.
+    /// Switches to new table settings.
     pub fn reconfigure(&mut self, settings: &FirewallTable) {
         if self.settings != *settings {
             self.settings = settings.clone();
@@ -149,7 +152,7 @@ impl Firewall {
         }
     }
 
-    /// Deletes tables of ours that a predecessor left and that are not wanted.
+    /// Deletes unneeded tables that an earlier vrrpd process left behind.
     pub fn sweep(&mut self) {
         if self.keeper.is_none() && self.waiting.is_empty() {
             if !may_have_tables() {
@@ -163,20 +166,20 @@ impl Firewall {
         self.order(Change::Sweep);
     }
 
-    /// The same by a process that has no other use for a firewall, which waits for it.
+    /// Like [`Self::sweep`], but blocking, for a process that has no other use for the firewall.
     pub fn sweep_now(settings: &FirewallTable) {
         if may_have_tables() {
             Tables::new(settings.clone()).sweep();
         }
     }
 
-    /// Whether anything has been handed over yet: the first batch takes the place of what a predecessor left, so that
-    /// everything that stood there should be in it.
+    /// Whether a batch has been submitted. The first batch replaces any leftover table, so it should contain
+    /// everything that must stay blocked.
     pub fn has_begun(&self) -> bool {
         self.begun > 0
     }
 
-    /// Hands over what waits, if nothing else is being done.
+    /// Submits the queued changes, unless a batch is in progress.
     pub fn begin(&mut self) {
         let is_retry_due = self.postponed.as_ref().is_some_and(|(at, _)| *at <= now());
         if (self.waiting.is_empty() && !is_retry_due) || self.begun > self.done {
@@ -196,15 +199,16 @@ impl Firewall {
         }
     }
 
-    /// Whether that has been carried out, or refused.
-    pub fn has_done(&self, ordered: Ordered) -> bool {
-        ordered.0 <= self.done
+    /// Whether a change has been applied or rejected.
+    //=> is_applied
+    pub fn has_done(&self, ticket: Ordered) -> bool {
+        ticket.0 <= self.done
     }
 
-    /// Waits until something more is done. Cancel-safe.
+    /// Waits until the firewall thread makes progress. Cancel-safe.
     ///
     /// # Errors
-    /// Nothing will ever be done.
+    /// The firewall thread has ended.
     pub async fn progress(&mut self) -> io::Result<()> {
         match &mut self.keeper {
             Some(keeper) => self.done = keeper.progress().await?,
@@ -218,35 +222,37 @@ impl Firewall {
         Ok(())
     }
 
-    /// Waits until that is done.
+    /// Waits until a change has been applied or rejected.
     ///
     /// # Errors
-    /// As [`Self::progress`].
-    pub async fn wait_for(&mut self, ordered: Ordered) -> io::Result<()> {
+    /// The firewall thread has ended.
+    pub async fn wait_for(&mut self, ticket: Ordered) -> io::Result<()> {
         self.begin();
-        while !self.has_done(ordered) {
+        while !self.has_done(ticket) {
             self.progress().await?;
         }
         Ok(())
     }
 
-    /// Deletes the tables: the addresses are gone.
+    /// Deletes the tables, after the virtual IPs have been removed.
     ///
     /// # Errors
-    /// As [`Self::progress`].
+    /// The firewall thread has ended.
     pub async fn remove(&mut self) -> io::Result<()> {
         if self.keeper.is_none() && self.waiting.is_empty() {
             return Ok(());
         }
-        let ordered = self.order(Change::Remove);
-        self.wait_for(ordered).await
+        let ticket = self.order(Change::Remove);
+        self.wait_for(ticket).await
     }
 
+    //=> enqueue
     fn order(&mut self, change: Change) -> Ordered {
         self.waiting.push(change);
         Ordered(self.begun + 1)
     }
 
+    //=> thread
     fn keeper(&mut self) -> io::Result<&mut Keeper> {
         Ok(match &mut self.keeper {
             Some(keeper) => keeper,

@@ -1,7 +1,7 @@
-//! The tables that vrrpd puts into nftables: those of keepalived, by name and effect.
+//! Builds vrrpd's nftables tables, which match keepalived's in name and effect.
 //!
-//! Neighbour discovery is let through, so that others can find the addresses (RFC 9568 §6.4.3); ARP is not seen by
-//! these tables at all.
+//! Neighbour discovery is accepted, so that the virtual IPs can still be resolved (RFC 9568 §6.4.3). ARP does
+//! not pass through these tables.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -12,28 +12,28 @@ use super::entry::{Entry, Part};
 use super::vmac;
 use crate::kernel::nftables::{Expressions, Header, Hook, Member, Message, Meta, SetOf, Table, Verdict};
 
-/// The sets of addresses, and that of neighbour solicitation and advertisement.
+/// Set names: virtual IPs, link-local virtual IPs, and the ICMPv6 types of neighbour discovery.
 const ADDRESSES: &str = "vips";
 const LINK_LOCAL: &str = "vips_link_local";
 const DISCOVERY: &str = "neighbor-discovery";
-/// The chains. The last two see packets from and to link-local addresses only.
+/// Chain names. The last two see only packets from and to link-local addresses.
 const IN: &str = "in";
 const OUT: &str = "out";
 const IN_LINK_LOCAL: &str = "in_link_local";
 const OUT_LINK_LOCAL: &str = "out_link_local";
 
-/// ICMPv6 types that find out who has an address (RFC 4861 §4.3, §4.4).
+/// The ICMPv6 types of neighbour solicitation and advertisement (RFC 4861 §4.3, §4.4).
 const SOLICITATION: u8 = 135;
 pub(super) const ADVERTISEMENT: u8 = 136;
 
-/// How nft prints them: numbers of its own.
+/// Key types of the sets, with the type IDs that `nft` uses to print them.
 const IPV4_ADDRESS: SetOf = SetOf { bytes: 4, printed_as: 7, native: false };
 const IPV6_ADDRESS: SetOf = SetOf { bytes: 16, printed_as: 8, native: false };
 pub(super) const ICMPV6_TYPE: SetOf = SetOf { bytes: 1, printed_as: 29, native: false };
-/// `ipv6_addr . iface_index`.
+/// The concatenated key type `ipv6_addr . iface_index`.
 const IPV6_ADDRESS_AND_INTERFACE: SetOf = SetOf { bytes: 20, printed_as: 8 << 6 | 20, native: false };
 
-/// These parts of one family with their entries, in place of what is there under that name.
+/// The messages that replace the table of one family by one with these parts and entries.
 pub(super) fn replace<'a>(
     settings: &FirewallTable,
     family: Family,
@@ -41,7 +41,7 @@ pub(super) fn replace<'a>(
     entries: impl Iterator<Item = &'a Entry>,
 ) -> Vec<Message> {
     let table = Table { family, name: &settings.name };
-    // Deleting what is not there would be an error.
+    // Create the table first, since deleting a missing one is an error.
     let mut messages = vec![table.create(), table.delete(), table.create()];
     if parts.contains(&Part::Vmacs) {
         messages.extend(vmac::rules(table, settings));
@@ -56,17 +56,17 @@ pub(super) fn replace<'a>(
     messages
 }
 
-/// Whether there is a table for one family.
+/// The query for the table of one family.
 pub(super) fn get(settings: &FirewallTable, family: Family) -> Message {
     Table { family, name: &settings.name }.get()
 }
 
-/// Nothing of one family.
+/// The message that deletes the table of one family.
 pub(super) fn delete(settings: &FirewallTable, family: Family) -> Message {
     Table { family, name: &settings.name }.delete()
 }
 
-/// More entries of one family.
+/// The messages that add entries to the table of one family.
 pub(super) fn add<'a>(
     settings: &FirewallTable,
     family: Family,
@@ -76,7 +76,7 @@ pub(super) fn add<'a>(
     by_set(entries).iter().flat_map(|(set, members)| table.add(set, members)).collect()
 }
 
-/// Fewer entries of one family.
+/// The messages that remove entries from the table of one family.
 pub(super) fn remove<'a>(
     settings: &FirewallTable,
     family: Family,
@@ -95,7 +95,7 @@ fn by_set<'a>(entries: impl Iterator<Item = &'a Entry>) -> BTreeMap<&'static str
     sets
 }
 
-/// Which set an entry goes into, and as which bytes.
+/// The set that an entry belongs to, and its encoding.
 fn member(entry: &Entry) -> (&'static str, Member) {
     match entry {
         Entry::V4(address) => (ADDRESSES, address.octets().to_vec().into()),
@@ -159,7 +159,7 @@ fn discovery() -> Expressions {
     icmpv6_type().looked_up_in(DISCOVERY)
 }
 
-/// Goes on with the type of an ICMPv6 packet in the first register.
+/// Matches ICMPv6 packets and loads their type into the first register.
 pub(super) fn icmpv6_type() -> Expressions {
     const ICMPV6: u8 = 58;
     let icmp = Expressions::default().load_meta(Meta::Protocol).is(&[ICMPV6]);
@@ -170,7 +170,7 @@ pub(super) fn ending(settings: &FirewallTable, rule: Expressions, verdict: Verdi
     if settings.counters { rule.counter().verdict(verdict) } else { rule.verdict(verdict) }
 }
 
-/// An IPv6 address that begins so.
+/// An IPv6 address with these two leading bytes, followed by zeros.
 fn prefix(begin: &[u8; 2]) -> [u8; 16] {
     let mut address = [0; 16];
     address[..2].copy_from_slice(begin);

@@ -1,4 +1,4 @@
-//! The tables in the kernel: brought to what is wanted by one transaction for each family.
+//! Brings the kernel's firewall tables to the desired state, with one transaction per address family.
 
 use std::collections::{HashMap, HashSet};
 use std::mem;
@@ -15,19 +15,20 @@ use crate::kernel::nftables::{Message, Transactions};
 
 pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
-/// One table for each family, and what is to be in them.
+/// The firewall table of each address family, and its desired contents.
 pub(super) struct Tables {
     settings: FirewallTable,
     kernel: Option<Transactions>,
     pub(super) wanted: Wanted,
-    /// The families that have a table of ours, with those of its parts that are as they should be.
+    /// The families whose table exists, each with the parts that are known to be up to date.
+    //=> installed
     standing: HashMap<Family, HashSet<Part>>,
-    /// This kernel duplicates no packets: nothing can be done about what leaves by VMACs.
+    /// The kernel lacks the nftables `dup` expression, so the VMAC rules cannot be installed.
     cannot_duplicate: bool,
 }
 
 impl Tables {
-    /// Touches nothing yet.
+    /// Creates the state without touching the kernel.
     pub(super) fn new(settings: FirewallTable) -> Self {
         Self {
             settings,
@@ -42,21 +43,23 @@ impl Tables {
         &self.settings.name
     }
 
-    /// By which the kernel says that a change was ours.
+    /// The netlink port that identifies our own changes in notifications.
     pub(super) fn port(&self) -> Option<u32> {
         self.kernel.as_ref().map(Transactions::port)
     }
 
-    /// Makes the changes since the last call, or everything where the table is not what it was.
+    /// Applies the changes since the last call, or replaces a table that is out of date.
     ///
     /// # Errors
-    /// The kernel's first refusal; the next call makes that family's table anew.
+    /// The first rejection by the kernel. The next call replaces that family's table.
+    //=> apply
     pub(super) fn settle(&mut self) -> Result<(), FirewallError> {
         let changes = self.wanted.take_changes();
         let outcomes = FAMILIES.map(|family| self.settle_one(family, &changes));
         outcomes.into_iter().collect()
     }
 
+    //=> apply_family
     fn settle_one(&mut self, family: Family, changes: &Changes) -> Result<(), FirewallError> {
         let mut needed = self.wanted.parts(family);
         needed.retain(|part| *part != Part::Vmacs || !self.cannot_duplicate);
@@ -68,7 +71,7 @@ impl Tables {
         let is_here = |entry: &&Entry| {
             entry.family() == family && (entry.part() == Part::Addresses || !self.cannot_duplicate)
         };
-        // First what goes: a VMAC may have another parent now.
+        // Removals come first, because a VMAC's entry may be re-added with another parent.
         let mut messages = ruleset::remove(&self.settings, family, changes.gone.iter().filter(is_here));
         messages.extend(ruleset::add(&self.settings, family, changes.new.iter().filter(is_here)));
         if messages.is_empty() {
@@ -80,15 +83,16 @@ impl Tables {
         })
     }
 
-    /// Somebody else changed them: the next [`Self::settle`] makes them anew.
+    /// Marks the tables as changed by another process, so that the next [`Self::apply`] replaces them.
+    //=> invalidate
     pub(super) fn distrust(&mut self) {
         self.standing.values_mut().for_each(HashSet::clear);
     }
 
-    /// From now on the tables are these.
+    /// Switches to new table settings.
     ///
     /// # Errors
-    /// The kernel's refusal of one with the new settings; the old one is there then.
+    /// The kernel rejected a table with the new settings; the old table remains.
     pub(super) fn reconfigure(&mut self, settings: FirewallTable) -> Result<(), FirewallError> {
         if settings == self.settings {
             return Ok(());
@@ -99,7 +103,7 @@ impl Tables {
             let Some(parts) = self.standing.remove(&family) else { continue };
             let mut messages = vec![ruleset::delete(&before, family)];
             messages.extend(self.all(family, &parts));
-            // Somebody may have deleted the old one.
+            // The transaction also fails if another process has deleted the old table.
             match self.commit(&messages) {
                 Ok(()) => drop(self.standing.insert(family, parts)),
                 Err(_) => outcome = outcome.and(self.replace(family, parts)),
@@ -108,7 +112,7 @@ impl Tables {
         outcome
     }
 
-    /// Deletes tables of ours that a predecessor left and that are not wanted.
+    /// Deletes unneeded tables that an earlier vrrpd process left behind.
     pub(super) fn sweep(&mut self) {
         for family in FAMILIES {
             if self.standing.contains_key(&family) || !self.is_there(family) {
@@ -123,18 +127,16 @@ impl Tables {
         }
     }
 
-    /// Whether there is a table of that name. There is none, as a rule, and to ask takes microseconds where a
-    /// transaction takes milliseconds.
+    /// Whether the table exists. Usually it does not, and this query takes microseconds where a transaction
+    /// takes milliseconds.
+    //=> exists
     pub(super) fn is_there(&mut self, family: Family) -> bool {
-        let question = ruleset::get(&self.settings, family);
-        let found = self.kernel().map(|kernel| kernel.ask(&question));
+        let query = ruleset::get(&self.settings, family);
+        let found = self.kernel().map(|kernel| kernel.ask(&query));
         found.is_ok_and(|answer| answer.is_ok())
     }
 
-    /// Deletes the tables: the addresses are gone.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Deletes the tables.
     pub(super) fn remove(&mut self) -> Result<(), FirewallError> {
         self.wanted.clear();
         let mut outcome = Ok(());

@@ -1,9 +1,10 @@
-//! What must not leave by a VMAC, as keepalived has it: a switch would learn the virtual MAC address from a router that
-//! does not serve.
+//! Keeps the kernel's own packets from leaving through a VMAC, as keepalived does. Otherwise a switch would
+//! learn the virtual MAC address from a BACKUP router.
 //!
-//! The kernel reports the groups that a VMAC listens to from that VMAC, asks for routers there, and answers for the
-//! parent's link-local address, which the VMAC has a copy of. Reports are sent by the parent instead; the others are
-//! dropped. VMACs are known by name, keepalived's by number: so the rules stand before the interface does.
+//! The kernel sends IGMP and MLD reports and router solicitations from a VMAC, and answers there for the
+//! VMAC's copy of the parent's link-local address. Reports are redirected to the parent; the rest is dropped.
+//! The rules match VMACs by name (keepalived's match by index), so they can be installed before the interface
+//! exists.
 
 use std::net::Ipv6Addr;
 
@@ -15,30 +16,30 @@ use super::entry::Entry;
 use super::ruleset::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
 use crate::kernel::nftables::{Expressions, Header, Hook, Message, Meta, SetOf, Table, Verdict};
 
-/// From the name of a VMAC to the number of its parent.
+/// The map from a VMAC's name to its parent's interface index.
 pub(super) const REPORTS: &str = "vmac_map";
-/// Names of VMACs.
+/// The set of VMAC names whose router solicitations are dropped.
 pub(super) const SOLICITATIONS: &str = "vmac_set";
-/// Link-local addresses of parents, each with the name of a VMAC.
+/// The set of pairs of a parent's link-local address and a VMAC name.
 pub(super) const PARENTS_ADDRESSES: &str = "parent_link_local";
-/// Types of ICMPv6 packets that say who listens to which group.
+/// The set of the ICMPv6 types of MLD reports.
 const LISTENING: &str = "mld-report";
-/// Sees what leaves.
+/// The output chain with the VMAC rules.
 const CHAIN: &str = "out_vmac";
 
-/// The protocol of reports over IPv4.
+/// The IP protocol number of IGMP.
 const IGMP: u8 = 2;
-/// RFC 2710 §3.1 (version 1: report, done), RFC 3810 §5.2 (version 2).
+/// The ICMPv6 types of MLDv1 report and done (RFC 2710 §3.1) and of MLDv2 report (RFC 3810 §5.2).
 const LISTENER_REPORTS: [u8; 3] = [131, 132, 143];
-/// RFC 4861 §4.1.
+/// The ICMPv6 type of a router solicitation (RFC 4861 §4.1).
 const ROUTER_SOLICITATION: u8 = 133;
 
-/// How nft prints them.
+/// Key and value types of the sets, with the type IDs that `nft` uses to print them.
 const NAME: SetOf = SetOf { bytes: 16, printed_as: 41, native: true };
 const INDEX: SetOf = SetOf { bytes: 4, printed_as: 20, native: true };
 const IPV6_ADDRESS_AND_NAME: SetOf = SetOf { bytes: 32, printed_as: 8 << 6 | 41, native: false };
 
-/// Everything of one family but the VMACs.
+/// The sets, chain and rules for one address family, without the elements for individual VMACs.
 pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> {
     let chain = table.hooked_chain(CHAIN, Hook::Output, settings.priority);
     let rule = |rule: Expressions| table.rule(CHAIN, &ending(settings, rule, Verdict::Drop));
@@ -68,7 +69,7 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> 
     }
 }
 
-/// What one VMAC must not say itself.
+/// The set elements for one VMAC.
 pub(super) fn entries(own: &OwnInterface, link_local: Option<Ipv6Addr>) -> Vec<Entry> {
     let parent = if_nametoindex(own.parent.as_str()).unwrap_or(0);
     let name = || own.name.clone();
@@ -83,7 +84,7 @@ pub(super) fn entries(own: &OwnInterface, link_local: Option<Ipv6Addr>) -> Vec<E
     entries
 }
 
-/// A name as the kernel has it.
+/// An interface name padded with zeros to `IFNAMSIZ`.
 pub(super) fn padded(name: &str) -> [u8; 16] {
     let mut bytes = [0; 16];
     bytes.iter_mut().zip(name.bytes()).for_each(|(to, from)| *to = from);
@@ -94,7 +95,8 @@ fn from_macvlan(packet: Expressions) -> Expressions {
     packet.append_meta(Meta::OutKind).second_is(&padded("macvlan"))
 }
 
-/// Sends a packet whose destination is in the first register by the parent of the VMAC that it would leave by.
+/// Duplicates a packet to the parent of its outgoing VMAC. The destination address must be in the first
+/// register.
 fn by_parent(packet: Expressions) -> Expressions {
     from_macvlan(packet).append_meta(Meta::OutName).second_mapped_by(REPORTS).duplicate()
 }

@@ -1,4 +1,4 @@
-//! What is to stand in the tables, and for whom.
+//! The desired elements of the firewall's sets, reference-counted by owner.
 
 use std::collections::{HashMap, HashSet};
 use std::mem;
@@ -8,22 +8,22 @@ use vrrpd_proto::engine::InstanceId;
 
 use super::entry::{Entry, Part};
 
-/// Who asked for an entry; two instances may have the same address.
+/// The owner of a set element. Two instances may block the same address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
     Instance(InstanceId),
     Vmac(IfName),
 }
 
-/// Entries with their owners, and which of them changed lately.
+/// The desired set elements with their owners, and the changes not yet applied.
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     owners: HashMap<Entry, Vec<Owner>>,
-    /// Whether it was wanted when [`Self::take_changes`] was last called.
+    /// For each modified entry, whether it was desired at the last [`Self::take_changes`].
     touched: HashMap<Entry, bool>,
 }
 
-/// What came and went since the last look.
+/// The set elements added and removed since the last transaction.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Changes {
     pub(super) new: Vec<Entry>,
@@ -48,7 +48,7 @@ impl Wanted {
         }
     }
 
-    /// Everything of one owner.
+    /// Removes all entries of one owner.
     pub(super) fn unwant_all(&mut self, owner: &Owner) {
         let of_owner = self.owners.iter().filter(|(_, owners)| owners.contains(owner));
         let entries: Vec<Entry> = of_owner.map(|(entry, _)| entry.clone()).collect();
@@ -60,7 +60,7 @@ impl Wanted {
         self.touched.clear();
     }
 
-    /// The differences since the last call; what came and went in between is none.
+    /// The net changes since the last call.
     pub(super) fn take_changes(&mut self) -> Changes {
         let mut changes = Changes::default();
         for (entry, was_wanted) in mem::take(&mut self.touched) {
@@ -102,6 +102,7 @@ mod tests {
     }
 
     #[test]
+    //=> entry_is_removed_with_its_last_owner
     fn an_entry_goes_with_the_last_who_wants_it() {
         let mut wanted = Wanted::default();
         for owner in [&ONE, &TWO, &TWO] {
@@ -116,6 +117,7 @@ mod tests {
     }
 
     #[test]
+    //=> changes_that_cancel_out_are_not_reported
     fn what_came_and_went_between_two_looks_is_no_change() {
         let mut wanted = Wanted::default();
         wanted.want(address(1), &ONE);

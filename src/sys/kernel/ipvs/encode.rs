@@ -1,4 +1,4 @@
-//! What is wanted, as attributes of IPVS.
+//! Encodes IPVS commands as netlink attributes.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::{DestinationId, DestinationSettings, Selector, Servic
 use super::super::netlink::Attributes;
 use super::{Timeouts, numbers};
 
-/// Adds which service a command is about.
+/// Appends the attributes that identify a service.
 pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
     let family = list.value(numbers::SVC_AF, address_family(id.family));
     match id.selector {
@@ -22,7 +22,7 @@ pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
     }
 }
 
-/// The same with how it balances.
+/// Appends the identity and the settings of a service.
 pub(super) fn whole_service(list: Attributes, id: &ServiceId, settings: &ServiceSettings) -> Attributes {
     let scheduled = service_id(list, id).text(numbers::SVC_SCHED_NAME, &settings.scheduler);
     let with_engine = settings
@@ -44,7 +44,8 @@ fn flags(settings: &ServiceSettings) -> u32 {
     of_scheduler | persistent | one_packet
 }
 
-/// An IPv4 mask goes in network byte order, an IPv6 prefix length in that of this host.
+/// Encodes the persistence granularity: an IPv4 mask in network byte order, or an IPv6 prefix length in host
+/// byte order.
 fn granularity(family: Family, granularity: Option<u32>) -> [u8; 4] {
     match family {
         Family::V4 => granularity.unwrap_or(u32::MAX).to_be_bytes(),
@@ -52,14 +53,14 @@ fn granularity(family: Family, granularity: Option<u32>) -> [u8; 4] {
     }
 }
 
-/// Adds which real server a command is about.
+/// Appends the attributes that identify a destination.
 pub(super) fn destination_id(list: Attributes, id: &DestinationId) -> Attributes {
     list.value(numbers::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
         .value(numbers::DEST_ADDR, address_bytes(id.address))
         .value(numbers::DEST_PORT, id.port.to_be_bytes())
 }
 
-/// The same with what it gets.
+/// Appends the identity and the settings of a destination.
 pub(super) fn whole_destination(
     list: Attributes,
     id: &DestinationId,
@@ -115,7 +116,7 @@ fn protocol_number(protocol: Protocol) -> u16 {
     u16::try_from(number).unwrap_or_default()
 }
 
-/// 16 bytes, of which an IPv4 address takes the first four.
+/// Encodes an address as 16 bytes; an IPv4 address uses the first four.
 fn address_bytes(address: IpAddr) -> [u8; 16] {
     match address {
         IpAddr::V6(address) => address.octets(),
@@ -127,17 +128,17 @@ fn address_bytes(address: IpAddr) -> [u8; 16] {
     }
 }
 
-/// A command about one service, which `fill` describes.
+/// The attributes of a service command; `fill` describes the service.
 pub(super) fn of_service(fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
     Attributes::default().within(numbers::ABOUT_SERVICE, fill)
 }
 
-/// A command about a real server of a service, which `fill` describes.
+/// The attributes of a destination command; `fill` describes the destination.
 pub(super) fn of_destination(service: &ServiceId, fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
     of_service(|list| service_id(list, service)).within(numbers::ABOUT_DEST, fill)
 }
 
-/// Zero leaves a timeout as it is.
+/// Encodes the connection timeouts. Zero leaves a timeout unchanged.
 pub(super) fn timeouts(timeouts: &Timeouts) -> Attributes {
     Attributes::default()
         .value(numbers::ABOUT_TIMEOUT_TCP, seconds(timeouts.tcp))

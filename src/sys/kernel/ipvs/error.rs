@@ -1,4 +1,4 @@
-//! What the kernel refused, in the words of keepalived's log.
+//! IPVS errors, formatted as in keepalived's log.
 
 use nix::errno::Errno;
 use vrrpd_model::config::virtual_server::Protocol;
@@ -6,24 +6,26 @@ use vrrpd_proto::balancer::{Change, DestinationId, Selector, ServiceId};
 
 use super::super::netlink::Refusal;
 
-/// Why the table cannot be used, or is not as it should be.
+/// Why IPVS is unavailable, or why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IpvsError {
-    /// This kernel balances nothing, or not for this process.
+    /// The kernel has no IPVS, or this process may not use it.
     #[error("IPVS: Can't initialize ipvs: {0}")]
     Unavailable(String),
-    /// The kernel's answer to one order.
+    /// The kernel rejected a command.
     #[error("{line}")]
     Refused {
-        /// Its number, with which a caller can do something.
+        /// The kernel's error, for callers that depend on the errno.
         refusal: Refusal,
-        /// keepalived's line.
+        /// The log line in keepalived's wording.
         line: String,
     },
 }
 
-/// What was ordered. keepalived calls the orders by the names and numbers (`IP_VS_SO_SET_*`) that they had before netlink.
+/// An IPVS command. keepalived logs commands by the names and numbers of the old socket options
+/// (`IP_VS_SO_SET_*`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Operation
 pub(super) enum Order {
     Add = 1154,
     Edit = 1155,
@@ -53,7 +55,7 @@ impl Order {
         }
     }
 
-    /// What a number means here.
+    /// keepalived's description of `errno` for this command.
     fn reason(self, errno: Errno) -> &'static str {
         match (self, errno) {
             (Self::Add, Errno::EEXIST) => "Service already exists",
@@ -66,25 +68,25 @@ impl Order {
     }
 }
 
-/// The refusal of an order about something, or about nothing in particular.
-pub(super) fn refused(order: Order, about: &str, refusal: Refusal) -> IpvsError {
+/// The error for a rejected command. `about` names the affected entry, and may be empty.
+pub(super) fn refused(operation: Order, about: &str, refusal: Refusal) -> IpvsError {
     let why = match &refusal {
         Refusal::NoAnswer => refusal.to_string(),
         Refusal::Errno { errno, .. } => {
-            // keepalived's library knows no ESRCH, which the kernel says when a service is missing.
+            // The kernel returns ESRCH for a missing service, but keepalived's library reports ENOENT.
             let errno = Some(Errno::from_raw(*errno)).filter(|errno| *errno != Errno::ESRCH);
             let errno = errno.unwrap_or(Errno::ENOENT);
-            format!("{}({})", order.reason(errno), errno as i32)
+            format!("{}({})", operation.reason(errno), errno as i32)
         }
     };
     let about = if about.is_empty() { String::new() } else { format!(" ({about})") };
-    let line = format!("IPVS cmd IP_VS_SO_SET_{}({}) error: {why}{about}", order.name(), order as u16);
+    let line = format!("IPVS cmd IP_VS_SO_SET_{}({}) error: {why}{about}", operation.name(), operation as u16);
     IpvsError::Refused { refusal, line }
 }
 
-/// The refusal of a change.
+/// The error for a rejected change of the table.
 pub(super) fn refused_change(change: &Change, refusal: Refusal) -> IpvsError {
-    let (order, about) = match change {
+    let (operation, about) = match change {
         Change::AddService(id, _) => (Order::Add, service(id)),
         Change::SetService(id, _) => (Order::Edit, service(id)),
         Change::RemoveService(id) => (Order::Del, service(id)),
@@ -93,7 +95,7 @@ pub(super) fn refused_change(change: &Change, refusal: Refusal) -> IpvsError {
         Change::RemoveDestination(of, id) => (Order::DelDest, destination(of, id)),
         Change::Flush => (Order::Flush, String::new()),
     };
-    refused(order, &about, refusal)
+    refused(operation, &about, refusal)
 }
 
 fn service(id: &ServiceId) -> String {

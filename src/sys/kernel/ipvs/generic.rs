@@ -1,4 +1,4 @@
-//! Generic netlink: messages for families whose number the kernel chooses when it loads them.
+//! Generic netlink, whose families get their numeric ID when the kernel loads them.
 
 use std::convert::Infallible;
 use std::io;
@@ -9,24 +9,25 @@ use vrrpd_host::netlink::Message;
 
 use super::super::netlink::{Attributes, Requests};
 
-/// The family that knows the others: `GENL_ID_CTRL`, `CTRL_CMD_GETFAMILY`, `CTRL_ATTR_FAMILY_ID` and `_NAME`.
+/// The controller that resolves family names: `GENL_ID_CTRL`, `CTRL_CMD_GETFAMILY`, `CTRL_ATTR_FAMILY_ID` and
+/// `CTRL_ATTR_FAMILY_NAME`.
 const CONTROLLER: u16 = 16;
 const GET_FAMILY: u8 = 3;
 const FAMILY_NUMBER: u16 = 1;
 const FAMILY_NAME: u16 = 2;
 
-/// Bytes before the attributes: the command, its version, two that mean nothing. Those before the value of an attribute
-/// are as many.
+/// Length of the generic netlink header (command, version, two reserved bytes), and also of an attribute
+/// header.
 const HEAD: usize = 4;
 const VERSION: u8 = 1;
 
-/// A request or an answer.
+/// A generic netlink request or reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct GenericMessage {
-    /// Number of the family.
+    /// The numeric ID of the family.
     pub(super) family: u16,
     pub(super) command: u8,
-    /// Their bytes.
+    /// The encoded attributes.
     pub(super) attributes: Vec<u8>,
 }
 
@@ -66,14 +67,14 @@ impl Message for GenericMessage {
     const PROTOCOL: isize = NETLINK_GENERIC;
 }
 
-/// The number that a family has at present.
+/// Resolves the name of a generic netlink family to its current ID.
 ///
 /// # Errors
-/// The kernel's refusal: ENOENT when it has no such family.
+/// ENOENT if the kernel has no such family.
 pub(super) fn family_number(requests: &mut Requests<GenericMessage>, name: &str) -> io::Result<u16> {
-    let question = Attributes::default().text(FAMILY_NAME, name);
-    let answer = requests.get(GenericMessage::new(CONTROLLER, GET_FAMILY, question))?;
-    let number = attribute(&answer.attributes, FAMILY_NUMBER).and_then(|value| value.try_into().ok());
+    let query = Attributes::default().text(FAMILY_NAME, name);
+    let reply = requests.get(GenericMessage::new(CONTROLLER, GET_FAMILY, query))?;
+    let number = attribute(&reply.attributes, FAMILY_NUMBER).and_then(|value| value.try_into().ok());
     number.map(u16::from_ne_bytes).ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 

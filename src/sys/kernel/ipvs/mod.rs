@@ -1,8 +1,4 @@
-//! The kernel's table of virtual servers (IPVS).
-//!
-//! In: changes of the table, in their order; timeouts, synchronisation daemons. Out: the kernel's answer to each change,
-//! the table as it is.
-//! Never here: which real server gets traffic, what a refusal leads to.
+//! Reads and changes the kernel's IPVS table, connection timeouts and sync daemons over generic netlink.
 
 mod decode;
 mod encode;
@@ -31,33 +27,32 @@ pub use self::sync_daemon::{SyncDaemon, SyncRole};
 use self::tunnel_support::TunnelSupport;
 use super::netlink::{Attributes, Refusal, Requests};
 
-/// The name by which generic netlink knows it.
+/// The generic netlink family name of IPVS.
 const FAMILY: &str = "IPVS";
 
-/// How long the kernel remembers connections on which nothing happens; zero leaves one as it is.
+/// The idle timeouts of IPVS connections (`lvs_timeouts`). When setting them, zero leaves a timeout
+/// unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeouts {
-    /// TCP.
     pub tcp: Duration,
-    /// TCP after a FIN.
+    /// The timeout for TCP connections after a FIN.
     pub tcp_fin: Duration,
-    /// UDP.
     pub udp: Duration,
 }
 
-/// The table of the network namespace in which this was opened.
+/// A handle to IPVS in the network namespace in which it was opened.
 pub struct Ipvs {
     requests: Requests<GenericMessage>,
-    /// Number of the family.
+    /// The generic netlink family ID of IPVS.
     family: u16,
     tunnels: TunnelSupport,
 }
 
 impl Ipvs {
-    /// Has the kernel load IPVS if need be, for which this waits.
+    /// Opens IPVS. If necessary, loads the `ip_vs` module and waits for that.
     ///
     /// # Errors
-    /// Why there is no IPVS, or that this process may not use it.
+    /// The kernel has no IPVS, or this process may not use it.
     pub fn open() -> Result<Self, IpvsError> {
         let unavailable = |error: io::Error| IpvsError::Unavailable(error.to_string());
         let mut requests = Requests::new().map_err(unavailable)?;
@@ -68,21 +63,21 @@ impl Ipvs {
         }
         let mut ipvs =
             Self { requests, family: family.map_err(unavailable)?, tunnels: TunnelSupport::default() };
-        // The number is told to everybody; this is not.
+        // Resolving the family needs no privilege, but this query does.
         ipvs.timeouts().map_err(unavailable)?;
         Ok(ipvs)
     }
 
-    /// Makes the changes in their order; each has its own answer, in the same order.
+    /// Applies the changes in order, and returns one result for each.
     ///
-    /// What is to be added and is there already stays as it is, which is right but for a line in the log, and so is the
-    /// removal of what is gone. A real server that is to be changed and is missing comes into the table.
+    /// Adding an existing entry or removing a missing one is logged but succeeds. Changing a missing
+    /// destination adds it.
     pub fn perform(&mut self, changes: &[Change]) -> Vec<Result<(), IpvsError>> {
         let family = self.family;
         let messages = changes.iter().flat_map(messages);
-        let messages = messages.map(|(command, about)| GenericMessage::new(family, command, about));
-        let mut answers = self.requests.perform(messages, 0).into_iter();
-        let results: Vec<_> = changes.iter().map(|change| outcome(change, &mut answers)).collect();
+        let messages = messages.map(|(command, payload)| GenericMessage::new(family, command, payload));
+        let mut replies = self.requests.perform(messages, 0).into_iter();
+        let results: Vec<_> = changes.iter().map(|change| outcome(change, &mut replies)).collect();
         let accepted = changes.iter().zip(&results).filter(|(_, result)| result.is_ok());
         self.verify_tunnels(accepted.map(|(change, _)| change));
         results
@@ -101,14 +96,11 @@ impl Ipvs {
         self.tunnels = tunnels;
     }
 
-    /// Everything in the table, whoever put it there.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Reads the whole table, including the entries of other programs.
     pub fn table(&mut self) -> io::Result<Vec<TableEntry>> {
         let everything = self.message(numbers::CMD_GET_SERVICE, Attributes::default());
         let services = self.requests.dump(&everything)?;
-        let services = services.iter().filter_map(|answer| decode::service(&answer.attributes));
+        let services = services.iter().filter_map(|reply| decode::service(&reply.attributes));
         services
             .map(|(id, settings)| Ok(TableEntry { id, settings, destinations: self.destinations(&id)? }))
             .collect()
@@ -117,34 +109,31 @@ impl Ipvs {
     /// Whether a service is in the table.
     ///
     /// # Errors
-    /// There is no table any more: its module was unloaded.
+    /// The query failed, for example because the module was unloaded.
     pub fn has(&mut self, service: &ServiceId) -> io::Result<bool> {
-        let about = encode::of_service(|list| encode::service_id(list, service));
-        let question = self.message(numbers::CMD_GET_SERVICE, about);
-        match self.requests.get(question) {
+        let payload = encode::of_service(|list| encode::service_id(list, service));
+        let query = self.message(numbers::CMD_GET_SERVICE, payload);
+        match self.requests.get(query) {
             Ok(_) => Ok(true),
             Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(false),
             Err(error) => Err(error),
         }
     }
 
-    /// What was counted for everything in the table, whoever put it there.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Reads the counters of all services and destinations, including those of other programs.
     pub fn traffic(&mut self) -> io::Result<Counted> {
         let everything = self.message(numbers::CMD_GET_SERVICE, Attributes::default());
         let mut counted = Counted::default();
-        for answer in self.requests.dump(&everything)? {
-            let Some((service, _)) = decode::service(&answer.attributes) else { continue };
-            counted.insert((service, None), decode::service_traffic(&answer.attributes));
+        for reply in self.requests.dump(&everything)? {
+            let Some((service, _)) = decode::service(&reply.attributes) else { continue };
+            counted.insert((service, None), decode::service_traffic(&reply.attributes));
             let all = self.message(
                 numbers::CMD_GET_DEST,
                 encode::of_service(|list| encode::service_id(list, &service)),
             );
-            for answer in self.requests.dump(&all)? {
-                if let Some((id, _)) = decode::destination(&answer.attributes, service.family) {
-                    let traffic = decode::destination_traffic(&answer.attributes);
+            for reply in self.requests.dump(&all)? {
+                if let Some((id, _)) = decode::destination(&reply.attributes, service.family) {
+                    let traffic = decode::destination_traffic(&reply.attributes);
                     counted.insert((service, Some(id)), traffic);
                 }
             }
@@ -152,26 +141,20 @@ impl Ipvs {
         Ok(counted)
     }
 
-    /// The real servers of a service, none when it is not there.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Reads the destinations of a service; empty if the service does not exist.
     pub fn destinations(&mut self, of: &ServiceId) -> io::Result<Vec<(DestinationId, DestinationSettings)>> {
         let all =
             self.message(numbers::CMD_GET_DEST, encode::of_service(|list| encode::service_id(list, of)));
-        let answers = self.requests.dump(&all)?;
-        Ok(answers.iter().filter_map(|answer| decode::destination(&answer.attributes, of.family)).collect())
+        let replies = self.requests.dump(&all)?;
+        Ok(replies.iter().filter_map(|reply| decode::destination(&reply.attributes, of.family)).collect())
     }
 
-    /// How long connections are remembered.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Reads the connection timeouts.
     pub fn timeouts(&mut self) -> io::Result<Timeouts> {
-        let question = self.message(numbers::CMD_GET_CONFIG, Attributes::default());
-        let answer = self.requests.get(question)?;
+        let query = self.message(numbers::CMD_GET_CONFIG, Attributes::default());
+        let reply = self.requests.get(query)?;
         let seconds =
-            |kind| Duration::from_secs(decode::number(&answer.attributes, kind).unwrap_or_default().into());
+            |kind| Duration::from_secs(decode::number(&reply.attributes, kind).unwrap_or_default().into());
         Ok(Timeouts {
             tcp: seconds(numbers::ABOUT_TIMEOUT_TCP),
             tcp_fin: seconds(numbers::ABOUT_TIMEOUT_TCP_FIN),
@@ -179,66 +162,58 @@ impl Ipvs {
         })
     }
 
-    /// Has connections remembered for so long.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Sets the connection timeouts.
     pub fn set_timeouts(&mut self, timeouts: &Timeouts) -> Result<(), IpvsError> {
-        let answer = self.order(numbers::CMD_SET_CONFIG, encode::timeouts(timeouts));
-        answer.map_err(|refusal| refused(Order::Timeout, "", refusal))
+        let reply = self.order(numbers::CMD_SET_CONFIG, encode::timeouts(timeouts));
+        reply.map_err(|refusal| refused(Order::Timeout, "", refusal))
     }
 
-    /// Starts one end of the synchronisation.
+    /// Starts a connection sync daemon.
     ///
     /// # Errors
-    /// The kernel's refusal: EEXIST when that end runs already.
+    /// EEXIST if a daemon with this role is already running.
     pub fn start_sync_daemon(&mut self, role: SyncRole, daemon: &SyncDaemon) -> Result<(), IpvsError> {
-        let about = Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::whole(role, daemon));
-        let answer = self.order(numbers::CMD_NEW_DAEMON, about);
-        answer.map_err(|refusal| refused(Order::StartDaemon, "", refusal))
+        let payload = Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::whole(role, daemon));
+        let reply = self.order(numbers::CMD_NEW_DAEMON, payload);
+        reply.map_err(|refusal| refused(Order::StartDaemon, "", refusal))
     }
 
-    /// Stops one end of the synchronisation; one that does not run is right.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Stops a connection sync daemon. It is not an error if none is running.
     pub fn stop_sync_daemon(&mut self, role: SyncRole) -> Result<(), IpvsError> {
-        let about = Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::role(role));
-        match self.order(numbers::CMD_DEL_DAEMON, about) {
+        let payload = Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::role(role));
+        match self.order(numbers::CMD_DEL_DAEMON, payload) {
             Err(refusal) if !refusal.is(Errno::ESRCH) => Err(refused(Order::StopDaemon, "", refusal)),
             _ => Ok(()),
         }
     }
 
-    /// The ends of the synchronisation that run, whoever started them.
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// The running sync daemons, including those started by other programs.
     pub fn sync_daemons(&mut self) -> io::Result<Vec<(SyncRole, SyncDaemon)>> {
         let all = self.message(numbers::CMD_GET_DAEMON, Attributes::default());
-        let answers = self.requests.dump(&all)?;
-        Ok(answers.iter().filter_map(|answer| sync_daemon::read(&answer.attributes)).collect())
+        let replies = self.requests.dump(&all)?;
+        Ok(replies.iter().filter_map(|reply| sync_daemon::read(&reply.attributes)).collect())
     }
 
-    /// Room for the kernel's answers.
+    /// Sets the receive buffer size of the netlink socket.
     pub fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         self.requests.set_receive_buffer(wanted);
     }
 
-    fn order(&mut self, command: u8, about: Attributes) -> Result<(), Refusal> {
-        let message = self.message(command, about);
+    //=> execute
+    fn order(&mut self, command: u8, payload: Attributes) -> Result<(), Refusal> {
+        let message = self.message(command, payload);
         self.requests.perform(std::iter::once(message), 0).pop().unwrap_or(Err(Refusal::NoAnswer))
     }
 
-    fn message(&self, command: u8, about: Attributes) -> GenericMessage {
-        GenericMessage::new(self.family, command, about)
+    fn message(&self, command: u8, payload: Attributes) -> GenericMessage {
+        GenericMessage::new(self.family, command, payload)
     }
 }
 
-/// The commands that a change takes.
+/// The netlink commands that implement a change.
 fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
     use encode::{destination_id, of_destination, of_service, service_id, whole_destination, whole_service};
-    let (command, about) = match change {
+    let (command, payload) = match change {
         Change::AddService(id, settings) => {
             (numbers::CMD_NEW_SERVICE, of_service(|list| whole_service(list, id, settings)))
         }
@@ -257,22 +232,22 @@ fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
         }
         Change::Flush => (numbers::CMD_FLUSH, Attributes::default()),
     };
-    // The second adds one that is missing and does nothing to one that is there. To wait for the answer to the first would
-    // be to send what follows without it.
+    // A set is followed by an add, which creates a missing destination and does nothing to an existing one.
+    // Waiting for the first reply instead would reorder the add behind later changes.
     let changes = matches!(change, Change::SetDestination(..));
-    let second = changes.then(|| (numbers::CMD_NEW_DEST, about.clone()));
-    std::iter::once((command, about)).chain(second)
+    let second = changes.then(|| (numbers::CMD_NEW_DEST, payload.clone()));
+    std::iter::once((command, payload)).chain(second)
 }
 
-/// What became of a change, by the next answers: as many as it took commands.
+/// The result of a change. Consumes one reply for each of its commands.
 fn outcome(
     change: &Change,
-    answers: &mut impl Iterator<Item = Result<(), Refusal>>,
+    replies: &mut impl Iterator<Item = Result<(), Refusal>>,
 ) -> Result<(), IpvsError> {
-    let mut next = || answers.next().unwrap_or(Err(Refusal::NoAnswer));
-    let (answer, fine): (_, &[Errno]) = match change {
+    let mut next = || replies.next().unwrap_or(Err(Refusal::NoAnswer));
+    let (reply, harmless): (_, &[Errno]) = match change {
         Change::AddService(..) | Change::AddDestination(..) => (next(), &[Errno::EEXIST]),
-        // The kernel's numbers for a real server that is not there, and for a service.
+        // The kernel returns ENOENT for a missing destination and ESRCH for a missing service.
         Change::RemoveService(..) | Change::RemoveDestination(..) => (next(), &[Errno::ENOENT, Errno::ESRCH]),
         Change::SetDestination(..) => {
             let (changed, added) = (next(), next());
@@ -281,10 +256,10 @@ fn outcome(
         }
         Change::SetService(..) | Change::Flush => (next(), &[]),
     };
-    let Err(refusal) = answer else { return Ok(()) };
-    let is_fine = fine.iter().any(|errno| refusal.is(*errno));
+    let Err(refusal) = reply else { return Ok(()) };
+    let is_harmless = harmless.iter().any(|errno| refusal.is(*errno));
     let error = refused_change(change, refusal);
-    if is_fine {
+    if is_harmless {
         info!("{error}");
         return Ok(());
     }

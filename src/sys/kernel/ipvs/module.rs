@@ -1,8 +1,8 @@
-//! The kernel's module `ip_vs`.
+//! Loads the `ip_vs` kernel module.
 
 use std::process::{Command, Stdio};
 
-/// Where every distribution has it; the kernel looks there too.
+/// The path of `modprobe` on all distributions, and the kernel's own default.
 const MODPROBE: &str = "/sbin/modprobe";
 const MODULE: &str = "ip_vs";
 

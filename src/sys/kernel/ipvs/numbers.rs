@@ -1,4 +1,4 @@
-//! The numbers of IPVS that are used here, by the names of the kernel's `linux/ip_vs.h`.
+//! The IPVS constants in use, named after the kernel's `linux/ip_vs.h`.
 
 // `IPVS_CMD_*`
 pub(super) const CMD_NEW_SERVICE: u8 = 1;
@@ -16,7 +16,7 @@ pub(super) const CMD_SET_CONFIG: u8 = 12;
 pub(super) const CMD_GET_CONFIG: u8 = 13;
 pub(super) const CMD_FLUSH: u8 = 17;
 
-// `IPVS_CMD_ATTR_*`: what a command is about
+// `IPVS_CMD_ATTR_*`: the top-level attributes of a command
 pub(super) const ABOUT_SERVICE: u16 = 1;
 pub(super) const ABOUT_DEST: u16 = 2;
 pub(super) const ABOUT_DAEMON: u16 = 3;

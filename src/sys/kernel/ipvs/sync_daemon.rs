@@ -1,4 +1,4 @@
-//! The kernel's daemon that tells another balancer of connections (`lvs_sync_daemon`).
+//! The kernel's IPVS sync daemon, which replicates connections to another load balancer (`lvs_sync_daemon`).
 
 use std::net::IpAddr;
 
@@ -8,40 +8,41 @@ use super::super::netlink::Attributes;
 use super::generic::attribute;
 use super::{decode, numbers};
 
-/// Which end of it. A host may run both.
+/// The role of an IPVS sync daemon. A host may run both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncRole {
-    /// Tells.
+    /// Sends connection updates.
     Master,
-    /// Hears.
+    /// Receives connection updates.
     Backup,
 }
 
-/// How it talks; 0 leaves a number to the kernel.
+/// The settings of an IPVS sync daemon. A length, port or TTL of 0 selects the kernel's default.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncDaemon {
-    /// Where.
+    /// The interface for the multicast sync traffic.
     pub interface: IfName,
-    /// Those with the same understand each other.
+    /// The sync ID; a backup accepts updates only from a master with the same ID.
     pub id: u8,
-    /// Most bytes of a datagram.
+    /// Maximum size of a sync datagram in bytes.
     pub max_length: u16,
-    /// UDP port.
+    /// The UDP port.
     pub port: u16,
-    /// Time to live.
+    /// The multicast TTL.
     pub ttl: u8,
-    /// Multicast group; `None` means the kernel's own.
+    /// The multicast group; `None` selects the kernel's default.
     pub group: Option<IpAddr>,
 }
 
 impl SyncDaemon {
-    /// Port, time to live and group of the kernel's own choice.
+    /// The kernel's default port, TTL and multicast group.
     const PORT: u16 = 8848;
     const TTL: u8 = 1;
     const GROUP: [u8; 4] = [224, 0, 0, 81];
 
-    /// Whether this one, as the kernel tells it, is what it would be if it were started as `wanted`; any length will do
-    /// where none is wanted.
+    /// Whether these settings, read from the kernel, match a daemon started with `wanted`. If `wanted` sets
+    /// no length, any length matches.
+    //=> matches
     pub fn is_as(&self, wanted: &Self) -> bool {
         let settled = Self {
             interface: wanted.interface.clone(),
@@ -55,9 +56,9 @@ impl SyncDaemon {
     }
 }
 
-/// One that runs, by the attributes of the kernel's answer.
-pub(super) fn read(answer: &[u8]) -> Option<(SyncRole, SyncDaemon)> {
-    let about = attribute(answer, numbers::ABOUT_DAEMON)?;
+/// Decodes a running sync daemon from the attributes of a reply.
+pub(super) fn read(reply: &[u8]) -> Option<(SyncRole, SyncDaemon)> {
+    let about = attribute(reply, numbers::ABOUT_DAEMON)?;
     let role = match decode::number(about, numbers::DAEMON_STATE)? {
         1 => SyncRole::Master,
         2 => SyncRole::Backup,
@@ -77,7 +78,7 @@ pub(super) fn read(answer: &[u8]) -> Option<(SyncRole, SyncDaemon)> {
     Some((role, daemon))
 }
 
-/// Which daemon a command is about.
+/// The attributes that identify a sync daemon.
 pub(super) fn role(role: SyncRole) -> Attributes {
     let state: u32 = match role {
         SyncRole::Master => 1,
@@ -86,7 +87,7 @@ pub(super) fn role(role: SyncRole) -> Attributes {
     Attributes::default().value(numbers::DAEMON_STATE, state.to_ne_bytes())
 }
 
-/// The same with how it talks.
+/// The attributes with the identity and the settings of a sync daemon.
 pub(super) fn whole(which: SyncRole, daemon: &SyncDaemon) -> Attributes {
     let mut attributes = role(which)
         .text(numbers::DAEMON_MCAST_IFN, daemon.interface.as_str())

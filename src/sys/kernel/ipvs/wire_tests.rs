@@ -1,4 +1,5 @@
-//! What we send and read, beside what keepalived 2.4.3 sent and Linux 6.1 told ipvsadm 1.31, as strace showed it.
+//! Compares our IPVS messages with strace captures of keepalived 2.4.3's requests and of Linux 6.1's replies
+//! to ipvsadm 1.31.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -34,7 +35,7 @@ fn persistent(by: &str, seconds: u64, granularity: Option<u32>) -> ServiceSettin
     ServiceSettings { persistence: Some(Duration::from_secs(seconds)), granularity, ..scheduled(by) }
 }
 
-/// Each with its bytes in `NEW_SERVICE`, and the kernel's in an answer to `GET_SERVICE`.
+/// Test services, each with its encoding in `NEW_SERVICE` and in the kernel's reply to `GET_SERVICE`.
 fn services() -> Vec<(ServiceId, ServiceSettings, &'static str, &'static str)> {
     vec![
         (
@@ -95,7 +96,7 @@ fn services() -> Vec<(ServiceId, ServiceSettings, &'static str, &'static str)> {
     ]
 }
 
-/// What the kernel adds to each: counts of connections, packets and bytes, all of them 0 here, twice.
+/// The 32-bit and 64-bit statistics, all zero, that the kernel appends to each reply.
 const STATISTICS: &str = "5c000a00 0800010000000000 0800020000000000 0800030000000000 0c0004000000000000000000
     0c0005000000000000000000 0800060000000000 0800070000000000 0800080000000000 0800090000000000 08000a0000000000
     7c000c00 0c0001000000000000000000 0c0002000000000000000000 0c0003000000000000000000 0c0004000000000000000000
@@ -103,14 +104,15 @@ const STATISTICS: &str = "5c000a00 0800010000000000 0800020000000000 08000300000
     0c0009000000000000000000 0c000a000000000000000000";
 
 #[test]
+//=> services_match_captured_requests_and_replies
 fn services_are_sent_as_keepalived_does_and_read_as_the_kernel_tells_them() {
-    for (id, settings, sent, told) in services() {
+    for (id, settings, sent, reply) in services() {
         let change = Change::AddService(id, settings.clone());
         let messages: Vec<_> = messages(&change).collect();
         assert_eq!(messages.len(), 1);
         assert_eq!((messages[0].0, messages[0].1.as_bytes()), (numbers::CMD_NEW_SERVICE, &bytes(sent)[..]));
-        let told = bytes(&format!("{told} {STATISTICS}"));
-        assert_eq!(decode::service(&told), Some((id, settings)));
+        let reply = bytes(&format!("{reply} {STATISTICS}"));
+        assert_eq!(decode::service(&reply), Some((id, settings)));
     }
 }
 
@@ -119,7 +121,8 @@ fn real(address: &str, port: u16, forwarding: Forwarding) -> (DestinationId, Des
     (id, DestinationSettings { forwarding, weight: 1, upper_threshold: 0, lower_threshold: 0 })
 }
 
-/// Each with its bytes in `NEW_DEST` behind the service, and the kernel's in an answer to `GET_DEST`.
+/// Test destinations, each with its encoding in `NEW_DEST` (after the service) and in the kernel's reply to
+/// `GET_DEST`.
 fn destinations() -> Vec<((DestinationId, DestinationSettings), &'static str, &'static str)> {
     let (id, settings) = real("10.1.1.2", 8080, Forwarding::Nat);
     let limited = DestinationSettings { weight: 9, upper_threshold: 100, lower_threshold: 50, ..settings };
@@ -172,19 +175,20 @@ fn destinations() -> Vec<((DestinationId, DestinationSettings), &'static str, &'
 }
 
 #[test]
+//=> destinations_match_captured_requests_and_replies
 fn real_servers_are_sent_as_keepalived_does_and_read_as_the_kernel_tells_them() {
     let of = service(Protocol::Tcp, "10.0.0.100", 80);
-    // As ipvsadm names a service whose real servers it asks for.
+    // The service attribute as ipvsadm sends it when it lists destinations.
     let named = bytes(
         "30000180 0600010002000000 0600020006000000 140003000a000064000000000000000000000000 0600040000500000",
     );
-    for ((id, settings), sent, told) in destinations() {
+    for ((id, settings), sent, reply) in destinations() {
         let messages: Vec<_> = messages(&Change::AddDestination(of, id, settings)).collect();
         assert_eq!(messages.len(), 1);
         let expected = [&named[..], &bytes(sent)].concat();
         assert_eq!((messages[0].0, messages[0].1.as_bytes()), (numbers::CMD_NEW_DEST, &expected[..]));
-        let told = bytes(&format!("{told} {STATISTICS}"));
-        assert_eq!(decode::destination(&told, Family::V4), Some((id, settings)));
+        let reply = bytes(&format!("{reply} {STATISTICS}"));
+        assert_eq!(decode::destination(&reply, Family::V4), Some((id, settings)));
     }
 }
 
@@ -217,17 +221,18 @@ fn timeouts_are_sent_as_keepalived_does() {
 }
 
 #[test]
+//=> truncated_replies_are_skipped_without_a_panic
 fn answers_that_are_cut_off_are_left_out_and_nothing_panics() {
     let (_, _, _, service) = services().remove(0);
     let (_, _, destination) = destinations().remove(0);
-    let whole = |told: &str| bytes(&format!("{told} {STATISTICS}"));
-    for (about, told) in [(numbers::ABOUT_SERVICE, whole(service)), (numbers::ABOUT_DEST, whole(destination))]
+    let whole = |reply: &str| bytes(&format!("{reply} {STATISTICS}"));
+    for (about, reply) in [(numbers::ABOUT_SERVICE, whole(service)), (numbers::ABOUT_DEST, whole(destination))]
     {
-        for end in 0..told.len() {
-            assert_eq!(decode::service(&told[..end]), None, "{end} bytes");
-            assert_eq!(decode::destination(&told[..end], Family::V4), None, "{end} bytes");
-            // As if that were all.
-            let short = Attributes::default().bytes(about, told.get(4..end).unwrap_or_default());
+        for end in 0..reply.len() {
+            assert_eq!(decode::service(&reply[..end]), None, "{end} bytes");
+            assert_eq!(decode::destination(&reply[..end], Family::V4), None, "{end} bytes");
+            // The same truncation with a consistent outer length.
+            let short = Attributes::default().bytes(about, reply.get(4..end).unwrap_or_default());
             let _no_panic =
                 (decode::service(short.as_bytes()), decode::destination(short.as_bytes(), Family::V6));
         }

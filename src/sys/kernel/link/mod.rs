@@ -1,8 +1,5 @@
-//! What the kernel tells of interfaces and their addresses.
-//!
-//! Owns the subscription to link and address notices and a table of what was told. In: the kernel's notices.
-//! Out: [`Fact`]s, each one a difference to what was told before; never the echo of our own removals.
-//! Never here: what a fact leads to, changes of links or addresses.
+//! Monitors interfaces and their addresses through netlink notifications. It reports only real changes, and
+//! never vrrpd's own address removals.
 
 mod sweep;
 mod table;
@@ -23,45 +20,48 @@ use super::netlink::{
     request_link, request_links,
 };
 
-/// Links and addresses of both families.
+/// The netlink multicast groups for links, IPv4 addresses and IPv6 addresses.
 const GROUPS: i32 = libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR;
 
-/// Notices that are read together: what is due must not wait for a flood of them.
+/// Maximum number of notifications read in one go, so that a flood cannot delay timers.
+//=> MAX_NOTIFICATIONS
 const NOTICES_AT_ONCE: usize = 1024;
 
-/// Something that is no longer as it was told before.
+/// A change of an interface or an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> LinkChange
 pub enum Fact {
-    /// An interface exists or changed.
+    /// An interface was discovered or has changed.
     Link(Link),
-    /// An interface is gone.
+    /// An interface was deleted.
     LinkGone(IfIndex),
-    /// An address exists or changed.
+    /// An address was discovered or has changed.
     Address(LinkAddress),
-    /// An address is gone, and not because [`super::Addresses`] removed it.
+    /// An address was removed, and not by [`super::Addresses`].
     AddressGone(LinkAddress),
-    /// An address is gone because the kernel removed it with the first one of its subnet.
+    /// The kernel removed a secondary address together with the primary address of its subnet.
     AddressSwept(LinkAddress),
 }
 
-/// Follows links and addresses.
+/// Tracks the host's interfaces and addresses, and reports their changes.
+//=> LinkMonitor
 pub struct Monitor {
     subscription: Subscription,
     requests: Requests,
     table: Table,
     own: OwnRemovals,
     removed: Removed,
+    //=> changes
     facts: VecDeque<Fact>,
+    //=> resync
     rereading: Rereading,
 }
 
 impl Monitor {
-    /// Subscribes, then reads what exists: all links, then all addresses, in the kernel's order.
+    /// Subscribes to notifications, then returns the current state: all links, then all addresses, in the
+    /// kernel's order.
     ///
-    /// `own` is the value that [`super::Addresses`] was given. Needs the runtime that will wait for facts.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a netlink socket or of its tables.
+    /// `own` must be shared with [`super::Addresses`]. Must be called within a tokio runtime.
     pub async fn start(own: OwnRemovals) -> io::Result<(Self, Vec<Fact>)> {
         let mut monitor = Self {
             subscription: Subscription::new(GROUPS.cast_unsigned())?,
@@ -77,33 +77,33 @@ impl Monitor {
         Ok((monitor, initial))
     }
 
-    /// Room for what the kernel tells.
+    /// Sets the receive buffer sizes of the netlink sockets.
     pub fn set_receive_buffer(&self, buffers: &NetlinkBuffers) {
         self.subscription.set_receive_buffer(buffers.notices);
         self.requests.set_receive_buffer(buffers.requests);
     }
 
-    /// Waits for the next fact. Cancel-safe.
+    /// Waits for the next change. Cancel-safe.
     ///
     /// # Errors
-    /// The runtime's when it shuts down.
+    /// The runtime is shutting down.
     pub async fn next(&mut self) -> io::Result<Fact> {
         loop {
-            if let Some(fact) = self.facts.pop_front() {
-                return Ok(fact);
+            if let Some(change) = self.facts.pop_front() {
+                return Ok(change);
             }
-            // Only then a look at the socket: the worker asks at every turn.
+            // Read the socket only when it is ready, since the event loop calls this on every iteration.
             tokio::select! {
                 readable = self.subscription.readable() => readable?,
                 () = self.rereading.due() => {}
             }
-            if let Some(fact) = self.try_next() {
-                return Ok(fact);
+            if let Some(change) = self.try_next() {
+                return Ok(change);
             }
         }
     }
 
-    /// The next fact that is known already.
+    /// The next change that is available without waiting.
     pub fn try_next(&mut self) -> Option<Fact> {
         while self.facts.is_empty() {
             self.removed.forget();
@@ -115,18 +115,20 @@ impl Monitor {
         self.facts.pop_front()
     }
 
-    /// When a secondary address is gone, the first one of its subnet may be about to be told.
+    /// Classifies removed secondary addresses. The notification for their primary address may still be on its
+    /// way.
+    //=> classify_removals
     fn sort_out(&mut self) {
-        let (mut settled, mut notices) = (0, 0);
+        let (mut settled, mut count) = (0, 0);
         while let Some(interface) = self.facts.range(settled..).find_map(secondary_gone)
-            && notices < NOTICES_AT_ONCE
+            && count < NOTICES_AT_ONCE
         {
             settled = self.facts.len();
-            // The kernel answers this after it has told everything of a change that it is at. What is read then may be
-            // the beginning of another one.
+            // The kernel answers this request only after it has sent all notifications of the change in
+            // progress. What is read next may begin another change.
             let _ = self.requests.get(request_link(interface));
-            while notices < NOTICES_AT_ONCE && self.read() {
-                notices += 1;
+            while count < NOTICES_AT_ONCE && self.read() {
+                count += 1;
             }
         }
         if settled > 0 {
@@ -134,14 +136,14 @@ impl Monitor {
         }
     }
 
-    /// Every address that exists at this moment. What is news in that is still told by [`Self::next`].
+    /// All addresses that exist now. Changes found while reading are still reported by [`Self::next`].
     pub fn addresses(&mut self) -> impl Iterator<Item = &LinkAddress> {
         while self.read() {}
         self.sort_out();
         self.table.addresses()
     }
 
-    /// Reads one datagram, or all tables when that is due; answers whether there may be more.
+    /// Reads one datagram, or resynchronizes if that is due. Returns whether there may be more to read.
     fn read(&mut self) -> bool {
         match self.subscription.receive() {
             Ok(Notice::Datagram(datagram)) => {
@@ -156,7 +158,7 @@ impl Monitor {
             }
             Ok(Notice::Lost) => {
                 self.rereading.lost();
-                // Before what waits in the socket, which would be told in vain.
+                // Resynchronize first, which makes the queued notifications obsolete.
                 self.read_again();
             }
             Ok(Notice::Nothing) => return self.read_again(),
@@ -168,7 +170,8 @@ impl Monitor {
         true
     }
 
-    /// Reads everything again if it is time for that; answers whether it was.
+    /// Resynchronizes if that is due. Returns whether it was.
+    //=> resync_if_due
     fn read_again(&mut self) -> bool {
         let is_due = self.rereading.is_due();
         if is_due {
@@ -178,9 +181,9 @@ impl Monitor {
         is_due
     }
 
-    /// Replaces the table by what exists now and queues the differences.
+    /// Replaces the cached state by a dump from the kernel, and queues the differences.
     fn resynchronise(&mut self) -> io::Result<()> {
-        // What waits is older than what will be read, and would be told as if it came after.
+        // Queued notifications are older than the dump, but would be applied after it.
         self.subscription.discard()?;
         let links = self.requests.dump(&request_links())?;
         let links = links.iter().filter_map(|entry| match entry {
@@ -199,8 +202,8 @@ impl Monitor {
     }
 }
 
-fn secondary_gone(fact: &Fact) -> Option<IfIndex> {
-    match fact {
+fn secondary_gone(change: &Fact) -> Option<IfIndex> {
+    match change {
         Fact::AddressGone(gone) if gone.secondary => Some(gone.interface),
         _ => None,
     }
@@ -211,14 +214,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    //=> failed_dump_is_retried
     async fn a_kernel_that_refuses_to_tell_its_tables_is_asked_again() {
         let (mut monitor, before) = Monitor::start(OwnRemovals::default()).await.unwrap();
-        let answered = std::mem::replace(&mut monitor.requests, Requests::refused().unwrap());
+        let working = std::mem::replace(&mut monitor.requests, Requests::refused().unwrap());
         monitor.table = Table::default();
         monitor.rereading.lost();
-        assert_eq!(monitor.try_next(), None, "it goes on with what it knows");
+        assert_eq!(monitor.try_next(), None, "the cached state is kept");
         assert!(!monitor.rereading.is_due(), "not at once");
-        monitor.requests = answered;
+        monitor.requests = working;
         assert_eq!(monitor.next().await.ok().as_ref(), before.first());
     }
 }

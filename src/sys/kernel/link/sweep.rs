@@ -1,5 +1,5 @@
-//! Addresses that the kernel removes with the first one of their subnet, where `promote_secondaries` is off: nobody wanted
-//! them to go.
+//! Detects secondary addresses that the kernel removed together with their primary address, because
+//! `promote_secondaries` is off.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -13,20 +13,24 @@ use super::super::address::{AddressKey, key_of};
 use super::super::netlink::address_of;
 use super::Fact;
 
-/// Who asked for a change: port and sequence number of the request, which stand in every notice of what came of it.
+/// The port and sequence number of a netlink request, which appear in every notification that it causes.
 type Request = (u32, u32);
 
 type Subnet = (IfIndex, Option<Prefix>);
 
-/// Addresses that were removed lately, by whomever; the kernel tells of the first one of a subnet last.
+/// Recently removed IPv4 addresses. The kernel notifies the removal of a primary address after those of its
+/// secondaries.
 #[derive(Debug, Default)]
+//=> RecentRemovals
 pub(super) struct Removed {
     by: HashMap<LinkAddress, Request>,
-    /// Removals of first addresses; where notices were lost, nobody knows by which request.
+    /// The requests that removed a primary address, by subnet; `None` if the notification was lost.
+    //=> primaries
     firsts: HashMap<Subnet, Vec<Option<Request>>>,
 }
 
 impl Removed {
+    //=> record
     pub(super) fn note(&mut self, message: &NetlinkMessage<RouteNetlinkMessage>) {
         if let NetlinkPayload::InnerMessage(RouteNetlinkMessage::DelAddress(gone)) = &message.payload
             && let Some(gone) = address_of(gone).filter(|gone| gone.address.is_ipv4())
@@ -37,6 +41,7 @@ impl Removed {
         }
     }
 
+    //=> record_primary
     fn note_first(&mut self, gone: &LinkAddress, request: Option<Request>) {
         if !gone.secondary {
             self.firsts.entry(subnet(gone)).or_default().push(request);
@@ -48,34 +53,36 @@ impl Removed {
         self.firsts.clear();
     }
 
-    /// Tells what went along from what was removed, and puts it last: by then it is known what else is gone. One that
-    /// somebody has put back meanwhile never went: told last, it would be taken for gone from then on.
-    pub(super) fn sort_out(&mut self, facts: &mut VecDeque<Fact>) {
-        for fact in &*facts {
-            if let Fact::AddressGone(gone) = fact
+    /// Turns removals that were a side effect into `AddressSwept` and moves them last, when all other
+    /// removals are known. An address that has been re-added since is dropped, or it would be considered
+    /// missing from then on.
+    //=> classify
+    pub(super) fn sort_out(&mut self, changes: &mut VecDeque<Fact>) {
+        for change in &*changes {
+            if let Fact::AddressGone(gone) = change
                 && !self.by.contains_key(gone)
             {
                 self.note_first(gone, None);
             }
         }
-        let mut came: HashMap<AddressKey, usize> = HashMap::new();
-        for (place, fact) in facts.iter().enumerate() {
-            if let Fact::Address(one) = fact {
-                came.insert(key_of(one), place);
+        let mut added: HashMap<AddressKey, usize> = HashMap::new();
+        for (index, change) in changes.iter().enumerate() {
+            if let Fact::Address(one) = change {
+                added.insert(key_of(one), index);
             }
         }
-        let (mut others, mut along) = (VecDeque::with_capacity(facts.len()), Vec::new());
-        for (place, fact) in facts.drain(..).enumerate() {
-            match fact {
+        let (mut others, mut swept) = (VecDeque::with_capacity(changes.len()), Vec::new());
+        for (index, change) in changes.drain(..).enumerate() {
+            match change {
                 Fact::AddressGone(gone) if self.is_swept(&gone) => {
-                    let is_back = came.get(&key_of(&gone)).is_some_and(|back| *back > place);
-                    along.extend((!is_back).then_some(Fact::AddressSwept(gone)));
+                    let is_back = added.get(&key_of(&gone)).is_some_and(|back| *back > index);
+                    swept.extend((!is_back).then_some(Fact::AddressSwept(gone)));
                 }
-                fact => others.push_back(fact),
+                change => others.push_back(change),
             }
         }
-        others.extend(along);
-        *facts = others;
+        others.extend(swept);
+        *changes = others;
     }
 
     fn is_swept(&self, gone: &LinkAddress) -> bool {
@@ -95,6 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> swept_address_is_reported_last_unless_it_was_added_again
     fn what_went_along_is_told_last_unless_it_is_back() {
         let address = |last: u8, secondary| LinkAddress {
             interface: IfIndex::new(2).unwrap(),
@@ -106,9 +114,9 @@ mod tests {
         let (first, back, away) = (address(1, false), address(2, true), address(3, true));
         let gone = [back, away, first].map(Fact::AddressGone);
         let new = [address(4, false), address(2, true)].map(Fact::Address);
-        let mut facts: VecDeque<Fact> = gone.into_iter().chain(new.clone()).collect();
-        Removed::default().sort_out(&mut facts);
+        let mut changes: VecDeque<Fact> = gone.into_iter().chain(new.clone()).collect();
+        Removed::default().sort_out(&mut changes);
         let [new_first, again] = new;
-        assert_eq!(facts, [Fact::AddressGone(first), new_first, again, Fact::AddressSwept(away)]);
+        assert_eq!(changes, [Fact::AddressGone(first), new_first, again, Fact::AddressSwept(away)]);
     }
 }

@@ -1,4 +1,4 @@
-//! Links and addresses as they were last told.
+//! The cache of interfaces and addresses, used to report only real changes.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -11,7 +11,7 @@ use super::super::address::{AddressKey, OwnRemovals, key_of};
 use super::super::netlink::{address_of, link_of};
 use super::Fact;
 
-/// The last state of everything.
+/// The last reported state of all interfaces and addresses.
 #[derive(Default)]
 pub(super) struct Table {
     links: HashMap<IfIndex, Link>,
@@ -19,32 +19,32 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// Takes one message and queues what it changes; a repetition changes nothing.
+    /// Applies one netlink message and queues the resulting changes, if any.
     pub(super) fn apply(
         &mut self,
         message: NetlinkPayload<RouteNetlinkMessage>,
         own: &OwnRemovals,
-        facts: &mut VecDeque<Fact>,
+        changes: &mut VecDeque<Fact>,
     ) {
         let NetlinkPayload::InnerMessage(message) = message else { return };
         match message {
             RouteNetlinkMessage::NewLink(message) => {
-                facts.extend(link_of(&message).and_then(|link| self.put_link(link)));
+                changes.extend(link_of(&message).and_then(|link| self.put_link(link)));
             }
             RouteNetlinkMessage::DelLink(message) => {
                 if let Some(link) = link_of(&message) {
-                    self.drop_link(link.index, own, facts);
+                    self.drop_link(link.index, own, changes);
                 }
             }
             RouteNetlinkMessage::NewAddress(message) => {
                 if let Some(address) = address_of(&message) {
                     own.told(&address);
-                    facts.extend(self.put_address(address));
+                    changes.extend(self.put_address(address));
                 }
             }
             RouteNetlinkMessage::DelAddress(message) => {
                 if let Some(gone) = address_of(&message) {
-                    facts.extend(self.drop_address(&gone, own));
+                    changes.extend(self.drop_address(&gone, own));
                 }
             }
             _ => {}
@@ -55,34 +55,35 @@ impl Table {
         self.addresses.values()
     }
 
-    /// Takes a whole reading, in its order, and queues the differences: what is gone first.
+    /// Replaces the cache by a full dump and queues the differences, removals first.
     pub(super) fn replace(
         &mut self,
         links: Vec<Link>,
         addresses: Vec<LinkAddress>,
         own: &OwnRemovals,
-        facts: &mut VecDeque<Fact>,
+        changes: &mut VecDeque<Fact>,
     ) {
         let present: HashSet<AddressKey> = addresses.iter().map(key_of).collect();
-        // What we added and somebody removed before the kernel could tell of either is gone all the same.
-        for untold in own.take_untold().into_iter().filter(|untold| !present.contains(untold)) {
-            let (interface, address, prefix_len) = untold;
+        // An address that we added and another process removed must be reported as gone, even if both
+        // notifications were lost.
+        for key in own.take_untold().into_iter().filter(|key| !present.contains(key)) {
+            let (interface, address, prefix_len) = key;
             let added = LinkAddress { interface, address, prefix_len, secondary: false, tentative: false };
-            self.addresses.entry(untold).or_insert(added);
+            self.addresses.entry(key).or_insert(added);
         }
         let gone: Vec<LinkAddress> =
             self.addresses.values().filter(|address| !present.contains(&key_of(address))).copied().collect();
         for address in gone {
-            facts.extend(self.drop_address(&address, own));
+            changes.extend(self.drop_address(&address, own));
         }
         let present: HashSet<IfIndex> = links.iter().map(|link| link.index).collect();
         let gone: Vec<IfIndex> =
             self.links.keys().filter(|index| !present.contains(index)).copied().collect();
         for index in gone {
-            self.drop_link(index, own, facts);
+            self.drop_link(index, own, changes);
         }
-        facts.extend(links.into_iter().filter_map(|link| self.put_link(link)));
-        facts.extend(addresses.into_iter().filter_map(|address| self.put_address(address)));
+        changes.extend(links.into_iter().filter_map(|link| self.put_link(link)));
+        changes.extend(addresses.into_iter().filter_map(|address| self.put_address(address)));
     }
 
     fn put_link(&mut self, link: Link) -> Option<Fact> {
@@ -90,14 +91,14 @@ impl Table {
         (before.as_ref() != Some(&link)).then_some(Fact::Link(link))
     }
 
-    /// The kernel tells of the addresses first; those it did not tell of go with their link.
-    fn drop_link(&mut self, index: IfIndex, own: &OwnRemovals, facts: &mut VecDeque<Fact>) {
+    /// Removes an interface, with any of its addresses whose removal the kernel has not notified.
+    fn drop_link(&mut self, index: IfIndex, own: &OwnRemovals, changes: &mut VecDeque<Fact>) {
         let left: Vec<LinkAddress> =
             self.addresses.values().filter(|address| address.interface == index).copied().collect();
         for address in left {
-            facts.extend(self.drop_address(&address, own));
+            changes.extend(self.drop_address(&address, own));
         }
-        facts.extend(self.links.remove(&index).map(|_| Fact::LinkGone(index)));
+        changes.extend(self.links.remove(&index).map(|_| Fact::LinkGone(index)));
     }
 
     fn put_address(&mut self, address: LinkAddress) -> Option<Fact> {
@@ -133,27 +134,28 @@ mod tests {
     }
 
     #[test]
+    //=> dump_reports_only_differences
     fn a_new_reading_tells_only_what_changed_or_vanished() {
-        let (mut table, own, mut facts) = (Table::default(), OwnRemovals::default(), VecDeque::new());
+        let (mut table, own, mut changes) = (Table::default(), OwnRemovals::default(), VecDeque::new());
         let before = vec![link(1, true), link(2, true), link(3, true)];
         let addresses = vec![address(1, 1), address(2, 2), address(3, 3), address(1, 4)];
-        table.replace(before.clone(), addresses.clone(), &own, &mut facts);
-        assert_eq!(facts.len(), 7);
-        assert_eq!(facts.front(), Some(&Fact::Link(link(1, true))));
+        table.replace(before.clone(), addresses.clone(), &own, &mut changes);
+        assert_eq!(changes.len(), 7);
+        assert_eq!(changes.front(), Some(&Fact::Link(link(1, true))));
 
-        facts.clear();
-        table.replace(before, addresses, &own, &mut facts);
-        assert_eq!(facts, []);
+        changes.clear();
+        table.replace(before, addresses, &own, &mut changes);
+        assert_eq!(changes, []);
 
         table.replace(
             vec![link(1, false), link(2, true)],
             vec![address(2, 2), address(1, 1)],
             &own,
-            &mut facts,
+            &mut changes,
         );
-        let gone: HashSet<_> = facts.drain(..2).map(|fact| format!("{fact:?}")).collect();
+        let gone: HashSet<_> = changes.drain(..2).map(|change| format!("{change:?}")).collect();
         let want = [address(3, 3), address(1, 4)].map(|a| format!("{:?}", Fact::AddressGone(a)));
         assert_eq!(gone, HashSet::from(want));
-        assert_eq!(facts, [Fact::LinkGone(IfIndex::new(3).unwrap()), Fact::Link(link(1, false))]);
+        assert_eq!(changes, [Fact::LinkGone(IfIndex::new(3).unwrap()), Fact::Link(link(1, false))]);
     }
 }

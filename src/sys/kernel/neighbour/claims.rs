@@ -1,8 +1,9 @@
-//! Hearing who else claims addresses that we serve.
+//! Detects other hosts that claim our virtual IPs through ARP or neighbour advertisements.
 //!
-//! ARP comes by a packet socket, neighbour advertisements by a raw ICMPv6 one, which sees nothing of what a router only
-//! passes on. Both exist from the first address on; without any their filters let nothing through. Closing a packet
-//! socket would wait until every processor has seen it gone, for milliseconds in which adverts may be due.
+//! ARP arrives on a packet socket. Neighbour advertisements arrive on a raw ICMPv6 socket, which does not see
+//! forwarded traffic. Each socket opens with the first address and then stays open, with a filter that drops
+//! everything if no address is held: closing a packet socket blocks for milliseconds (an RCU grace period),
+//! which could delay adverts.
 
 use std::collections::{HashSet, VecDeque};
 use std::io::{self, IoSliceMut};
@@ -23,29 +24,33 @@ use super::filter::{arp_filter, na_filter};
 use crate::kernel::sys::Watched;
 use crate::kernel::{now, rest_until};
 
-/// Time between two looks: what a flood brings meanwhile is more than anybody needs, and the kernel drops it.
+/// Pause between two reads of the sockets. During a flood the kernel drops the excess.
+//=> READ_PAUSE
 const REST: Duration = Duration::from_millis(20);
-/// Messages read in one look.
+/// Maximum number of messages per socket in one read.
+//=> MAX_MESSAGES
 const MOST: usize = 256;
-/// Larger than any message that matters; what is cut off is options.
+/// Receive buffer size for one message; only options can be truncated.
 const MESSAGE: usize = 512;
 
-/// Listens for others on the links on which addresses are served.
+/// Listens for conflicting address claims on the links where this node holds virtual IPs.
 #[derive(Default)]
 pub struct Claims {
     held: HashSet<(IfIndex, IpAddr)>,
     arp: Option<Watched<OwnedFd>>,
     na: Option<Watched<OwnedFd>>,
+    //=> received
     heard: VecDeque<(IfIndex, ReceivedClaim)>,
-    /// When to look again, after a look that found something.
+    /// The end of the pause after the last read.
+    //=> paused_until
     rests_until: Option<Instant>,
 }
 
 impl Claims {
-    /// From now on these addresses on these interfaces matter, and no others. Needs the runtime.
+    /// Sets the addresses and interfaces to watch. Must be called within a tokio runtime.
     ///
     /// # Errors
-    /// The kernel's refusal of a socket or of its filter; a host without IPv6 is none.
+    /// The kernel rejected a socket or its filter. Missing IPv6 support is not an error.
     pub fn listen_for(&mut self, held: HashSet<(IfIndex, IpAddr)>) -> io::Result<()> {
         if held == self.held {
             return Ok(());
@@ -57,7 +62,7 @@ impl Claims {
         filter(&mut self.na, !v6.is_empty(), &na_filter(v6.into_iter()), open_na)
     }
 
-    /// Waits for the next claim to one of the addresses. Cancel-safe.
+    /// Waits for the next claim to a watched address. Cancel-safe.
     pub async fn next(&mut self) -> (IfIndex, ReceivedClaim) {
         loop {
             if let Some(claim) = self.heard.pop_front() {
@@ -75,20 +80,21 @@ impl Claims {
         }
     }
 
+    //=> read_sockets
     fn look(&mut self) {
         let Self { held, arp, na, heard, rests_until } = self;
-        let mut hear = |interface, claim: Option<ReceivedClaim>| {
+        let mut on_claim = |interface, claim: Option<ReceivedClaim>| {
             let ours = |received: &ReceivedClaim| held.contains(&(interface, received.claim.address));
             let new = claim.filter(ours).map(|claim| (interface, claim));
             heard.extend(new.filter(|claim| !heard.contains(claim)));
         };
-        read(arp, (receive_arp, ReceivedClaim::from_arp), &mut hear);
-        read(na, (receive_na, ReceivedClaim::from_na), &mut hear);
+        read(arp, (receive_arp, ReceivedClaim::from_arp), &mut on_claim);
+        read(na, (receive_na, ReceivedClaim::from_na), &mut on_claim);
         *rests_until = Some(now() + REST);
     }
 }
 
-/// Has a socket let through what `filter` says; it is opened when it is first `needed`.
+/// Attaches `filter` to a socket, which is opened when it is first `needed`.
 fn filter(
     socket: &mut Option<Watched<OwnedFd>>,
     needed: bool,
@@ -124,34 +130,34 @@ fn open_na() -> io::Result<Socket> {
 
 async fn readable(socket: &Option<Watched<OwnedFd>>) {
     match socket {
-        // Only a runtime that ends has an error here.
+        // This fails only when the runtime shuts down.
         Some(socket) if socket.readable().await.is_ok() => {}
         Some(_) | None => std::future::pending().await,
     }
 }
 
-/// Reads one message: where it came in, and its length.
+/// Receives one message, and returns its interface and length.
 type Receive = fn(i32, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
 
-/// What a message claims.
+/// Parses the address claim in a message.
 type ClaimOf = fn(&[u8]) -> Option<ReceivedClaim>;
 
-/// Reads what waits, up to [`MOST`] messages.
+/// Reads up to [`MAX_MESSAGES`] queued messages.
 fn read(
     socket: &Option<Watched<OwnedFd>>,
     (receive, claim_of): (Receive, ClaimOf),
-    hear: &mut impl FnMut(IfIndex, Option<ReceivedClaim>),
+    on_claim: &mut impl FnMut(IfIndex, Option<ReceivedClaim>),
 ) {
     let Some(socket) = socket else { return };
     let mut message = [0; MESSAGE];
     for _ in 0..MOST {
         match receive(socket.get().as_raw_fd(), &mut message) {
             Ok((Some(interface), length)) => {
-                hear(interface, message.get(..length).and_then(claim_of));
+                on_claim(interface, message.get(..length).and_then(claim_of));
             }
             Ok((None, _)) | Err(Errno::EINTR) => {}
             Err(Errno::EAGAIN) => return socket.drained(),
-            // A link that went down, told once.
+            // For example, a link went down; the error is reported only once.
             Err(error) => debug!(%error, "cannot hear who claims addresses"),
         }
     }

@@ -1,16 +1,18 @@
-//! Socket filters that let pass what others claim of a few addresses, so that nothing else wakes anybody.
+//! BPF socket filters that pass only claims to our addresses, so that other ARP and ICMPv6 traffic causes no
+//! wakeups.
 
 use std::net::IpAddr;
 
 use socket2::SockFilter;
 
-/// Ranges of addresses that a filter tells apart; with more addresses the nearest ones share a range.
+/// Maximum number of address ranges in a filter. With more addresses, the closest ones share a range.
 const RANGES: usize = 64;
 
-/// Where the sender's address stands in an ARP message, and the last bytes of the target in an advertisement.
+/// Offsets of the sender address in an ARP message, and of the target's last four bytes in a neighbour
+/// advertisement.
 const ARP_SENDER: u32 = 14;
 const NA_TARGET: u32 = 20;
-/// The hop limit, by the kernel's way to look into the IP header (`SKF_NET_OFF`).
+/// Offset of the hop limit in the IPv6 header, relative to `SKF_NET_OFF`.
 const HOP_LIMIT: u32 = (-0x10_0000_i32 + 7).cast_unsigned();
 const ADVERTISEMENT: u32 = 136;
 
@@ -28,13 +30,13 @@ const fn operation(code: u32, if_true: u8, if_false: u8, value: u32) -> SockFilt
     SockFilter::new(code as u16, if_true, if_false, value)
 }
 
-/// ARP messages whose sender claims one of these IPv4 addresses, or one between two that are close.
+/// A filter for ARP messages whose sender address is one of `addresses`, or lies between two that are close.
 pub(super) fn arp_filter(addresses: impl Iterator<Item = IpAddr>) -> Vec<SockFilter> {
     with_ranges(vec![operation(LOAD_WORD, 0, 0, ARP_SENDER)], addresses)
 }
 
-/// Neighbour advertisements from the link itself (RFC 4861 §7.1.2) for one of these IPv6 addresses, as far as their last
-/// 32 bits tell.
+/// A filter for on-link neighbour advertisements (RFC 4861 §7.1.2) whose target matches one of `addresses` in
+/// its last 32 bits.
 pub(super) fn na_filter(addresses: impl Iterator<Item = IpAddr>) -> Vec<SockFilter> {
     let begin = vec![
         operation(LOAD_BYTE, 0, 0, 0),
@@ -63,15 +65,15 @@ fn last_bits(address: IpAddr) -> u32 {
     }
 }
 
-/// At most `most` ranges that hold all numbers and, with that, as few others as possible.
-fn ranges(mut numbers: Vec<u32>, most: usize) -> Vec<(u32, u32)> {
+/// At most `limit` ranges that cover all `numbers` and as few other values as possible.
+fn ranges(mut numbers: Vec<u32>, limit: usize) -> Vec<(u32, u32)> {
     numbers.sort_unstable();
     numbers.dedup();
     let (Some(first), Some(last)) = (numbers.first(), numbers.last()) else { return Vec::new() };
-    // The widest gaps are kept.
+    // Split at the widest gaps.
     let mut gaps: Vec<(u32, u32)> = numbers.windows(2).map(|pair| (pair[0], pair[1])).collect();
     gaps.sort_unstable_by_key(|(below, above)| std::cmp::Reverse(above - below));
-    gaps.truncate(most - 1);
+    gaps.truncate(limit - 1);
     gaps.retain(|(below, above)| above - below > 1);
     gaps.sort_unstable();
     let lows = std::iter::once(*first).chain(gaps.iter().map(|(_, above)| *above));
@@ -94,8 +96,8 @@ mod tests {
             (&[1, 3, 100, 200], 2, &[(1, 100), (200, 200)]),
             (&[0, u32::MAX], 1, &[(0, u32::MAX)]),
         ];
-        for (numbers, most, expected) in cases {
-            assert_eq!(ranges(numbers.to_vec(), *most), *expected, "{numbers:?}");
+        for (numbers, limit, expected) in cases {
+            assert_eq!(ranges(numbers.to_vec(), *limit), *expected, "{numbers:?}");
         }
     }
 

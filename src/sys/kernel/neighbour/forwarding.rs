@@ -1,4 +1,5 @@
-//! Whether this host is an IPv6 router on a link, which its advertisements must say (RFC 4861 §4.4).
+//! Determines whether this host is an IPv6 router on a link, for the Router flag of neighbour advertisements
+//! (RFC 4861 §4.4).
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,17 +8,18 @@ use vrrpd_model::units::{IfIndex, Instant};
 
 use crate::kernel::device;
 
-/// How long a reading is good for, as in keepalived.
+/// How long a `forwarding` sysctl value is cached, as in keepalived.
+//=> CACHE_TTL
 const FRESH: Duration = Duration::from_secs(5);
 
-/// The `forwarding` settings that were read lately.
+/// A cache of the IPv6 `forwarding` sysctl of each interface.
 #[derive(Default)]
 pub(super) struct Forwarding {
     read: HashMap<IfIndex, (Instant, bool)>,
 }
 
 impl Forwarding {
-    /// The setting of the interface, at most 5 s old; off when it cannot be read.
+    /// Whether forwarding is enabled on the interface; `false` if the sysctl cannot be read.
     pub(super) fn is_on(&mut self, interface: IfIndex, now: Instant) -> bool {
         match self.read.get(&interface) {
             Some((when, on)) if now.since(*when) < FRESH => *on,
@@ -26,7 +28,7 @@ impl Forwarding {
     }
 
     fn read_again(&mut self, interface: IfIndex, now: Instant) -> bool {
-        // Interfaces come and go; what is stale is not kept for ever.
+        // Evict expired entries, so that deleted interfaces do not accumulate.
         self.read.retain(|_, (when, _)| now.since(*when) < FRESH);
         let on = setting(interface);
         self.read.insert(interface, (now, on));

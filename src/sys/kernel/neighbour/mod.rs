@@ -1,9 +1,5 @@
-//! Telling a link where an address lives now, and hearing who else says so: gratuitous ARP and unsolicited neighbour
-//! advertisements.
-//!
-//! Owns one packet socket that receives nothing, and the sockets of [`Claims`]. In: addresses with their link and its
-//! hardware address. Out: frames on those links, and how many could not be sent; what others claim.
-//! Never here: when and how often to announce, which links take no announcements, what a claim leads to.
+//! Sends gratuitous ARP and unsolicited neighbour advertisements for virtual IPs, and detects conflicting
+//! ones from other hosts.
 
 mod claims;
 mod filter;
@@ -22,25 +18,23 @@ use vrrpd_proto::vrrp::Announcement;
 
 use super::sys::packet_address;
 
-/// Sends announcements.
+/// Sends gratuitous ARP and unsolicited neighbour advertisements through a packet socket.
 pub struct Announcer {
     socket: Socket,
     forwarding: Forwarding,
 }
 
 impl Announcer {
-    /// # Errors
-    /// The kernel's refusal of a packet socket: no CAP_NET_RAW.
+    /// Opens the packet socket, which requires CAP_NET_RAW.
     pub fn new() -> io::Result<Self> {
-        // Protocol 0: no frame is ever delivered to it.
+        // With protocol 0 the socket receives no frames.
         let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
         socket.set_nonblocking(true)?;
         Ok(Self { socket, forwarding: Forwarding::default() })
     }
 
-    /// Announces each address once a round, in order, `repeat` rounds, back to back.
-    ///
-    /// Returns how many frames could not be sent. `now` is the time of the order.
+    /// Announces all addresses in order, `repeat` times without a pause. Returns the number of frames that
+    /// could not be sent.
     pub fn announce(&mut self, addresses: &[Announcement], repeat: u32, now: Instant) -> usize {
         let mut failed = 0;
         for _ in 0..repeat {
@@ -87,7 +81,7 @@ impl Announcer {
     }
 }
 
-/// Where a frame goes: what stands in its first bytes.
+/// The link-layer destination of a frame, taken from its Ethernet header.
 fn destination(frame: &[u8], interface: IfIndex, ether_type: i32) -> SockAddr {
     let mac = frame.first_chunk().map_or(MacAddr::BROADCAST, |bytes| MacAddr(*bytes));
     packet_address(interface, u16::try_from(ether_type).unwrap_or(0), mac)

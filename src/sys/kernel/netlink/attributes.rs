@@ -1,24 +1,25 @@
-//! The bytes of netlink attributes.
-//!
-//! By hand: the crate for nftables messages brings six others along and leaves counters and user data untyped.
+//! Encodes netlink attributes. The crate for nftables messages is not used, because it adds six dependencies
+//! and leaves counters and user data untyped.
 
-/// Marks an attribute that consists of attributes.
+/// `NLA_F_NESTED`: the attribute contains other attributes.
 const NESTED: u16 = 1 << 15;
-/// Bytes before the value of an attribute: length and kind.
+/// Length of an attribute header: length and type.
 const HEAD: usize = 4;
 
-/// Bytes that most messages have room in, so that they need not move while they grow.
+/// Initial buffer capacity, enough for most messages.
+//=> INITIAL_CAPACITY
 const ROOM: usize = 128;
 
-/// Bytes of an address, which no other value of a fixed length exceeds.
+/// Maximum size of a fixed-length value: an IPv6 address.
+//=> MAX_FIXED_LEN
 const MOST_BYTES: usize = 16;
 
-/// Attributes in their order.
+/// A builder for a sequence of netlink attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in super::super) struct Attributes(Vec<u8>);
 
 impl Attributes {
-    /// One attribute with these bytes, at most some 65,000.
+    /// Appends an attribute with this value, which must be shorter than 64 KiB.
     pub(in super::super) fn bytes(mut self, kind: u16, value: &[u8]) -> Self {
         let whole = HEAD + value.len();
         let length = u16::try_from(whole).unwrap_or(u16::MAX);
@@ -32,8 +33,8 @@ impl Attributes {
         self
     }
 
-    /// The same for as many bytes as an address has, or fewer: a table of virtual servers has hundreds of thousands of those,
-    /// and to copy what has a known length takes a fraction of the time.
+    /// Appends an attribute of at most 16 bytes. A large IPVS table needs hundreds of thousands, and a
+    /// fixed-size copy is several times faster.
     pub(in super::super) fn value<const BYTES: usize>(mut self, kind: u16, value: [u8; BYTES]) -> Self {
         let mut whole = [0; HEAD + MOST_BYTES];
         whole[..HEAD].copy_from_slice(&head((HEAD + BYTES) as u16, kind));
@@ -42,22 +43,22 @@ impl Attributes {
         self
     }
 
-    /// A text, ended by a zero.
+    /// Appends a NUL-terminated string.
     pub(in super::super) fn text(self, kind: u16, value: &str) -> Self {
         self.bytes(kind, &[value.as_bytes(), &[0]].concat())
     }
 
-    /// A number in network byte order, as nftables wants all of them.
+    /// Appends a 32-bit number in network byte order, as nftables requires.
     pub(in super::super) fn number(self, kind: u16, value: u32) -> Self {
         self.value(kind, value.to_be_bytes())
     }
 
-    /// Attributes in an attribute.
+    /// Appends a nested attribute.
     pub(in super::super) fn nested(self, kind: u16, inner: &Self) -> Self {
         self.bytes(kind | NESTED, &inner.0)
     }
 
-    /// The same for attributes that `fill` puts behind those so far, at most some 65,000 bytes.
+    /// Appends a nested attribute, shorter than 64 KiB, whose contents `fill` writes in place.
     pub(in super::super) fn within(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
         let start = self.0.len();
         let mut filled = fill(self.bytes(kind | NESTED, &[]));
@@ -66,12 +67,10 @@ impl Attributes {
         filled
     }
 
-    /// The same for who keeps it.
     pub(in super::super) fn into_bytes(self) -> Vec<u8> {
         self.0
     }
 
-    /// Everything so far.
     pub(in super::super) fn as_bytes(&self) -> &[u8] {
         &self.0
     }
@@ -88,7 +87,7 @@ mod tests {
 
     #[test]
     fn attributes_are_what_nft_sends() {
-        // "in_link" of a chain, and `hook input priority -1`, as strace shows them.
+        // A chain named "in_link" and `hook input priority -1`, as captured with strace.
         let name = Attributes::default().text(3, "in_link");
         assert_eq!(name.as_bytes(), b"\x0c\0\x03\0in_link\0");
         let hook = Attributes::default().number(1, 1).number(2, u32::MAX);

@@ -1,4 +1,4 @@
-//! What the kernel says of links and addresses, in our own types.
+//! Converts netlink link and address messages to vrrpd's own types.
 
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
@@ -16,7 +16,7 @@ pub(in super::super) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetLink(message)
 }
 
-/// `None` for what is no interface: a bridge tells of its ports by the same messages, under its own family.
+/// Converts a link message. Returns `None` for messages of another family, such as those about bridge ports.
 pub(in super::super) fn link_of(message: &LinkMessage) -> Option<Link> {
     if message.header.interface_family != AddressFamily::Unspec {
         return None;
@@ -47,7 +47,7 @@ pub(in super::super) fn link_of(message: &LinkMessage) -> Option<Link> {
     Some(link)
 }
 
-/// `None` for an address of another family or without an interface.
+/// Converts an address message. Returns `None` if it is neither IPv4 nor IPv6, or has no interface.
 pub(in super::super) fn address_of(message: &AddressMessage) -> Option<LinkAddress> {
     let all = message.attributes.iter().find_map(|attribute| match attribute {
         AddressAttribute::Flags(all) => Some(*all),
@@ -63,7 +63,7 @@ pub(in super::super) fn address_of(message: &AddressMessage) -> Option<LinkAddre
     })
 }
 
-/// What a macvlan or ipvlan lies over.
+/// The parent and mode of a macvlan or ipvlan interface.
 fn over(message: &LinkMessage) -> Option<Over> {
     let kind = match Kind::of(message) {
         Kind::PrivateMacvlan => OverKind::PrivateMacvlan,
@@ -75,7 +75,7 @@ fn over(message: &LinkMessage) -> Option<Over> {
     Some(Over { parent: parent_of(message).and_then(IfIndex::new), kind })
 }
 
-/// The VRF that an interface is a port of.
+/// The VRF that an interface belongs to.
 fn vrf(message: &LinkMessage) -> Option<IfIndex> {
     let is_port = infos(message).iter().any(|info| matches!(info, LinkInfo::PortKind(InfoPortKind::Vrf)));
     message.attributes.iter().filter(|_| is_port).find_map(|attribute| match attribute {
@@ -84,8 +84,8 @@ fn vrf(message: &LinkMessage) -> Option<IfIndex> {
     })
 }
 
-/// A name that is no text can stand in no configuration. An interface that got such a name must not be taken for the one
-/// that it was.
+/// A placeholder for an interface name that is not UTF-8. No configuration can contain such a name, and a
+/// renamed interface must not keep its old one.
 fn nameless(index: u32) -> Option<IfName> {
     IfName::new(&format!("?{index}"))
 }
@@ -112,17 +112,17 @@ mod tests {
         [&length.to_ne_bytes()[..], &kind.to_ne_bytes(), &[0; 10], &body].concat()
     }
 
-    fn told(message: &[u8]) -> RouteNetlinkMessage {
-        let NetlinkPayload::InnerMessage(told) = parse(message).expect("it can be read").payload else {
+    fn parsed(message: &[u8]) -> RouteNetlinkMessage {
+        let NetlinkPayload::InnerMessage(parsed) = parse(message).expect("it can be read").payload else {
             panic!("no message")
         };
-        told
+        parsed
     }
 
-    /// Interface 7, Ethernet, up and running.
+    /// Parses a message for interface 7, an Ethernet link that is up and running.
     fn link(attributes: &[Vec<u8>]) -> Option<Link> {
         let head = [&[0, 0, 1, 0][..], &7_u32.to_ne_bytes(), &0x1043_u32.to_ne_bytes(), &[0; 4]].concat();
-        match told(&message(libc::RTM_NEWLINK, &head, attributes)) {
+        match parsed(&message(libc::RTM_NEWLINK, &head, attributes)) {
             RouteNetlinkMessage::NewLink(message) => link_of(&message),
             other => panic!("{other:?}"),
         }
@@ -163,7 +163,7 @@ mod tests {
     fn a_label_that_cannot_be_read_does_not_hide_the_address() {
         let head = [&[2, 24, 0, 0][..], &7_u32.to_ne_bytes()].concat();
         let attributes = [attribute(3, NOT_UTF8), attribute(2, &[192, 0, 2, 1])];
-        let RouteNetlinkMessage::DelAddress(gone) = told(&message(libc::RTM_DELADDR, &head, &attributes))
+        let RouteNetlinkMessage::DelAddress(gone) = parsed(&message(libc::RTM_DELADDR, &head, &attributes))
         else {
             panic!("an address")
         };
@@ -171,8 +171,9 @@ mod tests {
     }
 
     #[test]
+    //=> non_utf8_interface_name_gets_a_placeholder
     fn an_interface_whose_name_is_no_text_is_known_by_another_one() {
         let name = link(&[attribute(3, NOT_UTF8)]).map(|link| link.name);
-        assert_eq!(name, IfName::new("?7"), "whoever had a name before has it no more");
+        assert_eq!(name, IfName::new("?7"), "the previous name is replaced");
     }
 }

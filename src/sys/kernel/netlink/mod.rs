@@ -1,7 +1,5 @@
-//! Netlink as the rooms beside it need it: requests answered at once, notices, facts out of messages.
-//!
-//! In: messages to send, groups to listen to. Out: the kernel's answers, in order; links and addresses in our own types.
-//! Never here: which addresses or links matter, waiting.
+//! Netlink plumbing for the other kernel modules: synchronous requests, subscriptions to notifications, and
+//! message conversion.
 
 mod attributes;
 mod facts;

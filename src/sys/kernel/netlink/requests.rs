@@ -1,4 +1,4 @@
-//! Requests of the worker: changes in batches, each with the kernel's answer, and questions.
+//! Synchronous netlink requests: batched changes with one result each, queries and dumps.
 
 use std::io;
 
@@ -9,75 +9,72 @@ use vrrpd_model::config::ReceiveBuffer;
 
 use super::{HEADER, set_receive_buffer};
 
-/// Messages in one datagram: beyond about 100 there is no gain, and their answers must fit the receive buffer.
+/// Maximum number of messages per datagram. Larger batches are no faster, and the replies must fit the
+/// receive buffer.
 pub(in super::super) const BATCH: usize = 100;
 
-/// Attribute of an error message that holds the kernel's text (`NLMSGERR_ATTR_MSG`).
+/// `NLMSGERR_ATTR_MSG`: the attribute with the kernel's error text.
 const ERROR_TEXT: u16 = 1;
 
-/// Why the kernel did not do what a message asked for.
+/// Why a netlink request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+//=> NetlinkError
 pub enum Refusal {
-    /// The kernel's error number and, when it gave one, its explanation.
+    /// The kernel rejected the request.
     #[error("{}{}", io::Error::from_raw_os_error(*errno), text.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
     Errno {
-        /// As in errno(3).
+        /// The error number, as in errno(3).
         errno: i32,
-        /// The kernel's own words.
+        /// The kernel's explanation (extended ACK), if any.
         text: Option<String>,
     },
-    /// The answer was lost, so the outcome is unknown.
+    /// The reply was lost, so the outcome is unknown.
     #[error("the kernel gave no answer")]
     NoAnswer,
 }
 
 impl Refusal {
-    /// Whether the kernel refused with this number.
+    /// Whether the kernel rejected the request with this errno.
     pub(in super::super) fn is(&self, expected: Errno) -> bool {
         matches!(self, Self::Errno { errno, .. } if *errno == expected as i32)
     }
 }
 
-/// One request socket, and what the worker asks of it beside dumps.
+/// A netlink socket for synchronous requests.
 pub(in super::super) struct Requests<M = RouteNetlinkMessage>(RequestSocket<M>);
 
 impl<M: Message> Requests<M> {
-    /// # Errors
-    /// The kernel's refusal of a socket.
     pub(in super::super) fn new() -> io::Result<Self> {
         RequestSocket::open().map(Self)
     }
 
-    /// One that the kernel answers with a refusal, whatever it is asked.
+    /// A socket on which every request fails.
     #[cfg(test)]
     pub(in super::super) fn refused() -> io::Result<Self> {
         RequestSocket::refused().map(Self)
     }
 
-    /// See [`RequestSocket::port`].
+    /// The netlink port ID of this socket.
     pub(in super::super) fn port(&self) -> u32 {
         self.0.port()
     }
 
-    /// Room for answers.
+    /// Sets the receive buffer size of the socket.
     pub(in super::super) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(&self.0, wanted);
     }
 
-    /// See [`RequestSocket::filter_dumps`].
+    /// Makes the kernel filter dumps by the fields of the request; see [`RequestSocket::filter_dumps`].
     pub(in super::super) fn filter_dumps(&mut self) {
         self.0.filter_dumps();
     }
 
-    /// Asks for a whole table; see [`RequestSocket::dump`].
-    ///
-    /// # Errors
-    /// The kernel's refusal.
+    /// Dumps a whole kernel table.
     pub(in super::super) fn dump(&mut self, request: &M) -> io::Result<Vec<M>> {
         self.0.dump(request)
     }
 
-    /// Sends the messages in batches and returns the kernel's answer to each, in their order.
+    /// Sends the requests in batches, and returns their results in the same order.
     pub(in super::super) fn perform(
         &mut self,
         requests: impl Iterator<Item = M>,
@@ -86,32 +83,32 @@ impl<M: Message> Requests<M> {
         self.perform_each(requests.map(|request| (request, flags)))
     }
 
-    /// As [`Self::perform`], each message with flags of its own.
+    /// Like [`Self::perform`], with separate flags for each request.
     pub(in super::super) fn perform_each(
         &mut self,
         requests: impl Iterator<Item = (M, u16)>,
     ) -> Vec<Result<(), Refusal>> {
-        let (mut requests, mut answers) = (requests.peekable(), Vec::new());
+        let (mut requests, mut results) = (requests.peekable(), Vec::new());
         loop {
             let (mut first, mut count) = (None, 0);
             while count < BATCH
                 && let Some((request, flags)) = requests.next()
             {
                 count += 1;
-                // The kernel works them off in order, and says what it refuses whether asked or not.
+                // The kernel processes requests in order and reports errors even without `NLM_F_ACK`.
                 let is_last = count == BATCH || requests.peek().is_none();
                 let sequence = self.0.append(request, flags | if is_last { NLM_F_ACK } else { 0 });
                 first.get_or_insert(sequence);
             }
-            let Some(first) = first else { return answers };
-            answers.extend(self.exchange(first, count));
+            let Some(first) = first else { return results };
+            results.extend(self.exchange(first, count));
         }
     }
 
-    /// Asks for one thing.
+    /// Sends a query that has a single reply.
     ///
     /// # Errors
-    /// The kernel's refusal: ENODEV for an interface that does not exist.
+    /// The kernel's error, such as ENODEV for an interface that does not exist.
     pub(in super::super) fn get(&mut self, request: M) -> io::Result<M> {
         let sequence = self.0.append(request, 0);
         self.0.send()?;
@@ -127,38 +124,37 @@ impl<M: Message> Requests<M> {
         }
     }
 
-    /// Sends what waits, `count` messages from sequence number `first`, and collects the answers.
+    /// Sends the `count` buffered requests, numbered from `first`, and collects their results.
     fn exchange(&mut self, first: u32, count: usize) -> Vec<Result<(), Refusal>> {
         if let Err(error) = self.0.send() {
             return vec![Err(refusal(&error)); count];
         }
-        let mut answers = vec![None; count];
-        while answers.last().is_some_and(Option::is_none) {
+        let mut results = vec![None; count];
+        while results.last().is_some_and(Option::is_none) {
             let Ok(received) = self.0.receive() else { break };
             for message in received {
-                let place = message.header.sequence_number.wrapping_sub(first) as usize;
-                if let (NetlinkPayload::Error(error), Some(answer)) =
-                    (message.payload, answers.get_mut(place))
+                let index = message.header.sequence_number.wrapping_sub(first) as usize;
+                if let (NetlinkPayload::Error(error), Some(result)) =
+                    (message.payload, results.get_mut(index))
                 {
-                    *answer = Some(outcome(&error));
+                    *result = Some(outcome(&error));
                 }
             }
         }
-        let is_whole = !self.0.has_lost() && answers.last().is_some_and(Option::is_some);
-        let silence = if is_whole { Ok(()) } else { Err(Refusal::NoAnswer) };
-        answers.into_iter().map(|answer| answer.unwrap_or_else(|| silence.clone())).collect()
+        let is_whole = !self.0.has_lost() && results.last().is_some_and(Option::is_some);
+        let unacknowledged = if is_whole { Ok(()) } else { Err(Refusal::NoAnswer) };
+        results.into_iter().map(|result| result.unwrap_or_else(|| unacknowledged.clone())).collect()
     }
 }
 
-/// What a socket that refuses a message means.
+/// Converts the error of a failed send.
+//=> send_error
 pub(in super::super) fn refusal(error: &io::Error) -> Refusal {
     error.raw_os_error().map_or(Refusal::NoAnswer, |errno| Refusal::Errno { errno, text: None })
 }
 
-/// What an acknowledgement says.
-///
-/// # Errors
-/// The kernel's refusal.
+/// Converts a netlink acknowledgement to a result.
+//=> ack_result
 pub(in super::super) fn outcome(message: &ErrorMessage) -> Result<(), Refusal> {
     match message.raw_code() {
         0 => Ok(()),
@@ -166,7 +162,7 @@ pub(in super::super) fn outcome(message: &ErrorMessage) -> Result<(), Refusal> {
     }
 }
 
-/// The kernel's words among the attributes behind the header of the refused request.
+/// Extracts the kernel's error text from the attributes that follow the header of the rejected request.
 fn error_text(request: &[u8]) -> Option<String> {
     let text = NlasIterator::new(request.get(HEADER..)?)
         .map_while(Result::ok)
@@ -179,6 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> error_message_includes_the_kernel_text
     fn a_refusal_reads_as_the_kernel_said_it() {
         let text = Some("ipv4: Invalid scope value".to_owned());
         let cases = [

@@ -1,4 +1,5 @@
-//! When tables of the kernel are read again of which notices were lost: at once, and after a pause when the kernel refused.
+//! Schedules a new dump of a kernel table after netlink notifications were lost: immediately, and with
+//! backoff if the dump fails.
 
 use std::io;
 use std::time::Duration;
@@ -8,15 +9,19 @@ use vrrpd_model::units::{Backoff, Instant, LogLimit};
 
 use crate::kernel::{now, rest_until};
 
-/// How often the log says that notices were lost.
+/// Minimum interval between log lines about lost notifications.
+//=> LOG_INTERVAL
 const SAID_EVERY: Duration = Duration::from_secs(60);
 
-/// Whether some tables have to be read again.
+/// Tracks whether and when a kernel table must be dumped again.
+//=> Resync
 pub(in super::super) struct Rereading {
-    /// Which they are.
+    /// The name of the table in log messages.
     what: &'static str,
     at: Option<Instant>,
+    //=> backoff
     pauses: Backoff,
+    //=> log_limit
     said: LogLimit<()>,
 }
 
@@ -25,7 +30,7 @@ impl Rereading {
         Self { what, at: None, pauses: Backoff::RETRY, said: LogLimit::new(SAID_EVERY) }
     }
 
-    /// The kernel had more to tell than there was room for.
+    /// Records that the socket buffer overflowed and notifications were lost.
     pub(in super::super) fn lost(&mut self) {
         let (now, what) = (now(), self.what);
         self.at = Some(self.at.unwrap_or(now));
@@ -34,7 +39,7 @@ impl Rereading {
         }
     }
 
-    /// Takes note of what came of a reading. What is known stays as it was after one that failed.
+    /// Records the result of a dump, and schedules a retry if it failed.
     pub(in super::super) fn done(&mut self, outcome: io::Result<()>) {
         let Err(error) = outcome else {
             self.at = None;
@@ -49,12 +54,12 @@ impl Rereading {
         self.at = Some(now() + self.pauses.next_pause());
     }
 
-    /// Whether it is time.
+    /// Whether the dump is due now.
     pub(in super::super) fn is_due(&self) -> bool {
         self.at.is_some_and(|at| at <= now())
     }
 
-    /// Waits until it is time, for ever when there is nothing to read again. Cancel-safe.
+    /// Waits until a dump is due; forever if none is needed. Cancel-safe.
     pub(in super::super) async fn due(&self) {
         match self.at {
             Some(at) => rest_until(at).await,

@@ -1,4 +1,4 @@
-//! How much the kernel may tell a netlink socket before somebody reads.
+//! Sets the receive buffer size of netlink sockets.
 
 use std::os::fd::AsFd;
 
@@ -6,12 +6,13 @@ use nix::sys::socket::{getsockopt, setsockopt, sockopt};
 use tracing::warn;
 use vrrpd_model::config::ReceiveBuffer;
 
-/// The kernel doubles the size, in a C int.
+/// The largest size that can be requested: the kernel doubles it in a C `int`.
+//=> MAX_SIZE
 const MOST: u32 = i32::MAX.cast_unsigned() / 2;
 
-/// Gives the socket the receive buffer that is `wanted`, if one is.
+/// Sets the receive buffer of `socket`, unless the `wanted` size is 0.
 ///
-/// Beyond `net.core.rmem_max` that takes `force` and CAP_NET_ADMIN over the initial namespace; else the limit counts.
+/// Exceeding `net.core.rmem_max` requires `force` and CAP_NET_ADMIN in the initial user namespace.
 pub(in super::super) fn set_receive_buffer(socket: &impl AsFd, wanted: ReceiveBuffer) {
     if wanted.bytes == 0 {
         return;
@@ -33,17 +34,18 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> buffer_size_is_applied_and_0_keeps_the_default
     fn a_socket_has_the_room_that_is_asked_for_and_keeps_its_own_for_0() {
         let flags = SockFlag::SOCK_CLOEXEC;
         let netlink =
             socket(AddressFamily::Netlink, SockType::Raw, flags, SockProtocol::NetlinkRoute).unwrap();
-        let room = || getsockopt(&netlink, sockopt::RcvBuf).unwrap();
-        let usual = room();
+        let size = || getsockopt(&netlink, sockopt::RcvBuf).unwrap();
+        let default = size();
         set_receive_buffer(&netlink, ReceiveBuffer { bytes: 0, force: true });
-        assert_eq!(room(), usual);
+        assert_eq!(size(), default);
         set_receive_buffer(&netlink, ReceiveBuffer { bytes: 40_000, force: false });
-        assert_eq!(room(), 80_000);
+        assert_eq!(size(), 80_000);
         set_receive_buffer(&netlink, ReceiveBuffer { bytes: u32::MAX, force: false });
-        assert!(room() > 80_000, "as much as the host allows");
+        assert!(size() > 80_000, "as much as the host allows");
     }
 }

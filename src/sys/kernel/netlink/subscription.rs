@@ -1,4 +1,4 @@
-//! A socket on which the kernel tells of changes.
+//! A netlink socket that receives multicast notifications.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -12,36 +12,38 @@ use vrrpd_model::config::ReceiveBuffer;
 use super::super::sys::Watched;
 use super::set_receive_buffer;
 
-/// Room for the notices of thousands of addresses that change at once; the kernel doubles it.
+/// Receive buffer size, enough for thousands of addresses that change at once. The kernel doubles it.
 const RECEIVE_BUFFER: usize = 4 << 20;
-/// Notices are far smaller than this.
+/// Size of the read buffer, far larger than any notification.
 const DATAGRAM: usize = 64 * 1024;
-/// Datagrams thrown away at most: enough to empty a full buffer, a bound against a kernel that never stops.
+/// Maximum number of datagrams to discard: enough to drain a full buffer, but finite during a flood.
+//=> MAX_DISCARD
 const DISCARD_MOST: usize = 100_000;
 
-/// What one look at the socket brought.
+/// The result of one read from a subscription.
+//=> Notification
 pub(in super::super) enum Notice<'a> {
-    /// Messages of the kernel.
+    /// A datagram with messages from the kernel.
     Datagram(&'a [u8]),
-    /// The kernel had more to tell than the socket could hold.
+    /// The socket buffer overflowed, and notifications were lost.
     Lost,
-    /// All was read.
+    /// No datagram is queued.
     Nothing,
 }
 
-/// A netlink socket that only listens, so that nothing but notices can fill it.
+/// A netlink socket that is used only for notifications, so that no replies can fill its buffer.
 pub(in super::super) struct Subscription {
     socket: Watched<OwnedFd>,
     buffer: Box<[u8]>,
 }
 
 impl Subscription {
-    /// Listens to these multicast groups (`RTMGRP_*`).
+    /// Subscribes to these rtnetlink multicast groups (`RTMGRP_*`).
     pub(in super::super) fn new(groups: u32) -> io::Result<Self> {
         Self::of(SockProtocol::NetlinkRoute, groups)
     }
 
-    /// The same of netfilter (`1 << NFNLGRP_* - 1`).
+    /// Subscribes to these netfilter multicast groups (`1 << (NFNLGRP_* - 1)`).
     pub(in super::super) fn of_netfilter(groups: u32) -> io::Result<Self> {
         Self::of(SockProtocol::NetlinkNetFilter, groups)
     }
@@ -49,7 +51,7 @@ impl Subscription {
     fn of(protocol: SockProtocol, groups: u32) -> io::Result<Self> {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         let socket = socket(AddressFamily::Netlink, SockType::Raw, flags, protocol)?;
-        // Without CAP_NET_ADMIN over the initial namespace net.core.rmem_max is the limit.
+        // Without CAP_NET_ADMIN in the initial user namespace, `net.core.rmem_max` limits the size.
         if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
             setsockopt(&socket, sockopt::RcvBuf, &RECEIVE_BUFFER)?;
         }
@@ -57,7 +59,7 @@ impl Subscription {
         Ok(Self { socket: Watched::new(socket)?, buffer: vec![0; DATAGRAM].into() })
     }
 
-    /// Room for notices that wait.
+    /// Sets the receive buffer size of the socket.
     pub(in super::super) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(self.socket.get(), wanted);
     }
@@ -66,11 +68,11 @@ impl Subscription {
         self.socket.readable().await
     }
 
-    /// One look, which never waits.
+    /// Reads one datagram without blocking.
     pub(in super::super) fn receive(&mut self) -> io::Result<Notice<'_>> {
         loop {
             match recvfrom::<NetlinkAddr>(self.socket.get().as_raw_fd(), &mut self.buffer) {
-                // Only port 0 is the kernel.
+                // Accept only messages from the kernel, which has port 0.
                 Ok((length, Some(sender))) if sender.pid() == 0 => {
                     return Ok(Notice::Datagram(self.buffer.get(..length).unwrap_or_default()));
                 }
@@ -81,7 +83,7 @@ impl Subscription {
                     return Ok(Notice::Nothing);
                 }
                 Err(error) => {
-                    // Whoever reads again at once would do so for ever.
+                    // Clear the readiness, or the caller would spin on a persistent error.
                     self.socket.drained();
                     return Err(error.into());
                 }
@@ -89,7 +91,7 @@ impl Subscription {
         }
     }
 
-    /// Throws away what waits.
+    /// Discards all queued notifications.
     pub(in super::super) fn discard(&mut self) -> io::Result<()> {
         for _ in 0..DISCARD_MOST {
             if let Notice::Nothing = self.receive()? {

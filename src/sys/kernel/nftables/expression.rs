@@ -1,29 +1,29 @@
-//! What a rule of nftables is made of: loads into registers, tests, a verdict.
+//! Builds the expressions of an nftables rule: register loads, comparisons, lookups and a verdict.
 
 use super::super::netlink::Attributes;
 use super::nfta;
 
-/// `NFTA_LIST_ELEM`: a member of a list.
+/// `NFTA_LIST_ELEM`: an element of a list.
 pub(in super::super) const MEMBER: u16 = 1;
-/// `NFTA_DATA_VALUE`: bytes to compare with.
+/// `NFTA_DATA_VALUE`: a constant value.
 pub(in super::super) const VALUE: u16 = 1;
-/// `NFTA_DATA_VERDICT`.
+/// `NFTA_DATA_VERDICT`: a verdict value.
 const VERDICT: u16 = 2;
-/// The register of verdicts, the first of 16 bytes, and the second.
+/// The verdict register, and the first two 16-byte data registers.
 const VERDICT_REGISTER: u32 = 0;
 const FIRST: u32 = 1;
 const SECOND: u32 = 2;
-/// The first of the registers of four bytes, which share the room of the others (`NFT_REG32_00`).
+/// `NFT_REG32_00`: the first 4-byte register. These overlay the 16-byte registers.
 const SMALL: u32 = 8;
 
-/// Where bytes of a packet are found (`NFT_PAYLOAD_*_HEADER`).
+/// The packet header that a payload offset refers to (`NFT_PAYLOAD_*_HEADER`).
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) enum Header {
     Network = 1,
     Transport = 2,
 }
 
-/// What is known of a packet beside its bytes (`NFT_META_*`).
+/// A key for packet metadata (`NFT_META_*`).
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) enum Meta {
     Mark = 3,
@@ -34,18 +34,18 @@ pub(in super::super) enum Meta {
     OutKind = 27,
 }
 
-/// What becomes of a packet.
+/// The verdict of an nftables rule.
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) enum Verdict {
     Drop,
     Accept,
-    /// That chain decides; it does not come back.
+    /// Continue in the named chain, without returning.
     Goto(&'static str),
-    /// The rest of the chain does not matter.
+    /// Skip the rest of the current chain.
     Return,
 }
 
-/// A rule under construction.
+/// A builder for the expression list of one nftables rule.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct Expressions(Attributes);
 
@@ -55,12 +55,12 @@ impl Expressions {
         Self(self.0.nested(MEMBER, &expression))
     }
 
-    /// `length` bytes at `offset` of a header, into the first register.
+    /// Loads `length` bytes at `offset` in a packet header into the first register.
     pub(in super::super) fn load(self, header: Header, offset: u32, length: u32) -> Self {
         self.load_into(FIRST, header, offset, length)
     }
 
-    /// The same, behind the first `behind` bytes of the registers, a multiple of four.
+    /// Like [`Self::load`], but stores after the first `behind` bytes of the registers, a multiple of four.
     pub(in super::super) fn append(self, behind: u32, header: Header, offset: u32, length: u32) -> Self {
         self.load_into(SMALL + behind / 4, header, offset, length)
     }
@@ -74,7 +74,7 @@ impl Expressions {
         self.expression("payload", &data)
     }
 
-    /// Into the first register.
+    /// Loads packet metadata into the first register.
     pub(in super::super) fn load_meta(self, meta: Meta) -> Self {
         self.expression(
             "meta",
@@ -82,7 +82,7 @@ impl Expressions {
         )
     }
 
-    /// Into the second register, behind the 16 bytes of the first.
+    /// Loads packet metadata into the second register, which follows the 16 bytes of the first.
     pub(in super::super) fn append_meta(self, meta: Meta) -> Self {
         self.expression(
             "meta",
@@ -90,7 +90,7 @@ impl Expressions {
         )
     }
 
-    /// Leaves of the first register what `mask` has set.
+    /// ANDs the first register with `mask`.
     pub(in super::super) fn mask(self, mask: &[u8]) -> Self {
         let length = u32::try_from(mask.len()).unwrap_or(u32::MAX);
         let value = |bytes: &[u8]| Attributes::default().bytes(VALUE, bytes);
@@ -103,12 +103,12 @@ impl Expressions {
         self.expression("bitwise", &data)
     }
 
-    /// Goes on only when the first register holds `value`.
+    /// Matches if the first register equals `value`.
     pub(in super::super) fn is(self, value: &[u8]) -> Self {
         self.compare(FIRST, value)
     }
 
-    /// The same of the second register.
+    /// Matches if the second register equals `value`.
     pub(in super::super) fn second_is(self, value: &[u8]) -> Self {
         self.compare(SECOND, value)
     }
@@ -123,7 +123,7 @@ impl Expressions {
         self.expression("cmp", &data)
     }
 
-    /// Goes on only when the set holds what is in the registers from the first.
+    /// Matches if `set` contains the key that starts in the first register.
     pub(in super::super) fn looked_up_in(self, set: &str) -> Self {
         self.expression(
             "lookup",
@@ -131,7 +131,7 @@ impl Expressions {
         )
     }
 
-    /// Goes on only when the map knows what is in the second register, which then holds what the map says.
+    /// Matches if `map` contains the key in the second register, and replaces it by the mapped value.
     pub(in super::super) fn second_mapped_by(self, map: &str) -> Self {
         self.expression(
             "lookup",
@@ -142,7 +142,8 @@ impl Expressions {
         )
     }
 
-    /// Goes on only when the map knows what is in the registers from the first, which then holds what the map says.
+    /// Matches if `map` contains the key that starts in the first register, and stores the mapped value
+    /// there.
     pub(in super::super) fn mapped_by(self, map: &str) -> Self {
         self.expression(
             "lookup",
@@ -153,7 +154,7 @@ impl Expressions {
         )
     }
 
-    /// Marks the packet with what is in the first register.
+    /// Sets the packet's firewall mark to the first register.
     pub(in super::super) fn set_mark(self) -> Self {
         self.expression(
             "meta",
@@ -161,7 +162,7 @@ impl Expressions {
         )
     }
 
-    /// Sends a copy to the address in the first register, by the interface in the second.
+    /// Sends a copy of the packet to the address in the first register, through the interface in the second.
     pub(in super::super) fn duplicate(self) -> Self {
         self.expression(
             "dup",
@@ -169,12 +170,12 @@ impl Expressions {
         )
     }
 
-    /// Counts packets that come here.
+    /// Counts the packets that reach this point.
     pub(in super::super) fn counter(self) -> Self {
         self.expression("counter", &Attributes::default())
     }
 
-    /// Ends the rule.
+    /// Ends the rule with a verdict.
     pub(in super::super) fn verdict(self, verdict: Verdict) -> Self {
         let verdict = match verdict {
             Verdict::Drop => code(0),
@@ -190,13 +191,13 @@ impl Expressions {
         self.expression("immediate", &data)
     }
 
-    /// The list for a message.
+    /// The encoded expression list.
     pub(in super::super) fn attributes(&self) -> &Attributes {
         &self.0
     }
 }
 
-/// `NF_DROP`, `NF_ACCEPT` or one of nftables' own, which are negative.
+/// Encodes a verdict code: `NF_DROP`, `NF_ACCEPT`, or one of the negative `NFT_*` codes.
 fn code(code: i32) -> Attributes {
     Attributes::default().number(nfta::VERDICT_CODE, code.cast_unsigned())
 }

@@ -1,4 +1,4 @@
-//! Messages that change one table of nftables.
+//! Builds the netlink messages that change one nftables table.
 
 use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE};
 use vrrpd_model::units::Family;
@@ -7,7 +7,7 @@ use super::super::netlink::Attributes;
 use super::expression::{Expressions, MEMBER, VALUE};
 use super::nfta;
 
-/// The kinds of message (`NFT_MSG_*`).
+/// Message types (`NFT_MSG_*`).
 const NEW_TABLE: u16 = 0;
 const GET_TABLE: u16 = 1;
 const DELETE_TABLE: u16 = 2;
@@ -17,20 +17,20 @@ const NEW_SET: u16 = 9;
 const NEW_ELEMENTS: u16 = 12;
 const DELETE_ELEMENTS: u16 = 14;
 
-/// `NFT_SET_CONSTANT`: nobody changes it.
+/// `NFT_SET_CONSTANT`: the set is immutable.
 const CONSTANT: u32 = 2;
-/// `NFT_SET_INTERVAL`: its members are ranges.
+/// `NFT_SET_INTERVAL`: the elements are ranges.
 const INTERVAL: u32 = 4;
-/// `NFT_SET_MAP`: its members have values.
+/// `NFT_SET_MAP`: the elements have values.
 const MAP: u32 = 8;
-/// `NFT_SET_CONCAT`: its keys have parts, each a range of its own.
+/// `NFT_SET_CONCAT`: the keys consist of fields, each with its own range.
 const CONCATENATED: u32 = 0x80;
-/// `NF_ACCEPT`.
+/// `NF_ACCEPT`, the policy of our base chains.
 const ACCEPT: u32 = 1;
-/// Members of a set in one message: their list must fit an attribute of 64 KiB.
+/// Maximum number of set elements per message, so that their list fits an attribute of 64 KiB.
 const ELEMENTS: usize = 800;
 
-/// A message without what depends on its place in a transaction.
+/// An nftables message, without the netlink header that it gets in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super) struct Message {
     pub(in super::super) kind: u16,
@@ -40,29 +40,31 @@ pub(in super::super) struct Message {
     pub(in super::super) attributes: Attributes,
 }
 
-/// Where a chain stands (`NF_INET_*`).
+/// The netfilter hook of a base chain (`NF_INET_*`).
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) enum Hook {
-    /// Packets for this host.
+    /// Packets addressed to this host.
     Input = 1,
-    /// Packets of this host.
+    /// Packets sent by this host.
     Output = 3,
 }
 
-/// What a set holds: its length in bytes, the number by which nft knows how to print it, and whether it has the byte
-/// order of this host.
+/// The data type of set keys or map values: its length in bytes, the type ID that `nft` uses to print it, and
+/// whether it is in host byte order.
 #[derive(Clone, Copy, Debug)]
+//=> DataType
 pub(in super::super) struct SetOf {
     pub(in super::super) bytes: u32,
+    //=> type_id
     pub(in super::super) printed_as: u32,
     pub(in super::super) native: bool,
 }
 
-/// A member of a set, or of a map with its value.
+/// An element of a set, or of a map with its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super) struct Member {
     pub(in super::super) key: Vec<u8>,
-    /// When it is a range, which then begins with `key`.
+    /// The last key of a range that begins with `key`.
     pub(in super::super) last: Option<Vec<u8>>,
     pub(in super::super) value: Option<Vec<u8>>,
 }
@@ -73,7 +75,7 @@ impl From<Vec<u8>> for Member {
     }
 }
 
-/// Makes messages for one table.
+/// Builds the messages for one nftables table.
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) struct Table<'a> {
     pub(in super::super) family: Family,
@@ -89,32 +91,33 @@ impl Table<'_> {
         Message { kind, flags, family: u8::try_from(family).unwrap_or_default(), attributes }
     }
 
-    /// Every message begins with the table's name.
+    /// The table name attribute, with which every message begins.
     fn named(self) -> Attributes {
         Attributes::default().text(nfta::TABLE_NAME, self.name)
     }
 
-    /// The table; one that is there stays as it is.
+    /// Creates the table, unless it exists.
     pub(in super::super) fn create(self) -> Message {
         self.message(NEW_TABLE, NLM_F_CREATE, self.named())
     }
 
-    /// A question: whether the table is there.
+    /// Queries whether the table exists.
     pub(in super::super) fn get(self) -> Message {
         self.message(GET_TABLE, 0, self.named())
     }
 
-    /// The table with all that is in it.
+    /// Deletes the table with all its contents.
     pub(in super::super) fn delete(self) -> Message {
         self.message(DELETE_TABLE, 0, self.named())
     }
 
-    /// A chain to go to.
+    /// Creates a regular chain, which is the target of a `goto`.
     pub(in super::super) fn chain(self, name: &str) -> Message {
         self.message(NEW_CHAIN, NLM_F_CREATE, self.named().text(nfta::CHAIN_NAME, name))
     }
 
-    /// A chain that sees packets by itself.
+    /// Creates a base chain, which is attached to a netfilter hook.
+    //=> base_chain
     pub(in super::super) fn hooked_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
         let hook = Attributes::default()
             .number(nfta::HOOK_HOOKNUM, hook as u32)
@@ -128,25 +131,25 @@ impl Table<'_> {
         self.message(NEW_CHAIN, NLM_F_CREATE, attributes)
     }
 
-    /// An empty set; `id` is its own within the transaction.
+    /// Creates an empty set. `id` must be unique within the transaction.
     pub(in super::super) fn set(self, id: u32, name: &str, of: SetOf) -> Message {
         let attributes = self.set_attributes(id, name, of, 0).bytes(nfta::SET_USERDATA, &byte_order(0, of));
         self.message(NEW_SET, NLM_F_CREATE, attributes)
     }
 
-    /// An empty map to `to`.
+    /// Creates an empty map with values of type `to`.
     pub(in super::super) fn map(self, id: u32, name: &str, of: SetOf, to: SetOf) -> Message {
         let attributes = self
             .set_attributes(id, name, of, MAP)
             .number(nfta::SET_DATA_TYPE, to.printed_as)
             .number(nfta::SET_DATA_LEN, to.bytes);
-        let notes = [byte_order(0, of), byte_order(1, to)].concat();
-        self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &notes))
+        let user_data = [byte_order(0, of), byte_order(1, to)].concat();
+        self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &user_data))
     }
 
-    /// An empty map from ranges of `parts` to `to`.
+    /// Creates an empty map from ranges of the concatenated `parts` to values of type `to`.
     pub(in super::super) fn interval_map(self, id: u32, name: &str, parts: [SetOf; 2], to: SetOf) -> Message {
-        // Numbers of types have six bits; each part begins at a register of four bytes.
+        // Type IDs have six bits, and each field is padded to a 4-byte register.
         let of = parts.iter().fold(SetOf { bytes: 0, printed_as: 0, native: false }, |whole, part| SetOf {
             bytes: whole.bytes + part.bytes.next_multiple_of(4),
             printed_as: whole.printed_as << 6 | part.printed_as,
@@ -160,11 +163,11 @@ impl Table<'_> {
             .number(nfta::SET_DATA_TYPE, to.printed_as)
             .number(nfta::SET_DATA_LEN, to.bytes)
             .nested(nfta::SET_DESC, &Attributes::default().nested(nfta::SET_DESC_CONCAT, &fields));
-        let notes = [byte_order(0, of), byte_order(1, to)].concat();
-        self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &notes))
+        let user_data = [byte_order(0, of), byte_order(1, to)].concat();
+        self.message(NEW_SET, NLM_F_CREATE, attributes.bytes(nfta::SET_USERDATA, &user_data))
     }
 
-    /// A set that keeps the members of this transaction.
+    /// Creates an immutable set, whose elements must be added in the same transaction.
     pub(in super::super) fn constant_set(self, id: u32, name: &str, of: SetOf) -> Message {
         self.message(NEW_SET, NLM_F_CREATE, self.set_attributes(id, name, of, CONSTANT))
     }
@@ -177,7 +180,7 @@ impl Table<'_> {
             .number(nfta::SET_ID, id)
     }
 
-    /// Members for a set; one that is there already is no error.
+    /// Adds elements to a set. An existing element is not an error.
     pub(in super::super) fn add(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
         members
             .chunks(ELEMENTS)
@@ -189,14 +192,14 @@ impl Table<'_> {
         of.nested(nfta::SET_ELEM_LIST_ELEMENTS, &list(members))
     }
 
-    /// Takes members out of a set; one that is not there is an error.
+    /// Removes elements from a set. A missing element is an error.
     pub(in super::super) fn remove(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
         members
             .chunks(ELEMENTS)
             .map(move |members| self.message(DELETE_ELEMENTS, 0, self.members(set, members)))
     }
 
-    /// A rule at the end of a chain.
+    /// Appends a rule to a chain.
     pub(in super::super) fn rule(self, chain: &str, expressions: &Expressions) -> Message {
         let attributes = self
             .named()
@@ -206,12 +209,12 @@ impl Table<'_> {
     }
 }
 
-/// What nft notes about a set for itself: the byte order of its keys (0) or values (1).
-fn byte_order(whose: u8, of: SetOf) -> Vec<u8> {
+/// The user data in which `nft` records the byte order of a set's keys (0) or values (1).
+fn byte_order(tag: u8, of: SetOf) -> Vec<u8> {
     const NATIVE: u32 = 1;
     const NETWORK: u32 = 2;
     let order: u32 = if of.native { NATIVE } else { NETWORK };
-    [&[whose, 4][..], &order.to_ne_bytes()].concat()
+    [&[tag, 4][..], &order.to_ne_bytes()].concat()
 }
 
 fn list(members: &[Member]) -> Attributes {

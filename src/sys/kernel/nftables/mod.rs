@@ -1,7 +1,5 @@
-//! What everybody needs who keeps a table of nftables: its messages, transactions, and what others remove.
-//!
-//! In: sets, maps and rules to make. Out: the kernel's answer to a whole transaction.
-//! Never here: what a table is for.
+//! A minimal nftables client: message builders, transactions, and notifications of removals by other
+//! processes.
 
 mod expression;
 mod message;

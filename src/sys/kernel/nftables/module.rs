@@ -1,24 +1,26 @@
-//! Whether the kernel has nftables at the moment.
+//! Detects whether the kernel has nftables loaded.
 
 use std::fs;
 use std::path::Path;
 
 const MODULE: &str = "nf_tables";
 
-/// Whether there may be tables. To ask the kernel for one would load the module first, which takes it a tenth of a second,
-/// and there are hosts where nobody uses nftables.
+/// Whether nftables tables may exist. Querying the kernel for a table would load the module, which takes 0.1
+/// s and is unwanted on hosts that do not use nftables.
 pub(in super::super) fn may_have_tables() -> bool {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let built_in = Path::new("/lib/modules").join(release.trim()).join("modules.builtin");
     let lists = [fs::read_to_string("/proc/modules"), fs::read_to_string(built_in)];
     match lists {
         [Ok(loaded), Ok(built_in)] => is_there(&loaded, &built_in),
-        // Nobody can say.
+        // The module lists cannot be read.
         _ => true,
     }
 }
 
-/// `loaded` has a line for each module that begins with its name; `built_in` has paths.
+/// Whether the module is listed in `loaded` (the text of `/proc/modules`) or in `built_in` (that of
+/// `modules.builtin`).
+//=> is_listed
 fn is_there(loaded: &str, built_in: &str) -> bool {
     let name = |path: &str| path.rsplit('/').next().and_then(|file| file.split('.').next()) == Some(MODULE);
     loaded.lines().any(|line| line.split(' ').next() == Some(MODULE)) || built_in.lines().any(name)

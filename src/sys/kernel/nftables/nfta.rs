@@ -1,4 +1,4 @@
-//! The attributes of nftables messages that are used here, by the names and numbers of the kernel (`NFTA_*`).
+//! The nftables attribute types in use, named after the kernel's `NFTA_*` constants.
 
 pub(super) const TABLE_NAME: u16 = 1;
 pub(super) const CHAIN_NAME: u16 = 3;

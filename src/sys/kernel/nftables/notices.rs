@@ -1,49 +1,45 @@
-//! What the kernel tells of changes that others make to nftables (`nft flush ruleset`, a restart of its service).
+//! Detects that another process has removed nftables rules, as `nft flush ruleset` or a restart of the
+//! nftables service does.
 
 use std::io;
 
 use super::super::netlink::{HEADER, Notice, Subscription, raw_messages};
 use super::transaction::{FAMILY_HEADER, NFTABLES};
 
-/// `NFNLGRP_NFTABLES`.
+/// The bit of the multicast group `NFNLGRP_NFTABLES`.
 const GROUPS: u32 = 1 << (7 - 1);
-/// `NFT_MSG_DELTABLE`, `_DELCHAIN`, `_DELRULE`, `_DELSET`, `_DELSETELEM`: each begins with the name of the table.
+/// `NFT_MSG_DELTABLE`, `_DELCHAIN`, `_DELRULE`, `_DELSET` and `_DELSETELEM`. Each begins with the table name.
 const REMOVALS: [u16; 5] = [2, 5, 8, 11, 14];
-/// `NFT_MSG_NEWGEN`: the end of a transaction, and who made it.
+/// `NFT_MSG_NEWGEN`, which ends a transaction and names the process that made it.
 const END: u16 = 15;
-/// Attributes: the table's name; the name of the process.
+/// The attribute types of the table name and of the process name.
 const TABLE: u16 = 1;
 const PROCESS: u16 = 3;
 
-/// Somebody else may have removed something.
+/// A removal, or possible removal, of nftables rules by another process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super) enum Removal {
-    /// He did; the name of the process, if that is known.
+    /// Rules were removed, by the process with this name if it is known.
     By(Option<String>),
-    /// The kernel had more to tell than the socket could hold.
+    /// Notifications were lost, so rules may have been removed.
     Unknown,
 }
 
-/// Follows what is removed from one table.
+/// Watches for removals from one nftables table.
+//=> RemovalWatch
 pub(in super::super) struct Notices {
     subscription: Subscription,
-    /// A transaction took something; its end has not been told yet.
+    /// The current transaction has removed something, and its end has not been notified yet.
     removed: bool,
 }
 
 impl Notices {
-    /// Needs the runtime that will wait.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a netlink socket.
+    /// Subscribes to nftables notifications. Must be called within a tokio runtime.
     pub(in super::super) fn new() -> io::Result<Self> {
         Ok(Self { subscription: Subscription::of_netfilter(GROUPS)?, removed: false })
     }
 
-    /// Waits until somebody else has removed something from the tables called `table`. Cancel-safe.
-    ///
-    /// # Errors
-    /// The kernel's refusal to tell more.
+    /// Waits until a socket other than `own_port` removes something from a table named `table`. Cancel-safe.
     pub(in super::super) async fn removal(
         &mut self,
         table: &str,
@@ -67,18 +63,18 @@ impl Notices {
     }
 }
 
-/// Its number among the messages of nftables.
+/// The `NFT_MSG_*` type of a message; `None` if it belongs to another netfilter subsystem.
 fn kind(message: &[u8]) -> Option<u16> {
     let kind = u16::from_ne_bytes(message.get(4..6)?.try_into().ok()?);
     (kind >> 8 == NFTABLES).then_some(kind & 0xff)
 }
 
-/// Whose socket asked for the change.
+/// The netlink port of the socket that requested the change.
 fn port(message: &[u8]) -> Option<u32> {
     Some(u32::from_ne_bytes(message.get(12..16)?.try_into().ok()?))
 }
 
-/// The attribute of that number, as text.
+/// The string attribute of this type.
 fn text(message: &[u8], wanted: u16) -> Option<&str> {
     let mut rest = message.get(HEADER + FAMILY_HEADER..)?;
     loop {
@@ -97,6 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> string_attribute_is_found_and_malformed_messages_have_none
     fn texts_are_found_behind_other_attributes_and_nonsense_has_none() {
         let attributes = Attributes::default().number(1, 7).number(2, 8).text(PROCESS, "nft");
         let message = [&[0; HEADER + FAMILY_HEADER], attributes.as_bytes()].concat();

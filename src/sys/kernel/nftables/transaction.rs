@@ -1,4 +1,4 @@
-//! Changes of nftables that the kernel makes all at once or not at all.
+//! Atomic nftables transactions.
 
 use std::io;
 
@@ -11,22 +11,22 @@ use tracing::debug;
 use super::super::netlink::{HEADER, Refusal, messages, outcome, refusal};
 use super::message::Message;
 
-/// The kernel's room of nftables (`NFNL_SUBSYS_NFTABLES`).
+/// `NFNL_SUBSYS_NFTABLES`: the netfilter subsystem ID of nftables.
 pub(in super::super) const NFTABLES: u16 = 10;
 /// `NFNL_MSG_BATCH_BEGIN` and `NFNL_MSG_BATCH_END`.
 const BEGIN: u16 = 16;
 const END: u16 = 17;
-/// Bytes of the header that follows netlink's.
+/// Length of `struct nfgenmsg`, which follows the netlink header.
 pub(in super::super) const FAMILY_HEADER: usize = 4;
-/// A transaction is one datagram: 10,000 addresses have 400 kB.
+/// Send buffer size. A transaction is one datagram, which takes 400 kB for 10,000 addresses.
 const SEND_BUFFER: usize = 8 << 20;
-/// An answer has no more than a header, a number and the kernel's words.
+/// Size of the read buffer. A reply has only a header, an errno and an error text.
 const BUFFER: usize = 64 * 1024;
 
-/// A socket for transactions.
+/// A netlink socket for nftables transactions.
 pub(in super::super) struct Transactions {
     socket: Socket,
-    /// By which the kernel knows this socket.
+    /// The netlink port ID of the socket.
     port: u32,
     sequence: u32,
     outgoing: Vec<u8>,
@@ -34,8 +34,7 @@ pub(in super::super) struct Transactions {
 }
 
 impl Transactions {
-    /// # Errors
-    /// The kernel's refusal of a socket: it may know no netfilter.
+    /// Opens the socket. Fails if the kernel has no netfilter.
     pub(in super::super) fn new() -> io::Result<Self> {
         let mut socket = Socket::new(NETLINK_NETFILTER)?;
         let port = socket.bind_auto()?.port_number();
@@ -48,21 +47,21 @@ impl Transactions {
         Ok(Self { socket, port, sequence: 0, outgoing: Vec::new(), incoming: vec![0; BUFFER].into() })
     }
 
-    /// It stands in the header of every notice of what was changed by this socket.
+    /// The netlink port ID, which appears in the notifications of this socket's changes.
     pub(in super::super) fn port(&self) -> u32 {
         self.port
     }
 
-    /// Makes these changes, in order, all of them or none.
+    /// Applies the changes in order and atomically.
     ///
     /// # Errors
-    /// The kernel's first refusal.
+    /// The first error that the kernel reports.
     pub(in super::super) fn commit(&mut self, changes: &[Message]) -> Result<(), Refusal> {
         let Some((last, others)) = changes.split_last() else { return Ok(()) };
         self.outgoing.clear();
         self.append(BEGIN, 0, 0, NFTABLES, &[]);
         others.iter().for_each(|change| self.change(change, 0));
-        // The kernel tells of every failure; of a success it says only what it is asked to.
+        // The kernel reports every failure, but success only on request.
         self.change(last, NLM_F_ACK);
         let acknowledged = self.sequence;
         self.append(END, 0, 0, NFTABLES, &[]);
@@ -70,13 +69,14 @@ impl Transactions {
         self.answer(acknowledged)
     }
 
-    /// Asks, which takes microseconds where a transaction takes milliseconds.
+    /// Sends a query, which takes microseconds where a transaction takes milliseconds.
     ///
     /// # Errors
-    /// The kernel's refusal: what was asked for is not there.
-    pub(in super::super) fn ask(&mut self, question: &Message) -> Result<(), Refusal> {
+    /// The queried object does not exist.
+    //=> query
+    pub(in super::super) fn ask(&mut self, request: &Message) -> Result<(), Refusal> {
         self.outgoing.clear();
-        self.change(question, NLM_F_ACK);
+        self.change(request, NLM_F_ACK);
         self.socket.send(&self.outgoing, 0).map_err(|error| refusal(&error))?;
         self.answer(self.sequence)
     }
@@ -101,7 +101,8 @@ impl Transactions {
         self.outgoing.extend(attributes);
     }
 
-    /// What the kernel has said while it took the transaction: its first refusal counts.
+    /// Reads the replies that the kernel queued while it processed the request. The first error wins.
+    //=> read_result
     fn answer(&mut self, acknowledged: u32) -> Result<(), Refusal> {
         let mut answer = Err(Refusal::NoAnswer);
         while let Some(received) = self.receive() {
@@ -121,7 +122,7 @@ impl Transactions {
         answer
     }
 
-    /// One datagram that is there already.
+    /// Reads one datagram without blocking.
     fn receive(&mut self) -> Option<usize> {
         loop {
             let mut space: &mut [u8] = &mut self.incoming;

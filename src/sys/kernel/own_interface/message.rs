@@ -1,4 +1,4 @@
-//! Link messages that make, change and remove an interface of our own.
+//! Builds the netlink messages that create, change and delete VMAC and ipvlan interfaces.
 
 use rtnetlink::packet_route::link::{
     InfoData, InfoIpVlan, InfoKind, InfoMacVlan, IpVlanFlags, IpVlanMode, LinkAttribute, LinkFlags, LinkInfo,
@@ -9,19 +9,21 @@ use vrrpd_model::config::{IpvlanMode, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 use vrrpd_proto::engine::Make;
 
-/// Asks for one interface by its name.
+/// Queries an interface by name.
+//=> get_by_name
 pub(super) fn ask_by_name(name: &IfName) -> RouteNetlinkMessage {
     let mut message = LinkMessage::default();
     message.attributes.push(LinkAttribute::IfName(name.as_str().to_owned()));
     RouteNetlinkMessage::GetLink(message)
 }
 
-/// Asks for one interface by its number.
+/// Queries an interface by index.
+//=> get_by_index
 pub(super) fn ask_by_index(index: IfIndex) -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetLink(about(index))
 }
 
-/// Makes the interface; it is down yet.
+/// Creates the interface in the down state.
 pub(super) fn create(make: &Make, group: u32) -> RouteNetlinkMessage {
     let own = &make.interface;
     let mut message = LinkMessage::default();
@@ -37,14 +39,14 @@ pub(super) fn create(make: &Make, group: u32) -> RouteNetlinkMessage {
     RouteNetlinkMessage::NewLink(message)
 }
 
-/// Puts it into the VRF, or into none.
+/// Moves an interface into a VRF, or out of any with `None`.
 pub(super) fn set_vrf(index: IfIndex, vrf: Option<IfIndex>) -> RouteNetlinkMessage {
     let mut message = about(index);
     message.attributes.push(LinkAttribute::Controller(vrf.map_or(0, IfIndex::get)));
     RouteNetlinkMessage::SetLink(message)
 }
 
-/// Sets it up or down.
+/// Sets an interface up or down.
 pub(super) fn set_up(index: IfIndex, up: bool) -> RouteNetlinkMessage {
     let mut message = about(index);
     message.header.flags = if up { LinkFlags::Up } else { LinkFlags::empty() };
@@ -52,25 +54,26 @@ pub(super) fn set_up(index: IfIndex, up: bool) -> RouteNetlinkMessage {
     RouteNetlinkMessage::SetLink(message)
 }
 
-/// Gives it another Ethernet address.
+/// Changes the MAC address of an interface.
 pub(super) fn set_mac(index: IfIndex, mac: MacAddr) -> RouteNetlinkMessage {
     let mut message = about(index);
     message.attributes.push(LinkAttribute::Address(mac.0.to_vec()));
     RouteNetlinkMessage::SetLink(message)
 }
 
-/// Gives it another name.
+/// Renames an interface.
 pub(super) fn rename(index: IfIndex, name: &IfName) -> RouteNetlinkMessage {
     let mut message = about(index);
     message.attributes.push(LinkAttribute::IfName(name.as_str().to_owned()));
     RouteNetlinkMessage::SetLink(message)
 }
 
-/// Removes it.
+/// Deletes an interface.
 pub(super) fn remove(index: IfIndex) -> RouteNetlinkMessage {
     RouteNetlinkMessage::DelLink(about(index))
 }
 
+//=> link_message
 fn about(index: IfIndex) -> LinkMessage {
     let mut message = LinkMessage::default();
     message.header.index = index.get();

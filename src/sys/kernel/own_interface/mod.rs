@@ -1,11 +1,7 @@
-//! VMACs and ipvlans: interfaces that exist because an instance asks for them.
+//! Creates, repairs and deletes the VMAC (macvlan) and ipvlan interfaces of instances, and manages the
+//! sysctls that they need.
 //!
-//! Owns one netlink request socket and the list of kernel settings that were changed for these interfaces.
-//! In: an interface to make or to make right, or to remove. Out: the interface, ready and up, or why not; for the
-//! supervisor, the names that are free on this host.
-//! Never here: when an interface is wanted, whether it is right (that is judged from facts), virtual addresses.
-//!
-//! What must not leave by a VMAC is for `firewall/vmac.rs`.
+//! The nftables rules for VMACs are in `firewall/vmac.rs`.
 
 mod message;
 mod names;
@@ -30,102 +26,103 @@ use super::address::{AddressError, Addresses};
 use super::netlink::{Refusal, Requests, link_of, request_links};
 use super::sysctl::{ChangedSetting, FilterNotices, Settings};
 
-/// Why an interface is not as it should be.
+/// Why a VMAC or ipvlan could not be set up or deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnInterfaceError {
-    /// The kernel refused to make it.
+    /// The kernel rejected creating the interface.
     #[error("making it: {0}")]
     Make(#[source] Refusal),
-    /// The kernel refused to change it.
+    /// The kernel rejected changing the interface.
     #[error("changing it: {0}")]
     Change(#[source] Refusal),
-    /// Something else has the name.
+    /// An interface of another type has the same name.
     #[error("its name is that of another interface")]
     NameTaken,
-    /// The kernel does not tell of interfaces.
+    /// A netlink query failed.
     #[error("asking the kernel: {0}")]
     Ask(#[from] io::Error),
-    /// An address that it needs.
+    /// An address that the interface needs could not be added.
     #[error("its address: {0}")]
     Address(#[source] AddressError),
-    /// It vanished while it was made.
+    /// The interface disappeared during setup.
     #[error("it is gone again")]
     Gone,
 }
 
 impl OwnInterfaceError {
-    /// What it lies over was gone before we heard of it.
+    /// Whether the parent interface was deleted before its notification arrived.
+    //=> is_parent_missing
     pub fn is_for_want_of_a_parent(&self) -> bool {
         matches!(self, Self::Make(refusal) if refusal.is(Errno::ENODEV))
     }
 }
 
-/// Makes and removes them.
+/// Creates and deletes VMAC and ipvlan interfaces.
 pub struct OwnInterfaces {
     requests: Requests,
     settings: Settings,
     filter_notices: FilterNotices,
 }
 
-/// What became of an interface that nobody needs any more.
+/// The result of deleting a VMAC or ipvlan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// It is gone.
+    /// The interface no longer exists.
     Done,
-    /// Another one has its name.
+    /// A different interface now has the name, and was left alone.
     Replaced,
 }
 
 impl OwnInterfaces {
-    /// `changed` is what a predecessor changed and has not put back.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a netlink socket.
+    /// Opens the netlink socket. `changed` lists the sysctls that an earlier process changed and has not
+    /// restored.
     pub fn new(changed: Vec<ChangedSetting>) -> io::Result<Self> {
         let (settings, filter_notices) = (Settings::new(changed), FilterNotices::default());
         Ok(Self { requests: Requests::new()?, settings, filter_notices })
     }
 
-    /// Room for the kernel's answers.
+    /// Sets the receive buffer size of the netlink socket.
     pub fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         self.requests.set_receive_buffer(wanted);
     }
 
-    /// The settings that are changed now, when that is news: whoever comes after us must put them back.
+    /// The changed sysctls, if the list differs from the last call. A successor process needs it to restore
+    /// them.
     pub fn changed_settings(&mut self) -> Option<Vec<ChangedSetting>> {
         self.settings.news()
     }
 
-    /// Waits until others have changed a setting that matters, as far as the kernel tells; [`Self::deadline`] is another
-    /// one then. Needs the runtime; cancel-safe.
+    /// Waits until the kernel notifies that another process changed a required sysctl, which moves
+    /// [`Self::deadline`]. Needs a tokio runtime. Cancel-safe.
     pub async fn settings_changed(&mut self) {
         if !self.settings.needs_upkeep() || self.filter_notices.next().await.is_err() {
-            // It will be seen a little later.
+            // The periodic check finds the change a little later.
             std::future::pending::<()>().await;
         }
         self.settings.others_changed();
     }
 
-    /// When [`Self::look_after_settings`] wants to be called.
+    /// When to call [`Self::enforce_settings`].
     pub fn deadline(&self) -> Option<Instant> {
         self.settings.deadline()
     }
 
-    /// Puts settings back that others have changed although an interface needs them.
+    /// Restores required sysctls that other processes have changed.
+    //=> enforce_settings
     pub fn look_after_settings(&mut self, now: Instant) {
         settings::look_again(now, &mut self.settings);
     }
 
-    /// Everything that is changed in the kernel's settings for interfaces.
+    /// The sysctls that have been changed for interfaces.
     pub(super) fn settings(&mut self) -> &mut Settings {
         &mut self.settings
     }
 
-    /// Makes it, or makes right what is there: one over the same parent with the same MAC is taken over, under whatever
-    /// name; another macvlan or ipvlan of the name gives way.
+    /// Creates the interface or repairs an existing one. An interface with the same parent and MAC address is
+    /// adopted under any name. Any other macvlan or ipvlan with the name is replaced.
     ///
     /// # Errors
-    /// What is left undone; a later attempt starts from what is there then.
+    /// The step that failed. A later call continues from the state that it finds.
     pub fn make(&mut self, make: &Make, addresses: &mut Addresses) -> Result<(), OwnInterfaceError> {
         let own = &make.interface;
         let found = match self.usable(make)? {
@@ -152,11 +149,11 @@ impl OwnInterfaces {
         }
     }
 
-    /// Removes it if it is still what was made, and puts the settings back that nobody else needs. A reload may have given
-    /// its name to another one.
+    /// Deletes the interface, unless a reload has given its name to another one, and restores the sysctls
+    /// that only it needed.
     ///
     /// # Errors
-    /// The kernel's refusal; the settings are put back all the same.
+    /// The kernel rejected the deletion; the sysctls are restored anyway.
     pub fn remove(&mut self, own: &OwnInterface) -> Result<Removal, OwnInterfaceError> {
         let removed = self.remove_link(own);
         if matches!(removed, Ok(Removal::Replaced)) {
@@ -179,7 +176,7 @@ impl OwnInterfaces {
         Ok(Removal::Done)
     }
 
-    /// What exists and can be used, under its name.
+    /// The existing interface with the configured name, if it can be used.
     fn usable(&mut self, make: &Make) -> Result<Option<Link>, OwnInterfaceError> {
         let own = &make.interface;
         let fits = |link: &Link| {
@@ -206,13 +203,13 @@ impl OwnInterfaces {
     fn create(&mut self, make: &Make) -> Result<Link, OwnInterfaceError> {
         let group = self.group(make)?;
         let message = message::create(make, group);
-        let answer = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_EXCL).pop();
-        answer.unwrap_or(Err(Refusal::NoAnswer)).map_err(OwnInterfaceError::Make)?;
+        let result = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_EXCL).pop();
+        result.unwrap_or(Err(Refusal::NoAnswer)).map_err(OwnInterfaceError::Make)?;
         info!("Created interface {} over {}", make.interface.name, make.interface.parent);
         self.named(&make.interface)?.ok_or(OwnInterfaceError::Gone)
     }
 
-    /// The group that was asked for, else the parent's.
+    /// The configured interface group, or else that of the parent.
     fn group(&mut self, make: &Make) -> io::Result<u32> {
         if let Some(group) = make.interface.group {
             return Ok(group);
@@ -222,7 +219,7 @@ impl OwnInterfaces {
         Ok(attributes.into_iter().find_map(group_of).unwrap_or(0))
     }
 
-    /// Ours under another name, when we made it before: it gets its name back.
+    /// Finds an interface that we created and that has been renamed since, and restores its name.
     fn renamed(&mut self, make: &Make) -> Result<Option<Link>, OwnInterfaceError> {
         let own = &make.interface;
         if !self.settings.has_user(own.name.as_str()) {
@@ -234,24 +231,24 @@ impl OwnInterfaces {
             return Ok(None);
         };
         info!("Interface {} was renamed to {}; giving it its name back", own.name, link.name);
-        // Older kernels rename only what is down.
+        // Older kernels can rename only an interface that is down.
         self.change(message::set_up(link.index, false))?;
         self.change(message::rename(link.index, &own.name))?;
         Ok(Some(Link { up: false, ..link }))
     }
 
     fn change(&mut self, message: RouteNetlinkMessage) -> Result<(), OwnInterfaceError> {
-        let answer = self.requests.perform(std::iter::once(message), 0).pop();
-        answer.unwrap_or(Err(Refusal::NoAnswer)).map_err(OwnInterfaceError::Change)
+        let result = self.requests.perform(std::iter::once(message), 0).pop();
+        result.unwrap_or(Err(Refusal::NoAnswer)).map_err(OwnInterfaceError::Change)
     }
 
     fn named(&mut self, own: &OwnInterface) -> io::Result<Option<Link>> {
         Ok(self.get(message::ask_by_name(&own.name))?.and_then(|found| link_of(&found)))
     }
 
-    fn get(&mut self, question: impl Into<Option<RouteNetlinkMessage>>) -> io::Result<Option<LinkMessage>> {
-        let Some(question) = question.into() else { return Ok(None) };
-        match self.requests.get(question) {
+    fn get(&mut self, query: impl Into<Option<RouteNetlinkMessage>>) -> io::Result<Option<LinkMessage>> {
+        let Some(query) = query.into() else { return Ok(None) };
+        match self.requests.get(query) {
             Ok(RouteNetlinkMessage::NewLink(found)) => Ok(Some(found)),
             Ok(_) => Ok(None),
             Err(error) if error.raw_os_error() == Some(libc::ENODEV) => Ok(None),
@@ -260,7 +257,8 @@ impl OwnInterfaces {
     }
 }
 
-/// Every interface of this network namespace.
+/// All interfaces in this network namespace.
+//=> all_links
 fn all(requests: &mut Requests) -> io::Result<Vec<Link>> {
     let links = requests.dump(&request_links())?;
     let links = links.iter().filter_map(|entry| match entry {
@@ -270,7 +268,7 @@ fn all(requests: &mut Requests) -> io::Result<Vec<Link>> {
     Ok(links.collect())
 }
 
-/// Whether it is of the kind that was asked for, with its MAC; over whatever parent.
+/// Whether `link` has the configured type and MAC address, regardless of its parent.
 fn is_kind(own: &OwnInterface, link: &Link) -> bool {
     let kind = link.over.map(|over| over.kind);
     match own.kind {
@@ -286,9 +284,10 @@ fn group_of(attribute: LinkAttribute) -> Option<u32> {
     }
 }
 
-/// The address of an ipvlan, or the parent's link-local address, never to be chosen as a source by others.
+/// The addresses that the interface needs: an ipvlan's own address, and a copy of the parent's link-local
+/// address, deprecated so that it is not selected as a source.
 fn needed_addresses(make: &Make) -> impl Iterator<Item = VirtualAddress> {
-    /// As the parent has it.
+    /// The prefix length of the parent's link-local address.
     const LINK_LOCAL_LENGTH: u8 = 64;
     const LINK_SCOPE: u8 = 253;
     let copy = make.link_local.and_then(|address| Prefix::new(IpAddr::V6(address), LINK_LOCAL_LENGTH));

@@ -1,4 +1,4 @@
-//! Names for interfaces of our own that are free on this host.
+//! Chooses names for VMAC and ipvlan interfaces that are free on this host.
 
 use std::collections::HashSet;
 use std::io;
@@ -12,13 +12,14 @@ use vrrpd_proto::track::Link;
 use super::{all, is_kind};
 use crate::kernel::netlink::Requests;
 
-/// Settles what only the host can tell: the names of the model's own interfaces.
+/// Assigns the final names to the VMAC and ipvlan interfaces in `model`.
 ///
-/// One that exists already over the same interface with the same MAC is taken over under its name. Else the first
-/// candidate counts that no other interface has; a private macvlan or an ipvlan of a given name will be replaced.
+/// An existing interface with the same parent and MAC address is adopted under its name. Otherwise the first
+/// unused candidate name is chosen. A private macvlan or an ipvlan that has an explicitly configured name
+/// will be replaced.
 ///
 /// # Errors
-/// The kernel's refusal to tell its interfaces; then the names are those of the file.
+/// The host's interfaces cannot be read; the configured names are kept.
 pub fn choose_names(model: &mut Model) -> io::Result<()> {
     if model.own_interfaces().is_empty() {
         return Ok(());
@@ -53,9 +54,9 @@ fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance
         return Some(found.name.clone());
     }
     let given = own.wish.given.as_ref();
-    let gives_way = |link: &Link| given == Some(&link.name) && same_kind(own, link);
+    let is_replaceable = |link: &Link| given == Some(&link.name) && same_kind(own, link);
     let is_free = |name: &IfName| {
-        !taken.contains(name) && links.iter().all(|link| link.name != *name || gives_way(link))
+        !taken.contains(name) && links.iter().all(|link| link.name != *name || is_replaceable(link))
     };
     let name = own.candidates().find(is_free);
     if let Some(given) = given.filter(|given| name.as_ref() != Some(given)) {
@@ -64,7 +65,7 @@ fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance
     name
 }
 
-/// Of the kind that is asked for, perhaps with another MAC.
+/// Whether `link` has the configured type, regardless of its MAC address.
 fn same_kind(own: &OwnInterface, link: &Link) -> bool {
     let mac_aside = link.mac.map(OwnKind::Vmac);
     let as_if = OwnInterface { kind: mac_aside.unwrap_or_else(|| own.kind.clone()), ..own.clone() };

@@ -1,4 +1,5 @@
-//! The settings that a VMAC needs: addresses with one MAC each on a link that another interface shares.
+//! The sysctls that a VMAC needs, so that each address is answered with exactly one MAC address on a link
+//! shared with the parent.
 
 use std::fmt::Display;
 use std::fs;
@@ -9,7 +10,8 @@ use vrrpd_model::units::{Family, Instant};
 
 use crate::kernel::sysctl::{self, SettingError, Settings};
 
-/// Before it is set up. Whatever fails is told and the rest is done: a VMAC that answers too often is better than none.
+/// Applies the sysctls before the interface is set up. Failures are logged and skipped: a VMAC that answers
+/// too many ARP requests is better than none.
 pub(super) fn apply(own: &OwnInterface, settings: &mut Settings) {
     let wanted = of_interface(own).into_iter().chain(of_parent(own));
     for (path, value) in wanted {
@@ -21,7 +23,7 @@ pub(super) fn apply(own: &OwnInterface, settings: &mut Settings) {
     }
 }
 
-/// Puts back what only this interface needed.
+/// Restores the sysctls that only this interface needed.
 pub(super) fn release(own: &OwnInterface, settings: &mut Settings) {
     for error in settings.release(own.name.as_str()) {
         warn!("a setting stays changed: {error}");
@@ -33,15 +35,15 @@ fn of_interface(own: &OwnInterface) -> Vec<(String, &'static str)> {
     let v6 = |key| format!("net/ipv6/conf/{}/{key}", own.name);
     let mut wanted = Vec::new();
     if let OwnKind::Vmac(_) = own.kind {
-        // No link-local address of its own: it would be the same on every router with this VRID.
+        // No generated link-local address: it would be the same on every router with this VRID.
         wanted.extend([(v6("addr_gen_mode"), "1"), (v4("arp_ignore"), "1")]);
-        // Who asks a neighbour whether it is still there does so from the first link-local address, a copy of the
-        // parent's: the neighbour would look for that one at the virtual MAC address, also when another router has it.
-        // Who looks for it anew asks from the address that he has to send from.
+        // Unicast reachability probes use the first link-local address, which is a copy of the parent's. The
+        // neighbour would then map that address to the virtual MAC, even after a failover. Multicast
+        // solicitations use the source address of the pending packet instead.
         wanted.push((format!("net/ipv6/neigh/{}/ucast_solicit", own.name), "0"));
     }
     if is_vmac(own, Family::V4) {
-        // Adverts that we sent ourselves come back with a local source address when another VMAC hears them.
+        // Our own adverts have a local source address when another VMAC receives them.
         wanted.extend([(v4("accept_local"), "1"), (v4("promote_secondaries"), "1")]);
     }
     if own.family == Family::V4 && !own.keeps_ipv6 {
@@ -50,8 +52,8 @@ fn of_interface(own: &OwnInterface) -> Vec<(String, &'static str)> {
     wanted
 }
 
-/// The parent must neither answer for addresses of the VMAC with its own MAC, nor ask for others in their name: whoever
-/// is asked learns from that (RFC 9568 §8.1.2).
+/// The sysctls of the parent interface. It must neither answer ARP for the VMAC's addresses with its own MAC,
+/// nor use them as the sender of requests, from which neighbours also learn (RFC 9568 §8.1.2).
 fn of_parent(own: &OwnInterface) -> Vec<(String, &'static str)> {
     if !is_vmac(own, Family::V4) {
         return Vec::new();
@@ -65,13 +67,13 @@ fn is_vmac(own: &OwnInterface, family: Family) -> bool {
     matches!(own.kind, OwnKind::Vmac(_)) && own.family == family
 }
 
-/// It counts for every interface when it is larger than its own.
+/// The global `rp_filter`. The kernel uses the maximum of this and an interface's own value.
 const FILTER_OF_ALL: &str = "net/ipv4/conf/all/rp_filter";
 
-/// A VMAC needs 0, so what `all` asked for becomes a setting of each of the others.
+/// Sets the global `rp_filter` to 0, as a VMAC requires, after copying its value to every other interface.
 fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
     settings.share(user, is_filter_of_others);
-    // What is wrong with the setting is told when it is changed.
+    // A read error is logged below, when the sysctl is changed.
     if let Some(all) = sysctl::read(FILTER_OF_ALL).ok().filter(|all| all != "0") {
         spread_reverse_path_filter(&all, user, settings);
         info!("moving net.ipv4.conf.all.rp_filter = {all} to each interface");
@@ -79,7 +81,7 @@ fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
     complain(settings.need(FILTER_OF_ALL, "0", user));
 }
 
-/// Makes each interface at least as strict as `all` asked for.
+/// Raises each interface's `rp_filter` to at least the former global value `all`.
 fn spread_reverse_path_filter(all: &str, user: &str, settings: &mut Settings) {
     let level = |text: &str| text.parse::<u8>().unwrap_or(0);
     for name in &others() {
@@ -91,7 +93,8 @@ fn spread_reverse_path_filter(all: &str, user: &str, settings: &mut Settings) {
     }
 }
 
-/// Looks at the next few settings that VMACs need, and puts back what others changed.
+/// Checks the next few sysctls that VMACs need, and restores those that another process changed.
+//=> enforce
 pub(super) fn look_again(now: Instant, settings: &mut Settings) {
     let put_back = settings.look_again(now);
     if let Some((_, all)) = put_back.iter().find(|(path, _)| path == FILTER_OF_ALL) {
@@ -105,20 +108,22 @@ fn is_filter_of_others(path: &str) -> bool {
     path.ends_with("/rp_filter")
 }
 
-/// Every interface that there is, and the `default` of those that will be.
+/// The names of all interfaces, and `default` for future ones.
+//=> interface_names
 fn others() -> Vec<String> {
-    let folder = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
-    folder.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()
+    let directory = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
+    directory.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()
 }
 
 fn ipv4(name: impl Display, key: &str) -> String {
     format!("net/ipv4/conf/{name}/{key}")
 }
 
+//=> log_failure
 fn complain(outcome: Result<(), SettingError>) {
     match outcome {
         Ok(()) => {}
-        // A kernel without IPv6 has no such setting and needs none.
+        // A kernel without IPv6 lacks these sysctls and does not need them.
         Err(SettingError::Io { path, source })
             if path.starts_with("net/ipv6") && source.kind() == std::io::ErrorKind::NotFound => {}
         Err(error) => warn!("a setting of the kernel could not be made: {error}"),

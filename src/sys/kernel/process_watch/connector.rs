@@ -1,4 +1,4 @@
-//! The kernel's process connector: a notice at every fork, exec, change of name and exit on the host.
+//! The kernel's process connector, which notifies every fork, exec, rename and exit on the host.
 
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -12,7 +12,7 @@ use vrrpd_model::config::ReceiveBuffer;
 
 use super::super::{clock, netlink::set_receive_buffer};
 
-/// `NETLINK_CONNECTOR`.
+/// The netlink protocol `NETLINK_CONNECTOR`.
 const CONNECTOR: i32 = 11;
 /// `CN_IDX_PROC` and `CN_VAL_PROC`, and the multicast group of the former.
 const PROCESSES: u32 = 1;
@@ -21,65 +21,69 @@ const LISTEN: u32 = 1;
 /// Lengths of `nlmsghdr`, `cn_msg` and of what precedes the data in `proc_event`.
 const HEADERS: usize = 16 + 20;
 const EVENT: usize = 16;
-/// Where `cn_msg` says what it answers.
+/// Offset of the `ack` field of `cn_msg`.
 const ACKNOWLEDGED: usize = 16 + 12;
-/// Room for the notices of a storm of forks; the kernel doubles it.
+/// Receive buffer size, enough for a burst of forks. The kernel doubles it.
 const RECEIVE_BUFFER: usize = 1 << 20;
 
-/// What the kernel told of a process.
+/// A notification from the process connector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> ProcessEvent
 pub(super) enum Notice {
     Forked {
         parent: u32,
         child: u32,
     },
-    /// It runs another program, or has another name.
+    /// The process has called `exec` or changed its name.
     Changed(u32),
+    //=> Exited
     Ended(u32),
-    /// The kernel's answer to the subscription of that number: taken, or refused with this error.
+    /// The kernel's reply to the subscription with this number; `error` is 0 if it was accepted.
+    //=> Acknowledged
     Answered {
         number: u32,
         error: i32,
     },
-    /// The kernel had more to tell than the socket could hold.
+    /// The socket buffer overflowed, and notifications were lost.
     Lost,
-    /// A thread, or something that changes neither program nor life.
+    /// An irrelevant event, such as one about a thread.
     Other,
 }
 
-/// A subscription to the notices.
+/// A subscription to the process connector.
 pub(super) struct Connector {
     socket: Socket,
-    /// By which the kernel's answer is told from those to others.
+    /// Distinguishes the reply to our subscription from replies to other subscribers.
     number: u32,
 }
 
 impl Connector {
-    /// Asks for the notices.
+    /// Subscribes to process events.
     ///
     /// # Errors
-    /// The kernel's refusal: elsewhere than in the initial network namespace, or without CAP_NET_ADMIN.
-    pub(super) fn open(room: ReceiveBuffer) -> io::Result<Self> {
+    /// The process is not in the initial network namespace, or lacks CAP_NET_ADMIN.
+    pub(super) fn open(buffer_size: ReceiveBuffer) -> io::Result<Self> {
         let kind = Type::DGRAM.cloexec().nonblocking();
         let socket = Socket::new(Domain::from(libc::AF_NETLINK), kind, Some(Protocol::from(CONNECTOR)))?;
         if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
             setsockopt(&socket, sockopt::RcvBuf, &RECEIVE_BUFFER)?;
         }
-        set_receive_buffer(&socket, room);
+        set_receive_buffer(&socket, buffer_size);
         bind(socket.as_raw_fd(), &NetlinkAddr::new(0, PROCESSES))?;
         let number = clock::unix_time().subsec_nanos();
         send(socket.as_raw_fd(), &subscription(number), MsgFlags::empty())?;
         Ok(Self { socket, number })
     }
 
-    /// Reads up to the kernel's answer. Nothing is to be believed before: in another PID or user namespace than the first
-    /// the request is ignored without an error, and what comes all the same is what others asked for, with numbers of
-    /// processes that mean nothing here.
+    /// Discards notifications until the kernel acknowledges the subscription. Outside the initial PID and
+    /// user namespaces the request is silently ignored, and any events that arrive are for other subscribers,
+    /// with PIDs from another namespace.
     ///
     /// # Errors
-    /// The kernel's refusal; [`io::ErrorKind::TimedOut`] for none within `patience`.
-    pub(super) fn await_answer(&self, patience: Duration) -> io::Result<()> {
-        let until = clock::now() + patience;
+    /// The kernel's error, or [`io::ErrorKind::TimedOut`] if no reply arrives within `timeout`.
+    //=> await_ack
+    pub(super) fn await_answer(&self, timeout: Duration) -> io::Result<()> {
+        let until = clock::now() + timeout;
         loop {
             match self.receive() {
                 Some(Notice::Answered { number, error }) if number == self.number => {
@@ -94,7 +98,7 @@ impl Connector {
         }
     }
 
-    /// Waits for notices, but no longer than that.
+    /// Blocks until a notification is queued, for at most `limit`.
     pub(super) fn wait(&self, limit: Duration) -> io::Result<()> {
         let limit = PollTimeout::try_from(limit).unwrap_or(PollTimeout::MAX);
         match poll(&mut [PollFd::new(self.socket.as_fd(), PollFlags::POLLIN)], limit) {
@@ -103,7 +107,7 @@ impl Connector {
         }
     }
 
-    /// The next notice that is there.
+    /// Reads the next notification without blocking.
     pub(super) fn receive(&self) -> Option<Notice> {
         let mut buffer = [0; 4096];
         match recv(self.socket.as_raw_fd(), &mut buffer, MsgFlags::empty()) {
@@ -131,7 +135,8 @@ fn subscription(number: u32) -> Vec<u8> {
     .concat()
 }
 
-/// One datagram is one notice.
+/// Parses a datagram, which contains exactly one notification.
+//=> parse_event
 fn notice(datagram: &[u8]) -> Notice {
     const ANSWER: u32 = 0;
     const FORK: u32 = 0x1;
@@ -142,16 +147,16 @@ fn notice(datagram: &[u8]) -> Notice {
         let bytes = datagram.get(HEADERS + at..HEADERS + at + 4)?;
         Some(u32::from_ne_bytes(bytes.try_into().ok()?))
     };
-    let data = |place: usize| word(EVENT + 4 * place).unwrap_or(0);
-    let answers = datagram.get(ACKNOWLEDGED..ACKNOWLEDGED + 4).and_then(|bytes| bytes.try_into().ok());
+    let data = |index: usize| word(EVENT + 4 * index).unwrap_or(0);
+    let ack = datagram.get(ACKNOWLEDGED..ACKNOWLEDGED + 4).and_then(|bytes| bytes.try_into().ok());
     let (thread, process) = (data(0), data(1));
     match word(0) {
-        // The kernel counts the number up.
+        // The kernel increments the number in its reply.
         Some(ANSWER) => Notice::Answered {
-            number: answers.map_or(0, u32::from_ne_bytes).wrapping_sub(1),
+            number: ack.map_or(0, u32::from_ne_bytes).wrapping_sub(1),
             error: data(0).cast_signed(),
         },
-        // Of a fork come the parent's thread and process, then the child's.
+        // A fork event has the parent's thread ID and PID, then the child's.
         Some(FORK) if data(2) == data(3) => Notice::Forked { parent: process, child: data(3) },
         Some(EXEC) => Notice::Changed(process),
         Some(COMM) if thread == process => Notice::Changed(process),
@@ -165,6 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> process_events_are_distinguished_from_thread_events
     fn notices_of_processes_are_told_from_those_of_threads() {
         let datagram = |words: [u32; 5]| {
             let [what, data @ ..] = words;

@@ -1,8 +1,7 @@
-//! Which processes run (`vrrp_track_process`).
+//! Counts the running processes for `vrrp_track_process`.
 //!
-//! In: the blocks of the configuration. Out: [`ProcessFact`]s, one whenever a count changes. The work is done by a
-//! thread of its own, which wakes at every fork and exec of the host: the thread of the adverts must not.
-//! Never here: what a count means.
+//! A dedicated thread does the work, because it wakes on every fork and exec on the host, which must not
+//! delay adverts.
 
 mod connector;
 mod table;
@@ -23,26 +22,31 @@ use vrrpd_model::units::Instant;
 
 use crate::kernel::{now, rest_until};
 
-/// How often processes are counted where the kernel tells of none, and how soon the thread notices that it may end.
+/// Interval for scanning `/proc` without the process connector, and for checking whether the thread should
+/// end.
+//=> SCAN_INTERVAL
 const PERIOD: Duration = Duration::from_secs(1);
-/// Time for the kernel to say that it will tell; it does so at once.
+/// Timeout for the kernel's acknowledgement of the subscription, which normally arrives at once.
+//=> ACK_TIMEOUT
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Counts that may wait for the worker.
+/// Capacity of the channel that carries counts to the VRRP event loop.
+//=> CHANNEL_CAPACITY
 const WAITING: usize = 256;
-/// The thread reads one small file at a time.
+/// Stack size of the thread, which only reads small files.
 const STACK: usize = 256 * 1024;
 
-/// How many processes run that a block asks for.
+/// The number of running processes that match a `vrrp_track_process` block.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> ProcessCount
 pub struct ProcessFact {
-    /// The block.
+    //=> block
     pub of: Arc<TrackProcess>,
-    /// How many.
     pub count: u32,
 }
 
-/// Follows the processes that the blocks of one configuration ask for; ends when it is dropped.
+/// Tracks the process counts for one configuration. Dropping it ends the thread.
 pub struct ProcessWatch {
+    //=> counts
     facts: mpsc::Receiver<ProcessFact>,
     ended: Arc<AtomicBool>,
     /// The work of a thread that could not be created yet, and when to retry.
@@ -52,17 +56,17 @@ pub struct ProcessWatch {
 type Job = Box<dyn FnOnce() + Send>;
 
 impl ProcessWatch {
-    /// Subscribes to the kernel's process connector, with `room` for its notices, then counts; without the connector, which
-    /// works in the initial namespaces only, processes are counted each second.
+    /// Subscribes to the kernel's process connector and returns the initial counts. Without the connector,
+    /// which works only in the initial namespaces, `/proc` is scanned each second.
     ///
     /// While the thread cannot be created, the counts stay as they are returned here.
-    pub fn start(blocks: &[TrackProcess], room: ReceiveBuffer) -> (Self, Vec<ProcessFact>) {
+    pub fn start(blocks: &[TrackProcess], buffer_size: ReceiveBuffer) -> (Self, Vec<ProcessFact>) {
         let (sender, facts) = mpsc::channel(WAITING);
         let ended = Arc::new(AtomicBool::new(false));
         if blocks.is_empty() {
             return (Self { facts, ended, postponed: None }, Vec::new());
         }
-        let connector = Connector::open(room).inspect_err(count_instead);
+        let connector = Connector::open(buffer_size).inspect_err(count_instead);
         let mut table = Table::new(blocks);
         table.scan();
         let counts = if table.is_stale() { Vec::new() } else { table.counts().collect() };
@@ -81,7 +85,7 @@ impl ProcessWatch {
         }
     }
 
-    /// Waits for the next fact; for ever when there is nothing to follow. Cancel-safe.
+    /// Waits for the next change of a count; forever if nothing is tracked. Cancel-safe.
     pub async fn next(&mut self) -> ProcessFact {
         while let Some((retry_at, _)) = self.postponed {
             rest_until(retry_at).await;
@@ -90,7 +94,7 @@ impl ProcessWatch {
             }
         }
         match self.facts.recv().await {
-            Some(fact) => fact,
+            Some(update) => update,
             None => std::future::pending().await,
         }
     }
@@ -102,7 +106,8 @@ impl Drop for ProcessWatch {
     }
 }
 
-/// The log says why a process that ends is noticed later than elsewhere.
+/// Logs the fallback to polling, which explains why an exit is detected up to a second late.
+//=> log_fallback
 fn count_instead(error: &io::Error) {
     info!("track_process: the kernel does not tell of processes here ({error}); counting them each second");
 }
@@ -113,9 +118,9 @@ fn follow(
     sender: &mpsc::Sender<ProcessFact>,
     ended: &AtomicBool,
 ) {
-    let answers = |connector: &Connector| connector.await_answer(PATIENCE).inspect_err(count_instead).is_ok();
-    let mut connector = connector.filter(answers);
-    // What changed since the first count may have been told before the answer.
+    let is_acknowledged = |connector: &Connector| connector.await_answer(PATIENCE).inspect_err(count_instead).is_ok();
+    let mut connector = connector.filter(is_acknowledged);
+    // Events since the first scan may have been discarded while waiting for the acknowledgement.
     table.scan();
     while !ended.load(Ordering::Relaxed) {
         match connector.as_ref().map(|connector| connector.wait(PERIOD)) {
@@ -130,19 +135,20 @@ fn follow(
                 connector = None;
             }
         }
-        while let Some(notice) = connector.as_ref().and_then(Connector::receive) {
-            take(&mut table, notice);
+        while let Some(event) = connector.as_ref().and_then(Connector::receive) {
+            take(&mut table, event);
         }
-        for fact in table.changed().drain(..) {
-            if sender.blocking_send(fact).is_err() {
+        for update in table.changed().drain(..) {
+            if sender.blocking_send(update).is_err() {
                 return;
             }
         }
     }
 }
 
-fn take(table: &mut Table, notice: Notice) {
-    match notice {
+//=> apply_event
+fn take(table: &mut Table, event: Notice) {
+    match event {
         Notice::Forked { parent, child } => table.copy(parent, child),
         Notice::Changed(pid) => table.look_at(pid),
         Notice::Ended(pid) => table.forget(pid),
@@ -178,24 +184,25 @@ mod tests {
     }
 
     async fn count(watch: &mut ProcessWatch) -> u32 {
-        tokio::time::timeout(LIMIT, watch.next()).await.expect("a fact in time").count
+        tokio::time::timeout(LIMIT, watch.next()).await.expect("an update before the timeout").count
     }
 
-    /// `sleep` under a name of its own, so that others who run these tests do not count.
+    /// A copy of `sleep` with a unique name, so that concurrent test runs are not counted.
     struct Sleeper {
-        folder: tempfile::TempDir,
+        directory: tempfile::TempDir,
         name: String,
     }
 
     impl Sleeper {
         fn new(name: &str) -> Self {
-            let folder = tempfile::TempDir::new().unwrap();
+            let directory = tempfile::TempDir::new().unwrap();
             let name = format!("{name}{}", std::process::id());
-            // By another process: a child of another test may hold what we write open, and could then not be executed.
+            // Copy in a separate process. Another test's child could inherit a descriptor open for writing,
+            // which would make `exec` fail with ETXTBSY.
             let copied =
-                Command::new("cp").arg("/bin/sleep").arg(folder.path().join(&name)).status().unwrap();
+                Command::new("cp").arg("/bin/sleep").arg(directory.path().join(&name)).status().unwrap();
             assert!(copied.success());
-            Self { folder, name }
+            Self { directory, name }
         }
 
         fn spawn(&self) -> Child {
@@ -212,8 +219,8 @@ mod tests {
     async fn processes_are_counted_as_they_come_and_go() {
         let sleeper = Sleeper::new("tka");
         let first = sleeper.spawn();
-        let (mut watch, told) = ProcessWatch::start(&[block(&sleeper.name)], ReceiveBuffer::default());
-        assert_eq!(told.iter().map(|fact| fact.count).collect::<Vec<_>>(), [1]);
+        let (mut watch, initial) = ProcessWatch::start(&[block(&sleeper.name)], ReceiveBuffer::default());
+        assert_eq!(initial.iter().map(|update| update.count).collect::<Vec<_>>(), [1]);
         let second = sleeper.spawn();
         assert_eq!(count(&mut watch).await, 2);
         end(first);

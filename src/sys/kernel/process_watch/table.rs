@@ -1,4 +1,4 @@
-//! Who of the running processes is one that a block asks for, by `/proc`.
+//! Matches the processes in `/proc` against the `vrrp_track_process` blocks.
 
 use std::collections::HashMap;
 use std::fs;
@@ -11,11 +11,12 @@ use vrrpd_proto::track::{is_process, looks_at_command_line};
 
 use super::ProcessFact;
 
-/// The blocks and the processes that they ask for.
+/// The `vrrp_track_process` blocks with their counts, and the processes that match them.
 #[derive(Debug)]
 pub(super) struct Table {
     blocks: Vec<(Arc<TrackProcess>, u32)>,
-    /// Blocks that want each process; others have no entry.
+    /// The indices of the matching blocks, by PID. Processes without a match have no entry.
+    //=> matches
     wanted_by: HashMap<u32, Vec<usize>>,
     changed: Vec<ProcessFact>,
     /// A resource shortage has prevented an update, so the next scan must report every count.
@@ -28,12 +29,12 @@ impl Table {
         Self { blocks, wanted_by: HashMap::new(), changed: Vec::new(), is_stale: false }
     }
 
-    /// How many processes each block has.
+    /// The current count of each block.
     pub(super) fn counts(&self) -> impl Iterator<Item = ProcessFact> {
         self.blocks.iter().map(|(of, count)| ProcessFact { of: of.clone(), count: *count })
     }
 
-    /// Counts that changed since the list was emptied.
+    /// The counts that have changed since the caller last cleared this list.
     pub(super) fn changed(&mut self) -> &mut Vec<ProcessFact> {
         &mut self.changed
     }
@@ -78,7 +79,8 @@ impl Table {
         Ok(())
     }
 
-    /// Looks at one process again.
+    /// Matches one process again, after an `exec` or a rename.
+    //=> refresh
     pub(super) fn look_at(&mut self, pid: u32) {
         match self.blocks_that_want(pid) {
             Ok(blocks) => self.put(pid, blocks),
@@ -86,14 +88,14 @@ impl Table {
         }
     }
 
-    /// A new process runs what its parent runs.
+    /// Records a fork: the child matches the same blocks as its parent.
     pub(super) fn copy(&mut self, parent: u32, child: u32) {
         if let Some(blocks) = self.wanted_by.get(&parent).cloned() {
             self.put(child, blocks);
         }
     }
 
-    /// A process has ended.
+    /// Records that a process has exited.
     pub(super) fn forget(&mut self, pid: u32) {
         self.put(pid, Vec::new());
     }
@@ -119,6 +121,7 @@ impl Table {
         }
     }
 
+    //=> matching_blocks
     fn blocks_that_want(&self, pid: u32) -> io::Result<Vec<usize>> {
         let stat = unless_gone(fs::read(format!("/proc/{pid}/stat")))?;
         let Some(name) = stat.as_deref().and_then(name_in) else { return Ok(Vec::new()) };

@@ -1,5 +1,5 @@
-//! Lightweight tunnels (`linux/lwtunnel.h`), as bytes: the crate's own types lack some and nest others unlike
-//! keepalived.
+//! Encodes lightweight tunnels (`linux/lwtunnel.h`) by hand, because netlink-packet-route lacks some types
+//! and nests others differently from keepalived.
 
 use std::net::IpAddr;
 
@@ -29,10 +29,10 @@ const FLAGS: u16 = 6;
 const LABELS: u16 = 1;
 const LOCATOR: u16 = 1;
 
-/// The bit of the last label of a stack (RFC 3032 §2.1).
+/// The bottom-of-stack bit of an MPLS label (RFC 3032 §2.1).
 const BOTTOM_OF_STACK: u32 = 0x100;
 
-/// What is put before packets, then its type.
+/// The `RTA_ENCAP` and `RTA_ENCAP_TYPE` attributes for an encapsulation.
 pub(super) fn attributes(encap: &Encap) -> [RouteAttribute; 2] {
     let (kind, content) = match encap {
         Encap::Ip(way) => (IP, tunnel(way)),
@@ -59,17 +59,17 @@ fn tunnel(tunnel: &Tunnel) -> Vec<u8> {
         address(SOURCE, tunnel.source),
         byte(TOS, tunnel.tos),
         byte(TTL, tunnel.ttl),
-        // In this order of bytes, as keepalived sends them and `ip` shows them.
+        // In host byte order, as keepalived sends the flags and `ip` shows them.
         tunnel.flags.map(|flags| attribute(FLAGS, &flags.to_ne_bytes())).unwrap_or_default(),
     ]
     .concat()
 }
 
-/// Each label in the upper 20 bits.
+/// Encodes an MPLS label stack, with each label in the upper 20 bits of its entry.
 fn labels(stack: &[u32]) -> Vec<u8> {
     let last = stack.len().saturating_sub(1);
-    let entry = |(place, label): (usize, &u32)| {
-        let bottom = if place == last { BOTTOM_OF_STACK } else { 0 };
+    let entry = |(index, label): (usize, &u32)| {
+        let bottom = if index == last { BOTTOM_OF_STACK } else { 0 };
         (label << 12 | bottom).to_be_bytes()
     };
     stack.iter().enumerate().flat_map(entry).collect()
@@ -88,7 +88,7 @@ fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    /// What `RTA_ENCAP` held when keepalived 2.4.3 was given the same words.
+    /// The expected bytes are the `RTA_ENCAP` that keepalived 2.4.3 sent for the same configuration.
     #[test]
     fn tunnels_are_keepalived_s_byte_by_byte() {
         let ip = |text: &str| Some(text.parse().unwrap());

@@ -1,30 +1,30 @@
-//! The metrics of a route as one attribute.
+//! Encodes the metrics of a route as an `RTA_METRICS` attribute.
 
-use rtnetlink::packet_route::route::{RouteAttribute, RouteMetric as Told};
+use rtnetlink::packet_route::route::{RouteAttribute, RouteMetric as NetlinkMetric};
 use vrrpd_model::config::{Route, RouteMetric};
 
-/// Number of the congestion control algorithm among the metrics.
+/// `RTAX_CC_ALGO`: the metric number of the congestion control algorithm.
 const CONGESTION_CONTROL: u32 = 16;
 
-/// `None` for a route without metrics.
+/// The `RTA_METRICS` attribute; `None` for a route without metrics.
 pub(super) fn attribute(route: &Route) -> Option<RouteAttribute> {
-    let mut told = Vec::new();
+    let mut metrics = Vec::new();
     let mut locks = 0;
     if let Some(control) = &route.congestion_control {
-        told.push(Told::CcAlgo(control.name.clone()));
+        metrics.push(Told::CcAlgo(control.name.clone()));
         locks |= u32::from(control.locked) << CONGESTION_CONTROL;
     }
     for (kind, metric) in &route.metrics {
-        told.push(metric_told(*kind, metric.value));
+        metrics.push(netlink_metric(*kind, metric.value));
         locks |= u32::from(metric.locked) << (*kind as u32);
     }
     if locks != 0 {
-        told.push(Told::Lock(locks));
+        metrics.push(Told::Lock(locks));
     }
-    (!told.is_empty()).then_some(RouteAttribute::Metrics(told))
+    (!metrics.is_empty()).then_some(RouteAttribute::Metrics(metrics))
 }
 
-fn metric_told(kind: RouteMetric, value: u32) -> Told {
+fn netlink_metric(kind: RouteMetric, value: u32) -> NetlinkMetric {
     match kind {
         RouteMetric::Mtu => Told::Mtu(value),
         RouteMetric::Window => Told::Window(value),

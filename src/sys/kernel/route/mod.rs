@@ -1,8 +1,5 @@
-//! Routes as netlink messages, with the attributes that keepalived sends.
-//!
-//! In: a route with the numbers of its interfaces and of its table. Out: the message that adds or removes it; whether
-//! a message of the kernel is about it.
-//! Never here: sockets, when a route is held.
+//! Builds netlink route messages with the attributes that keepalived sends, and matches the kernel's messages
+//! against configured routes.
 
 mod encap;
 mod metrics;
@@ -21,10 +18,10 @@ use vrrpd_model::config::{NextHop, Placing, Prefix, Realms, Route, RouteKind};
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceRoute;
 
-/// Metric of an IPv6 route for which none is given.
+/// The kernel's default metric for IPv6 routes.
 const METRIC6: u32 = 1024;
 
-/// What the kernel tells routes apart by; several may have the same.
+/// The fields by which the kernel looks up a route. Several routes may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct RouteKey {
     destination: (IpAddr, u8),
@@ -45,7 +42,8 @@ pub(super) fn to_add(placed: &InterfaceRoute, table: u32) -> RouteMessage {
     message
 }
 
-/// The widest scope that the kernel takes for a route of this type: `global` but for addresses of this host or link.
+/// The widest scope that the kernel accepts for this route type: `global`, except for local, broadcast and
+/// anycast routes.
 fn widest_scope(route: &Route) -> u8 {
     const LOCAL: u8 = 2;
     const BROADCAST: u8 = 3;
@@ -57,7 +55,8 @@ fn widest_scope(route: &Route) -> u8 {
     }
 }
 
-/// How the message that adds a route treats others with the same destination and metric.
+/// The netlink flags for adding a route, which decide its position among routes with the same destination and
+/// metric.
 pub(super) fn add_flags(route: &Route) -> u16 {
     NLM_F_CREATE
         | match route.placing {
@@ -67,18 +66,19 @@ pub(super) fn add_flags(route: &Route) -> u16 {
         }
 }
 
-/// The message that removes a route: of its protocol only, so never somebody else's.
+/// The message that removes a route. It includes the routing protocol, so that it cannot match another
+/// daemon's route.
 pub(super) fn to_remove(placed: &InterfaceRoute, table: u32) -> RouteMessage {
     let route = &placed.route;
     let mut message = message(placed, table);
-    // Of any scope, of any type, unless they are given.
+    // Match any scope and any type, unless they are configured.
     message.header.scope = route.scope.map_or(RouteScope::NoWhere, RouteScope::from);
     let kind = if route.kind == RouteKind::UNICAST { RouteType::Unspec } else { route.kind.0.into() };
     message.header.kind = kind;
     message
 }
 
-/// The request for all routes of a family and of a routing protocol.
+/// The dump request for the routes of one address family and routing protocol.
 pub(super) fn request(family: Family, protocol: u8) -> RouteMessage {
     let mut message = RouteMessage::default();
     message.header.address_family = netlink_family(family);
@@ -86,7 +86,7 @@ pub(super) fn request(family: Family, protocol: u8) -> RouteMessage {
     message
 }
 
-/// How the kernel numbers families.
+/// Converts an address family to its netlink value.
 pub(super) fn netlink_family(family: Family) -> AddressFamily {
     match family {
         Family::V4 => AddressFamily::Inet,
@@ -94,17 +94,17 @@ pub(super) fn netlink_family(family: Family) -> AddressFamily {
     }
 }
 
-/// Both realms in one attribute.
+/// Combines the source and destination realms in one attribute value.
 pub(super) fn realm(realms: Realms) -> RouteRealm {
     RouteRealm { source: realms.from, destination: realms.to }
 }
 
-/// The table that `number` means: 0 is main.
+/// Resolves table number 0 to the main table.
 fn real_table(number: u32) -> u32 {
     if number == 0 { Route::MAIN } else { number }
 }
 
-/// What the kernel will tell this route apart by.
+/// The key that the kernel will have for this route.
 pub(super) fn key(route: &Route, table: u32) -> RouteKey {
     RouteKey {
         destination: (route.destination.subnet().address(), route.destination.length()),
@@ -114,7 +114,7 @@ pub(super) fn key(route: &Route, table: u32) -> RouteKey {
     }
 }
 
-/// What adding and removing have in common.
+/// The header and attributes that adding and removing a route have in common.
 fn message(placed: &InterfaceRoute, table: u32) -> RouteMessage {
     let route = &placed.route;
     let short = u8::try_from(table).ok();
@@ -150,16 +150,16 @@ fn message(placed: &InterfaceRoute, table: u32) -> RouteMessage {
 }
 
 fn next_hop(hop: &NextHop, interface: Option<IfIndex>) -> RouteNextHop {
-    let mut told = RouteNextHop::default();
-    told.hops = hop.weight;
-    told.interface_index = interface.map_or(0, IfIndex::get);
+    let mut message = RouteNextHop::default();
+    message.hops = hop.weight;
+    message.interface_index = interface.map_or(0, IfIndex::get);
     if hop.onlink {
-        told.flags = RouteNextHopFlags::Onlink;
+        message.flags = RouteNextHopFlags::Onlink;
     }
-    told.attributes.extend(hop.gateway.map(|gateway| RouteAttribute::Gateway(gateway.into())));
-    told.attributes.extend(hop.encap.iter().flat_map(encap::attributes));
-    told.attributes.extend(hop.realms.map(|realms| RouteAttribute::Realm(realm(realms))));
-    told
+    message.attributes.extend(hop.gateway.map(|gateway| RouteAttribute::Gateway(gateway.into())));
+    message.attributes.extend(hop.encap.iter().flat_map(encap::attributes));
+    message.attributes.extend(hop.realms.map(|realms| RouteAttribute::Realm(realm(realms))));
+    message
 }
 
 fn known_metric(family: Family, metric: u32) -> u32 {

@@ -1,4 +1,4 @@
-//! Routes as the kernel tells of them: which of ours a message is about.
+//! Matches route messages from the kernel against configured routes.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,8 @@ use vrrpd_proto::vrrp::InterfaceRoute;
 
 use super::{RouteKey, known_metric};
 
-/// The key of a route that the kernel tells of.
+/// The key of a route in a message from the kernel.
+//=> key_of
 pub(in super::super) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
     let family = family(message)?;
     let mut key = RouteKey {
@@ -30,7 +31,8 @@ pub(in super::super) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
     Some(key)
 }
 
-/// Whether the kernel's message, of the same key, is about this route.
+/// Whether a kernel message with the same key describes this configured route.
+//=> describes
 pub(in super::super) fn is_about(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     let route = &placed.route;
     let protocol = u8::from(message.header.protocol) == route.protocol;
@@ -38,7 +40,8 @@ pub(in super::super) fn is_about(message: &RouteMessage, placed: &InterfaceRoute
     protocol && kind && has_source(message, placed) && leads_there(message, placed)
 }
 
-/// The routes of a message: the kernel makes one IPv6 route of all that differ in their next hop only.
+/// Splits a message into single routes. The kernel merges IPv6 routes that differ only in their next hop.
+//=> split_multipath
 pub(in super::super) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> {
     let hops = next_hops(message);
     if hops.is_empty() || family(message) != Some(Family::V6) {
@@ -54,9 +57,10 @@ pub(in super::super) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> 
     hops.iter().map(alone).collect()
 }
 
-/// The message that removes exactly the route that was told of.
-pub(in super::super) fn to_remove_told(told: &RouteMessage) -> RouteMessage {
-    let mut message = told.clone();
+/// The message that removes exactly the route that the kernel reported.
+//=> to_remove_exact
+pub(in super::super) fn to_remove_told(reported: &RouteMessage) -> RouteMessage {
+    let mut message = reported.clone();
     message.header.flags = Default::default();
     message.attributes.retain(|attribute| {
         matches!(
@@ -74,13 +78,14 @@ pub(in super::super) fn to_remove_told(told: &RouteMessage) -> RouteMessage {
     message
 }
 
-/// Whether a request to remove `asked` would hit `told` as well: what it does not name, as a gateway, may be anything.
-pub(in super::super) fn has_all_of(told: &RouteMessage, asked: &RouteMessage) -> bool {
-    let (told, asked) = (to_remove_told(told), to_remove_told(asked));
-    told.header == asked.header && asked.attributes.iter().all(|named| told.attributes.contains(named))
+/// Whether a request to remove `asked` would also match `reported`. Attributes that the request omits, such
+/// as a gateway, match anything.
+pub(in super::super) fn has_all_of(reported: &RouteMessage, asked: &RouteMessage) -> bool {
+    let (reported, asked) = (to_remove_told(reported), to_remove_told(asked));
+    reported.header == asked.header && asked.attributes.iter().all(|named| reported.attributes.contains(named))
 }
 
-/// The preferred source address that it has.
+/// The preferred source address of a route.
 pub(in super::super) fn source(message: &RouteMessage) -> Option<IpAddr> {
     message.attributes.iter().find_map(|attribute| match attribute {
         RouteAttribute::PrefSource(source) => ip(source),
@@ -88,16 +93,18 @@ pub(in super::super) fn source(message: &RouteMessage) -> Option<IpAddr> {
     })
 }
 
-/// The kernel takes the source address from an IPv6 route when the address is removed from this host.
+/// Whether the preferred source matches. The kernel clears it on an IPv6 route when that address is removed
+/// from the host.
 fn has_source(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     match (source(message), placed.route.source) {
         (None, Some(IpAddr::V6(_))) => true,
-        (told, wanted) => told == wanted,
+        (reported, wanted) => reported == wanted,
     }
 }
 
+//=> has_next_hops
 fn leads_there(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
-    let told = next_hops(message);
+    let reported = next_hops(message);
     let own_hop = [(placed.route.gateway, placed.interface)];
     let hops = placed.route.next_hops.iter().map(|hop| hop.gateway).zip(placed.hops.iter().copied());
     let wanted: Vec<_> = if placed.hops.is_empty() { own_hop.to_vec() } else { hops.collect() };
@@ -105,14 +112,14 @@ fn leads_there(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
         is_hop(*hop, gateway(&message.attributes), outgoing(&message.attributes))
     };
     let is_among = |hop: &(Option<IpAddr>, Option<IfIndex>)| {
-        told.iter().any(|told| is_hop(*hop, gateway(&told.attributes), Some(told.interface_index)))
+        reported.iter().any(|reported| is_hop(*hop, gateway(&reported.attributes), Some(reported.interface_index)))
     };
-    // Only of IPv6 does the kernel make one of several routes.
-    let may_be_part = placed.route.family() == Family::V6 || told.len() == wanted.len();
-    if told.is_empty() { wanted.iter().any(is_one) } else { may_be_part && wanted.iter().all(is_among) }
+    // The kernel merges routes only for IPv6.
+    let may_be_part = placed.route.family() == Family::V6 || reported.len() == wanted.len();
+    if reported.is_empty() { wanted.iter().any(is_one) } else { may_be_part && wanted.iter().all(is_among) }
 }
 
-/// What is not given leads wherever the kernel found it to lead.
+/// Whether a next hop matches. If no interface is configured, any that the kernel has resolved matches.
 fn is_hop(
     (wanted, by): (Option<IpAddr>, Option<IfIndex>),
     gateway: Option<&RouteAddress>,

@@ -1,4 +1,5 @@
-//! What was put in place and for whom, found by what the kernel tells of it.
+//! The routes and rules that vrrpd has installed, with their holders, indexed for matching against kernel
+//! messages.
 
 use std::collections::HashMap;
 
@@ -10,90 +11,90 @@ use super::super::holders::{Holder, Holders};
 use super::super::route::{self, RouteKey};
 use super::super::rule::{self, RuleKey};
 
-/// What the kernel tells routes or rules apart by; several may have the same.
+/// The fields by which the kernel looks up a route or rule. Several may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {
     Route(RouteKey),
     Rule(RuleKey),
 }
 
-/// Everything that is there because of us.
+/// All routes and rules that vrrpd has installed.
 #[derive(Debug, Default)]
 pub(super) struct Installed {
     by_key: HashMap<Key, Vec<Entry>>,
-    /// Entries that there have ever been.
+    /// The number of entries created so far.
     numbered: u64,
 }
 
-/// One spelling of a route or rule; two of them may mean the same to the kernel.
+/// One configured route or rule. Two entries that are written differently may be the same kernel object.
 #[derive(Debug)]
 struct Entry {
-    /// In the order in which they came: one route may lead to the gateway of the next.
+    /// The installation order, which matters because one route may lead to the gateway of the next.
     number: u64,
     routing: Routing,
     holders: Holders,
-    /// Found in the tables that are being read.
+    /// The entry was found in the dump that is being processed.
     seen: bool,
 }
 
-/// What it means that one holder gives something up.
+/// The result of one holder releasing a route or rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Released {
-    /// Others want the very same.
+    /// Another holder still has the identical entry.
     Stays,
-    /// Nobody wants it in these words any more; it was there.
+    /// The entry was installed and has no holder left.
     Free,
-    /// It was not there because of us.
+    /// The entry was not installed by vrrpd.
     Unknown,
 }
 
 impl Installed {
-    /// It is there now, for `holder` among others.
+    /// Records that a route or rule is installed for `holder`.
     pub(super) fn insert(&mut self, key: Key, routing: &Routing, holder: Holder) {
         let entries = self.by_key.entry(key).or_default();
-        let place = entries.iter().position(|entry| entry.routing == *routing).unwrap_or(entries.len());
-        if place == entries.len() {
+        let index = entries.iter().position(|entry| entry.routing == *routing).unwrap_or(entries.len());
+        if index == entries.len() {
             self.numbered += 1;
             let (number, routing, holders) = (self.numbered, routing.clone(), Holders::default());
             entries.push(Entry { number, routing, holders, seen: false });
         }
-        entries[place].holders.insert(holder);
+        entries[index].holders.insert(holder);
     }
 
-    /// `holder` wants it no more.
+    /// Releases a route or rule for `holder`.
     pub(super) fn release(&mut self, key: Key, routing: &Routing, holder: Holder) -> Released {
         let Some(entries) = self.by_key.get_mut(&key) else { return Released::Unknown };
-        let Some(place) = entries.iter().position(|entry| entry.routing == *routing) else {
+        let Some(index) = entries.iter().position(|entry| entry.routing == *routing) else {
             return Released::Unknown;
         };
-        entries[place].holders.remove(holder);
-        if !entries[place].holders.is_empty() {
+        entries[index].holders.remove(holder);
+        if !entries[index].holders.is_empty() {
             return Released::Stays;
         }
-        entries.remove(place);
+        entries.remove(index);
         if entries.is_empty() {
             self.by_key.remove(&key);
         }
         Released::Free
     }
 
-    /// Everything that the kernel knows by `key`.
+    /// All entries with this key.
     pub(super) fn by_key(&self, key: Key) -> impl Iterator<Item = &Routing> {
         self.by_key.get(&key).into_iter().flatten().map(|entry| &entry.routing)
     }
 
-    /// Whether that is the only one that the kernel knows by `key`, and only `holder` wants it.
+    /// Whether `routing` is the only entry with this key, and `holder` its only holder.
     pub(super) fn is_alone(&self, key: Key, routing: &Routing, holder: Holder) -> bool {
         self.by_key.get(&key).is_some_and(|entries| {
             matches!(&entries[..], [entry] if entry.routing == *routing && entry.holders.is_only(holder))
         })
     }
 
-    /// The kernel says that something is gone: what of ours that was, in all the words that mean it.
-    pub(super) fn take(&mut self, told: &RouteNetlinkMessage) -> Vec<Routing> {
-        let Some(key) = told_key(told) else { return Vec::new() };
+    /// Removes and returns all entries that match a deletion notified by the kernel.
+    pub(super) fn take(&mut self, message: &RouteNetlinkMessage) -> Vec<Routing> {
+        let Some(key) = told_key(message) else { return Vec::new() };
         let Some(entries) = self.by_key.get_mut(&key) else { return Vec::new() };
-        let is_gone = |entry: &mut Entry| is_about(told, &entry.routing);
+        let is_gone = |entry: &mut Entry| is_about(message, &entry.routing);
         let gone = entries.extract_if(.., is_gone).map(|entry| entry.routing).collect();
         if entries.is_empty() {
             self.by_key.remove(&key);
@@ -101,31 +102,35 @@ impl Installed {
         gone
     }
 
-    /// The kernel says that something exists.
-    pub(super) fn see(&mut self, told: &RouteNetlinkMessage) {
-        self.see_if(told, |_| true);
+    /// Marks the entries that match a dumped route or rule as seen.
+    //=> mark_seen
+    pub(super) fn see(&mut self, message: &RouteNetlinkMessage) {
+        self.see_if(message, |_| true);
     }
 
-    /// The same, but a route without the source address that it should have does not count.
-    pub(super) fn see_whole(&mut self, told: &RouteNetlinkMessage) {
-        let source = match told {
-            RouteNetlinkMessage::NewRoute(told) => route::source(told),
+    /// Like [`Self::mark_seen`], but skips a route that has lost its preferred source address.
+    //=> mark_seen_if_intact
+    pub(super) fn see_whole(&mut self, message: &RouteNetlinkMessage) {
+        let source = match message {
+            RouteNetlinkMessage::NewRoute(message) => route::source(message),
             _ => None,
         };
-        self.see_if(told, |routing| match routing {
+        self.see_if(message, |routing| match routing {
             Routing::Route(placed) => placed.route.source == source,
             Routing::Rule(_) => true,
         });
     }
 
-    fn see_if(&mut self, told: &RouteNetlinkMessage, is_whole: impl Fn(&Routing) -> bool) {
-        let Some(entries) = told_key(told).and_then(|key| self.by_key.get_mut(&key)) else { return };
-        for entry in entries.iter_mut().filter(|entry| is_about(told, &entry.routing)) {
-            entry.seen |= is_whole(&entry.routing);
+    //=> mark_seen_if
+    fn see_if(&mut self, message: &RouteNetlinkMessage, is_intact: impl Fn(&Routing) -> bool) {
+        let Some(entries) = told_key(message).and_then(|key| self.by_key.get_mut(&key)) else { return };
+        for entry in entries.iter_mut().filter(|entry| is_about(message, &entry.routing)) {
+            entry.seen |= is_intact(&entry.routing);
         }
     }
 
-    /// All rules have been read, and the routes of keepalived's protocol: takes out what was not seen among them.
+    /// After a dump of all rules and of the routes with keepalived's protocol, removes and returns those of
+    /// them that were not seen.
     pub(super) fn take_unseen(&mut self) -> Vec<Routing> {
         let is_read = |routing: &Routing| match routing {
             Routing::Route(placed) => placed.route.protocol == Route::KEEPALIVED,
@@ -134,8 +139,8 @@ impl Installed {
         self.take_unseen_of(is_read).into_iter().map(|entry| entry.routing).collect()
     }
 
-    /// The tables of routes have been read: takes out those that were not seen in them, once for each who wants them and in
-    /// the order in which they came.
+    /// After a dump of routes, removes and returns those that were not seen, once per holder and in
+    /// installation order.
     pub(super) fn take_unseen_routes(&mut self) -> Vec<(Holder, Routing)> {
         let mut missing = self.take_unseen_of(|routing| matches!(routing, Routing::Route(_)));
         missing.sort_unstable_by_key(|entry| entry.number);
@@ -155,32 +160,33 @@ impl Installed {
         gone
     }
 
-    /// Everything.
     pub(super) fn all(&self) -> impl Iterator<Item = &Routing> {
         self.by_key.values().flatten().map(|entry| &entry.routing)
     }
 }
 
-fn told_key(told: &RouteNetlinkMessage) -> Option<Key> {
-    match told {
-        RouteNetlinkMessage::NewRoute(told) | RouteNetlinkMessage::DelRoute(told) => {
-            route::told_key(told).map(Key::Route)
+//=> key_of
+fn told_key(message: &RouteNetlinkMessage) -> Option<Key> {
+    match message {
+        RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message) => {
+            route::told_key(message).map(Key::Route)
         }
-        RouteNetlinkMessage::NewRule(told) | RouteNetlinkMessage::DelRule(told) => {
-            rule::told_key(told).map(Key::Rule)
+        RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message) => {
+            rule::told_key(message).map(Key::Rule)
         }
         _ => None,
     }
 }
 
-fn is_about(told: &RouteNetlinkMessage, routing: &Routing) -> bool {
-    match (told, routing) {
+//=> describes
+fn is_about(message: &RouteNetlinkMessage, routing: &Routing) -> bool {
+    match (message, routing) {
         (
-            RouteNetlinkMessage::NewRoute(told) | RouteNetlinkMessage::DelRoute(told),
+            RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message),
             Routing::Route(placed),
-        ) => route::is_about(told, placed),
-        (RouteNetlinkMessage::NewRule(told) | RouteNetlinkMessage::DelRule(told), Routing::Rule(rule)) => {
-            rule::is_about(told, rule)
+        ) => route::is_about(message, placed),
+        (RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message), Routing::Rule(rule)) => {
+            rule::is_about(message, rule)
         }
         _ => false,
     }

@@ -1,8 +1,5 @@
-//! Routes and rules in the tables of this host.
-//!
-//! Owns a netlink request socket, the subscription to notices, and the list of what was put in place. In: routes and
-//! rules to add or remove. Out: those that the kernel refused, with its reason; those that somebody else removed.
-//! Never here: when something is held, waiting for the kernel (it answers within the call).
+//! Installs and removes routes and policy rules through synchronous netlink requests, and detects their
+//! removal by other processes.
 
 mod installed;
 mod removal;
@@ -33,34 +30,35 @@ use super::{route, rule};
 /// Why a route or rule could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RoutingError {
-    /// The kernel refused to add it.
+    /// The kernel rejected adding the route or rule.
     #[error("adding: {0}")]
     Add(#[source] Refusal),
-    /// The kernel refused to remove it.
+    /// The kernel rejected removing the route or rule.
     #[error("removing: {0}")]
     Remove(#[source] Refusal),
-    /// Its `vrf` is none.
+    /// The interface named by `vrf` is not a VRF.
     #[error("{0} is no VRF")]
     NoVrf(IfName),
 }
 
-/// Routes that are put back at once, some 0.2 ms each: adverts are due between them.
+/// Number of routes restored in one step, at about 0.2 ms each, so that adverts can be sent between steps.
 const SLICE: usize = 16;
 
-/// Adds and removes routes and rules, and notices when somebody else removes one.
+/// Adds and removes routes and rules, and detects when another process removes one.
 pub struct RoutingTables {
     requests: Requests,
     watch: Watch,
     installed: Installed,
+    //=> retries
     refused: Refused<(Holder, Routing)>,
     upkeep: Upkeep,
-    /// Routes that stand until another one to the same destination takes their place.
+    /// Released routes that stay in the kernel until a new route to the same destination replaces them.
+    //=> to_replace
     giving_way: HashMap<Key, Routing>,
 }
 
 impl RoutingTables {
-    /// # Errors
-    /// The kernel's refusal of a netlink socket.
+    /// Opens the netlink socket.
     pub fn new() -> io::Result<Self> {
         let mut requests = Requests::new()?;
         requests.filter_dumps();
@@ -74,39 +72,36 @@ impl RoutingTables {
         })
     }
 
-    /// Room for what the kernel tells.
+    /// Sets the receive buffer sizes of the netlink sockets.
     pub fn set_receive_buffer(&mut self, buffers: &NetlinkBuffers) {
         self.requests.set_receive_buffer(buffers.requests);
         self.watch.set_receive_buffer(buffers.notices);
     }
 
-    /// Begins or ends to notice what others remove. Needs the runtime.
-    ///
-    /// # Errors
-    /// The kernel's refusal of a netlink socket.
+    /// Starts or stops watching for removals by other processes. Must be called within a tokio runtime.
     pub fn watch(&mut self, on: bool) -> io::Result<()> {
         self.watch.switch(on)
     }
 
-    /// Puts routes and rules in place for `holder`, in order; what exists already is adopted.
+    /// Installs routes and rules for `holder`, in order. Existing ones are adopted.
     ///
-    /// Returns the place in `wanted` of each that was refused, with the reason; those are tried again at
-    /// [`Self::deadline`] until they are removed, the others are there now.
+    /// Returns the index and error of each that the kernel rejected. Those are retried at [`Self::deadline`]
+    /// until they are removed.
     pub fn add(&mut self, now: Instant, holder: Holder, wanted: &[Routing]) -> Vec<(usize, RoutingError)> {
         let failed = self.try_add(wanted, |_| holder);
-        for (place, _) in &failed {
-            self.refused.push(now, (holder, wanted[*place].clone()));
+        for (index, _) in &failed {
+            self.refused.push(now, (holder, wanted[*index].clone()));
         }
         failed
     }
 
-    /// When [`Self::retry`] wants to be called.
+    /// When to call [`Self::retry`].
     pub fn deadline(&self) -> Option<Instant> {
         [self.refused.deadline(), self.upkeep_at()].into_iter().flatten().min()
     }
 
-    /// Tries again what was refused and is still wanted: a gateway may be reachable now. Puts back what went with an
-    /// address.
+    /// Retries rejected routes and rules that are still wanted, since a gateway may have become reachable.
+    /// Also restores routes that the kernel dropped with an address.
     pub fn retry(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
         self.keep_up(now, &is_wanted);
         if self.refused.deadline().is_none_or(|at| now < at) {
@@ -114,9 +109,9 @@ impl RoutingTables {
         }
         let waiting = self.refused.take(now, |(_, routing)| is_wanted(routing));
         let (holders, waiting): (Vec<Holder>, Vec<Routing>) = waiting.into_iter().unzip();
-        let failed = self.try_add(&waiting, |place| holders[place]);
-        for (place, (holder, routing)) in holders.into_iter().zip(waiting).enumerate() {
-            match failed.iter().find(|(of, _)| *of == place) {
+        let failed = self.try_add(&waiting, |index| holders[index]);
+        for (index, (holder, routing)) in holders.into_iter().zip(waiting).enumerate() {
+            match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
                     debug!(%routing, %error, "still refused");
                     self.refused.keep((holder, routing));
@@ -126,16 +121,16 @@ impl RoutingTables {
         }
     }
 
-    /// Waits for something tracked to be removed by somebody else. Cancel-safe.
+    /// Waits until another process removes a tracked route or rule. Cancel-safe.
     ///
     /// # Errors
-    /// The runtime's when it shuts down.
+    /// The runtime is shutting down.
     pub async fn next(&mut self) -> io::Result<Routing> {
         loop {
             if let Some(gone) = self.watch.known() {
                 return Ok(gone);
             }
-            // Only then a look at the socket: the worker asks at every turn.
+            // Read the socket only when it is ready, since the event loop calls this on every iteration.
             self.watch.readable().await?;
             if let Some(gone) = self.watch.next(&mut self.requests, &mut self.installed) {
                 return Ok(gone);
@@ -159,26 +154,27 @@ impl RoutingTables {
             })
             .collect();
         let sent = messages.iter().flatten().cloned();
-        let mut answers = self.requests.perform_each(sent).into_iter();
+        let mut results = self.requests.perform_each(sent).into_iter();
         let mut failed = Vec::new();
-        for (place, (routing, message)) in wanted.iter().zip(messages).enumerate() {
+        for (index, (routing, message)) in wanted.iter().zip(messages).enumerate() {
             if let Err(error) = message {
-                failed.push((place, error));
+                failed.push((index, error));
                 continue;
             }
-            match answers.next() {
+            match results.next() {
                 Some(Err(refusal)) if !self.is_adopted(routing, &refusal) => {
-                    failed.push((place, RoutingError::Add(refusal)));
+                    failed.push((index, RoutingError::Add(refusal)));
                 }
-                _ => self.note(routing, holder(place)),
+                _ => self.note(routing, holder(index)),
             }
         }
-        // What could not be replaced is not wanted all the same.
-        let stale: Vec<_> = failed.iter().filter_map(|(place, _)| replaced[*place].clone()).collect();
+        // An old route must go even if its replacement was rejected.
+        let stale: Vec<_> = failed.iter().filter_map(|(index, _)| replaced[*index].clone()).collect();
         self.remove_stale(&stale);
         failed
     }
 
+    //=> take_replaced
     fn take_giving_way(&mut self, routing: &Routing) -> Option<Routing> {
         if self.giving_way.is_empty() {
             return None;
@@ -187,13 +183,15 @@ impl RoutingTables {
         self.giving_way.remove(&key)
     }
 
+    //=> record_installed
     fn note(&mut self, routing: &Routing, holder: Holder) {
         if let Some(key) = self.key(routing) {
             self.installed.insert(key, routing, holder);
         }
     }
 
-    /// Whether it was there already. `add` is refused beside any other route to the same place.
+    /// Whether a rejection means that the route or rule already exists. With `add`, any other route to the
+    /// same destination also causes EEXIST.
     fn is_adopted(&mut self, routing: &Routing, refusal: &Refusal) -> bool {
         if !refusal.is(Errno::EEXIST) {
             return false;
@@ -210,8 +208,8 @@ impl RoutingTables {
 
     fn exists(&mut self, placed: &InterfaceRoute) -> bool {
         let Ok(table) = self.table(placed) else { return false };
-        let told = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
-        told.unwrap_or_default().iter().any(|told| route::is_about(told, placed))
+        let found = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
+        found.unwrap_or_default().iter().any(|found| route::is_about(found, placed))
     }
 
     fn addition(&mut self, routing: &Routing) -> Result<(RouteNetlinkMessage, u16), RoutingError> {
@@ -246,7 +244,7 @@ impl RoutingTables {
     }
 }
 
-/// Whether the kernel puts `new` in the place of `old`, both being known by the same key.
+/// Whether `NLM_F_REPLACE` makes the kernel replace `old` by `new`, given that they have the same key.
 fn may_replace(new: &Routing, old: &Routing) -> bool {
     match (new, old) {
         (Routing::Route(new), Routing::Route(old)) => new != old && new.route.from == old.route.from,
@@ -254,10 +252,10 @@ fn may_replace(new: &Routing, old: &Routing) -> bool {
     }
 }
 
-/// The table of the VRF of that name, if this is it.
+/// The routing table of `link`, if it is the VRF called `name`.
 fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
     let is_name =
-        |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::IfName(told) if told == name.as_str());
+        |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::IfName(found) if found == name.as_str());
     if !link.attributes.iter().any(is_name) {
         return None;
     }
@@ -266,20 +264,20 @@ fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
         _ => &[],
     });
     let vrf = infos.flat_map(|info| match info {
-        LinkInfo::Data(InfoData::Vrf(told)) => told.as_slice(),
+        LinkInfo::Data(InfoData::Vrf(found)) => found.as_slice(),
         _ => &[],
     });
-    vrf.filter_map(|told| match told {
+    vrf.filter_map(|found| match found {
         InfoVrf::TableId(table) => Some(*table),
         _ => None,
     })
     .next()
 }
 
-/// No such route, no such rule, no such interface.
+/// Whether the error means that the route, rule or interface does not exist.
 fn is_absence(refusal: &Refusal) -> bool {
     [Errno::ESRCH, Errno::ENOENT, Errno::ENODEV].iter().any(|errno| refusal.is(*errno))
 }
 
-/// Both families, for requests.
+/// The address families to dump.
 const FAMILIES: [Family; 2] = [Family::V4, Family::V6];

@@ -1,5 +1,5 @@
-//! Routes that the kernel drops with an address, mostly without a word: by an interface without any other address, or with
-//! that source. They are put back as soon as they may.
+//! Restores routes that the kernel drops, mostly without a notification, when an address is removed: routes
+//! with that source address, and routes through an interface that has no address left.
 
 use std::collections::{HashSet, VecDeque};
 use std::io;
@@ -18,21 +18,25 @@ use super::super::route;
 use super::installed::Key;
 use super::{RoutingTables, SLICE};
 
-/// Others change addresses one by one: they are looked at together.
+/// Delay before routes are checked after address changes by other processes, so that a series of changes
+/// causes one check.
+//=> CHECK_DELAY
 const SETTLE: Duration = Duration::from_millis(20);
-/// Between two lines that say that routes were put back.
+/// Minimum interval between log lines about restored routes.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What has to be looked for since addresses changed.
+/// The pending work of restoring routes after address changes.
 #[derive(Debug)]
 pub(super) struct Upkeep {
-    /// When to look.
+    /// When to check the routes next.
     at: Option<Instant>,
-    /// An address has gone, so that routes may be missing.
+    /// An address was removed, so routes may be missing.
+    //=> may_have_lost_routes
     suspects: bool,
-    /// Between two looks while the kernel does not tell its routes.
+    /// Backoff between checks while the route dump fails.
+    //=> backoff
     pauses: Backoff,
-    /// What is missing, or was refused and may be possible now.
+    /// Routes and rules that are missing, or were rejected and may succeed now.
     missing: VecDeque<Missing>,
     log: LogLimit<()>,
 }
@@ -44,46 +48,52 @@ impl Default for Upkeep {
     }
 }
 
-/// Something that is wanted and not there.
+/// A route or rule that should be installed but is not.
 #[derive(Debug)]
 struct Missing {
     holder: Holder,
     routing: Routing,
-    /// It was there until an address went.
+    /// The route was installed until an address was removed.
+    //=> was_installed
     stood: bool,
 }
 
-/// What became of the addresses of this host.
+/// A change of this host's addresses that may affect routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressChange {
-    /// One is gone: the kernel may have dropped routes with it.
+    /// An address was removed, and the kernel may have dropped routes with it.
+    //=> Removed
     Gone,
-    /// One came: a gateway may be reachable now.
+    /// An address was added, so a gateway may have become reachable.
+    //=> Added
     Came,
 }
 
 impl RoutingTables {
-    /// We changed addresses: routes are looked at when [`Self::retry`] is called next.
+    /// Records an address change by this process. Routes are checked at the next [`Self::retry`].
+    //=> record_own_address_change
     pub fn changed_addresses(&mut self, change: AddressChange) {
         self.look_at(Instant::ZERO, change);
     }
 
-    /// Others changed addresses, or an interface: routes are looked at soon.
+    /// Records an address or interface change by another process. Routes are checked after a short delay.
+    //=> record_foreign_address_change
     pub fn addresses_changed(&mut self, now: Instant, change: AddressChange) {
         self.look_at(now + SETTLE, change);
     }
 
+    //=> schedule_check
     fn look_at(&mut self, at: Instant, change: AddressChange) {
         self.upkeep.suspects |= change == AddressChange::Gone;
         self.upkeep.at = Some(self.upkeep.at.map_or(at, |earlier| earlier.min(at)));
     }
 
-    /// When there is something to look for.
+    /// When routes must next be checked or restored.
     pub(super) fn upkeep_at(&self) -> Option<Instant> {
         if self.upkeep.missing.is_empty() { self.upkeep.at } else { Some(Instant::ZERO) }
     }
 
-    /// Whoever wanted it wants it no more.
+    /// Stops retrying a route or rule that `holder` has released.
     pub(super) fn forget_missing(&mut self, holder: Holder, routing: &Routing) {
         self.upkeep.missing.retain(|missing| missing.holder != holder || missing.routing != *routing);
         if self.refused.deadline().is_some() {
@@ -91,19 +101,21 @@ impl RoutingTables {
         }
     }
 
-    /// Looks for routes that went with an address, and puts back a few of those that are missing.
+    /// Checks for routes that were dropped with an address, if that is due, and restores a few of the missing
+    /// ones.
+    //=> restore_missing
     pub(super) fn keep_up(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
         if self.upkeep.at.is_some_and(|at| at <= now) {
             self.upkeep.at = None;
             self.find_missing(now, &is_wanted);
         }
-        let few = self.upkeep.missing.len().min(SLICE);
-        let few = self.upkeep.missing.drain(..few).filter(|missing| is_wanted(&missing.routing));
-        let (few, routing): (Vec<_>, Vec<_>) =
-            few.map(|missing| ((missing.holder, missing.stood), missing.routing)).unzip();
-        let failed = self.try_add(&routing, |place| few[place].0);
-        for (place, (routing, (holder, stood))) in routing.iter().zip(few).enumerate() {
-            match failed.iter().find(|(of, _)| *of == place) {
+        let batch = self.upkeep.missing.len().min(SLICE);
+        let batch = self.upkeep.missing.drain(..batch).filter(|missing| is_wanted(&missing.routing));
+        let (batch, routing): (Vec<_>, Vec<_>) =
+            batch.map(|missing| ((missing.holder, missing.stood), missing.routing)).unzip();
+        let failed = self.try_add(&routing, |index| batch[index].0);
+        for (index, (routing, (holder, stood))) in routing.iter().zip(batch).enumerate() {
+            match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
                     debug!(%routing, %error, "not yet");
                     self.refused.push(now, (holder, routing.clone()));
@@ -115,7 +127,7 @@ impl RoutingTables {
     }
 
     fn find_missing(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
-        // What was refused may be possible now.
+        // Rejected routes may succeed now.
         loop {
             let refused = self.refused.take(now, |_| true);
             if refused.is_empty() {
@@ -148,14 +160,14 @@ impl RoutingTables {
         self.upkeep.missing.extend(missing);
     }
 
-    /// Marks those of our routes that are in the tables.
+    /// Dumps the kernel's routes and marks ours among them as seen.
     fn read_routes(&mut self) -> io::Result<()> {
         let routes = self.installed.all().filter_map(|routing| match routing {
             Routing::Route(placed) => Some((placed.route.family(), placed.route.protocol)),
             Routing::Rule(_) => None,
         });
         let kinds: HashSet<(Family, u8)> = routes.collect();
-        // First everything: marks of a reading that failed would count for the next one.
+        // Finish all dumps first: marks from a failed attempt would carry over to the next one.
         let mut found = Vec::new();
         for (family, protocol) in kinds {
             let request = RouteNetlinkMessage::GetRoute(route::request(family, protocol));
@@ -165,35 +177,34 @@ impl RoutingTables {
         Ok(())
     }
 
-    /// An IPv6 route stays when its source address is removed from this host, but without it.
+    /// Restores the preferred source of an IPv6 route. The kernel keeps the route but clears its source when
+    /// that address is removed.
     pub(super) fn complete_source(&mut self, placed: &InterfaceRoute) {
         let Some(IpAddr::V6(_)) = placed.route.source else { return };
         let Ok(table) = self.table(placed) else { return };
-        let told = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
-        // Where several share a destination, the kernel would replace all of them.
-        let Some([told]) = told.as_deref().ok() else { return };
-        if route::source(told).is_some() || !route::is_about(told, placed) {
+        let dumped = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
+        // If several routes share the key, the kernel would replace all of them.
+        let Some([dumped]) = dumped.as_deref().ok() else { return };
+        if route::source(dumped).is_some() || !route::is_about(dumped, placed) {
             return;
         }
         let message = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
-        let answers = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_REPLACE);
-        for refusal in answers.into_iter().filter_map(Result::err) {
+        let results = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_REPLACE);
+        for refusal in results.into_iter().filter_map(Result::err) {
             warn!("{}: without its source address: {refusal}", placed.route);
         }
     }
 
-    /// What the tables have by that key, of the protocol of this route.
-    ///
-    /// # Errors
-    /// The kernel's refusal to tell them.
+    /// Dumps the kernel's routes that have this key and the protocol of `placed`.
+    //=> dump_by_key
     pub(super) fn told_of(&mut self, key: Key, placed: &InterfaceRoute) -> io::Result<Vec<RouteMessage>> {
         let request = route::request(placed.route.family(), placed.route.protocol);
         let entries = self.requests.dump(&RouteNetlinkMessage::GetRoute(request))?;
-        let told = entries.iter().flat_map(|entry| match entry {
-            RouteNetlinkMessage::NewRoute(told) => route::one_by_one(told),
+        let dumped = entries.iter().flat_map(|entry| match entry {
+            RouteNetlinkMessage::NewRoute(dumped) => route::one_by_one(dumped),
             _ => Vec::new(),
         });
-        Ok(told.filter(|told| route::told_key(told).map(Key::Route) == Some(key)).collect())
+        Ok(dumped.filter(|dumped| route::told_key(dumped).map(Key::Route) == Some(key)).collect())
     }
 }
 
@@ -205,18 +216,19 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> failed_route_dump_is_retried
     fn a_kernel_that_does_not_tell_its_routes_is_asked_again() {
         let route = Route::plain(Prefix::host([192, 0, 2, 1].into()));
         let routing = Routing::Route(Box::new(InterfaceRoute { interface: None, hops: Vec::new(), route }));
         let mut tables = RoutingTables::new().unwrap();
         tables.note(&routing, None);
-        let answered = std::mem::replace(&mut tables.requests, Requests::refused().unwrap());
+        let working = std::mem::replace(&mut tables.requests, Requests::refused().unwrap());
         tables.changed_addresses(AddressChange::Gone);
         tables.retry(Instant::ZERO, |_| true);
-        let again = tables.deadline().expect("another look");
+        let again = tables.deadline().expect("a retry");
         assert!(again > Instant::ZERO, "not at once");
-        tables.requests = answered;
-        // Nobody wants it, so nothing is changed here.
+        tables.requests = working;
+        // The route is not wanted, so the host's tables are not changed.
         tables.retry(again, |_| false);
         assert_eq!((tables.deadline(), tables.installed.all().count()), (None, 0));
     }

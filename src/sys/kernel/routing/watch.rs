@@ -1,4 +1,4 @@
-//! Notices of routes and rules that somebody else removed.
+//! Detects routes and rules that another process has removed.
 
 use std::collections::VecDeque;
 use std::io;
@@ -14,24 +14,27 @@ use super::super::{route, rule};
 use super::FAMILIES;
 use super::installed::Installed;
 
-/// Routes and rules of both families; the last one's bit has no name in libc.
+/// The netlink multicast groups for IPv4 and IPv6 routes and rules. libc has no `RTMGRP_*` constant for IPv6
+/// rules.
 const GROUPS: u32 = libc::RTMGRP_IPV4_ROUTE.cast_unsigned()
     | libc::RTMGRP_IPV6_ROUTE.cast_unsigned()
     | 1 << (libc::RTNLGRP_IPV4_RULE - 1)
     | 1 << (libc::RTNLGRP_IPV6_RULE - 1);
 
-/// Where in a message its type, its sender and, of a route, the routing protocol stand.
+/// Offsets of the message type, the sender's port and a route's protocol in a netlink message.
 const KIND: usize = 4;
 const PORT: usize = 12;
 const PROTOCOL: usize = HEADER + 5;
 
-/// The subscription, while anybody cares.
+/// A subscription to route and rule notifications, open only while something is tracked.
 pub(super) struct Watch {
     subscription: Option<Subscription>,
-    /// Where our own requests come from; what they remove is no news.
+    /// The netlink port of our own requests, whose removals are ignored.
     own_port: u32,
+    //=> buffer_size
     room: ReceiveBuffer,
     gone: VecDeque<Routing>,
+    //=> resync
     rereading: Rereading,
 }
 
@@ -58,7 +61,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Room for notices, now and whenever there are some to come.
+    /// Sets the receive buffer size of the current and any later subscription.
     pub(super) fn set_receive_buffer(&mut self, wanted: ReceiveBuffer) {
         self.room = wanted;
         self.subscription.iter().for_each(|subscription| subscription.set_receive_buffer(wanted));
@@ -73,23 +76,24 @@ impl Watch {
         }
     }
 
-    /// The next that has been read of.
+    /// The next removal that has already been read.
+    //=> pop_removed
     pub(super) fn known(&mut self) -> Option<Routing> {
         self.gone.pop_front()
     }
 
-    /// The next that the kernel has told of.
+    /// Reads notifications without blocking, until one reports the removal of a tracked route or rule.
     pub(super) fn next(&mut self, requests: &mut Requests, installed: &mut Installed) -> Option<Routing> {
         while self.gone.is_empty() {
             match self.subscription.as_mut()?.receive() {
                 Ok(Notice::Datagram(datagram)) => {
-                    let news = raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
-                    for message in news.filter_map(parse) {
+                    let relevant = raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
+                    for message in relevant.filter_map(parse) {
                         let by_the_kernel = message.header.port_number == 0;
-                        if let NetlinkPayload::InnerMessage(told) = message.payload
-                            && !(by_the_kernel && went_along(&told))
+                        if let NetlinkPayload::InnerMessage(payload) = message.payload
+                            && !(by_the_kernel && went_along(&payload))
                         {
-                            self.gone.extend(installed.take(&told).into_iter().filter(Routing::is_tracked));
+                            self.gone.extend(installed.take(&payload).into_iter().filter(Routing::is_tracked));
                         }
                     }
                 }
@@ -111,7 +115,8 @@ impl Watch {
         self.gone.pop_front()
     }
 
-    /// Reads everything again if it is time for that; answers whether it was.
+    /// Resynchronizes with a dump if that is due. Returns whether it was.
+    //=> resync_if_due
     fn read_again(&mut self, requests: &mut Requests, installed: &mut Installed) -> bool {
         let is_due = self.rereading.is_due();
         if is_due {
@@ -124,22 +129,23 @@ impl Watch {
     }
 }
 
-/// Whether the kernel dropped a route because of an address or interface, which is looked after there (`upkeep`). An ioctl
-/// names no port either (`route del`).
-fn went_along(told: &RouteNetlinkMessage) -> bool {
-    let RouteNetlinkMessage::DelRoute(told) = told else { return false };
-    told.header.address_family == AddressFamily::Inet6 || route::source(told).is_some()
+/// Whether the kernel may have dropped a route because of an address or interface change, which `upkeep`
+/// handles. Port 0 alone does not show that, since `route del` uses an ioctl and has no port either.
+//=> is_side_effect
+fn went_along(payload: &RouteNetlinkMessage) -> bool {
+    let RouteNetlinkMessage::DelRoute(payload) = payload else { return false };
+    payload.header.address_family == AddressFamily::Inet6 || route::source(payload).is_some()
 }
 
-/// Reads all tables; what is not in them any more is gone.
+/// Dumps all routes and rules, and returns the installed ones that are missing.
 fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<Vec<Routing>> {
     if installed.all().next().is_none() {
         return Ok(Vec::new());
     }
-    // First everything: a table that cannot be read tells nothing of the others either.
+    // Finish all dumps first, so that a failed one leaves no partial marks.
     let mut found = Vec::new();
     for family in FAMILIES {
-        // Of others none is tracked.
+        // Only routes with keepalived's protocol are tracked.
         let routes = RouteNetlinkMessage::GetRoute(route::request(family, Route::KEEPALIVED));
         let rules = RouteNetlinkMessage::GetRule(rule::request(family));
         for request in [routes, rules] {
@@ -150,8 +156,8 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
     Ok(installed.take_unseen())
 }
 
-/// Whether a message may be about something of ours, by a look at its first bytes: routing daemons change thousands of
-/// routes, of other protocols.
+/// Whether a message may concern one of our routes or rules, judged without parsing it. Routing daemons
+/// change thousands of routes with other protocols.
 fn may_concern(message: &[u8], own_port: u32) -> bool {
     let kind = message.get(KIND..KIND + 2).and_then(|bytes| Some(u16::from_ne_bytes(bytes.try_into().ok()?)));
     let port = message.get(PORT..PORT + 4).and_then(|bytes| Some(u32::from_ne_bytes(bytes.try_into().ok()?)));

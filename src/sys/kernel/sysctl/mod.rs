@@ -1,8 +1,4 @@
-//! Settings of the kernel under `/proc/sys`: changed, verified, kept while somebody needs them, and put back as they were.
-//!
-//! In: settings with their values, and for whom; when to look at them again. Out: what is changed, for a successor; why
-//! something could not be.
-//! Never here: which settings an interface needs.
+//! Changes sysctls, enforces their values while they are needed, and restores the original values afterwards.
 
 mod notices;
 mod upkeep;
@@ -21,59 +17,62 @@ use vrrpd_model::units::{Instant, LogLimit};
 
 use crate::kernel::now;
 
-/// How often the log says that others change what is needed.
+/// Minimum interval between warnings that another process changed a required sysctl.
+//=> LOG_INTERVAL
 const SAID_EVERY: Duration = Duration::from_secs(3600);
 
-/// A setting that was changed, with what it was before.
+/// A sysctl that vrrpd has changed, with its original value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangedSetting {
-    /// Path below `/proc/sys`.
+    /// The path relative to `/proc/sys`.
     path: String,
     before: String,
     ours: String,
-    /// Names of those for whom it was changed; put back when the last one is gone.
+    /// The names of the users of the change, such as interfaces. The value is restored when the last one is
+    /// gone.
     users: BTreeSet<String>,
-    /// They cannot do with another value. A build without this field did not look after it.
+    /// The users require this value, so it is enforced. Versions without this field enforced nothing.
     #[serde(default)]
     needed: bool,
 }
 
-/// Why a setting is not as it should be.
+/// Why a sysctl could not be set.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SettingError {
-    /// It can be neither read nor written, in a container for example.
+    /// The sysctl cannot be read or written, for example in a container.
     #[error("{path}: {source}")]
     Io {
-        /// Below `/proc/sys`.
+        /// The path relative to `/proc/sys`.
         path: String,
-        /// The kernel's refusal.
         #[source]
         source: io::Error,
     },
-    /// The kernel took the value and has another one.
+    /// The kernel accepted the write but reports another value.
     #[error("{path} is {is} after {wanted} was written")]
     Unchanged {
-        /// Below `/proc/sys`.
+        /// The path relative to `/proc/sys`.
         path: String,
-        /// What was written.
+        /// The value written.
         wanted: String,
-        /// What was read afterwards.
+        /// The value read back.
         is: String,
     },
 }
 
-/// All settings that were changed or are needed as they are, in the order in which that was done.
+/// All sysctls that vrrpd has changed or requires, in the order of their first use.
 #[derive(Debug)]
 pub(super) struct Settings {
     changed: Vec<ChangedSetting>,
-    /// Whether the list is another one than when it was last told.
+    /// The list has changed since the last [`Self::take_update`].
+    //=> is_modified
     untold: bool,
     upkeep: Upkeep,
+    //=> log_limit
     said: LogLimit<()>,
 }
 
 impl Settings {
-    /// Goes on with what a predecessor changed.
+    /// Continues with the sysctls that an earlier process has changed.
     pub(super) fn new(changed: Vec<ChangedSetting>) -> Self {
         let mut settings =
             Self { changed, untold: false, upkeep: Upkeep::default(), said: LogLimit::new(SAID_EVERY) };
@@ -83,20 +82,19 @@ impl Settings {
         settings
     }
 
-    /// Everything that is changed now, when that is news.
+    /// The changed sysctls, if the list differs from the last call.
+    //=> take_update
     pub(super) fn news(&mut self) -> Option<Vec<ChangedSetting>> {
         std::mem::take(&mut self.untold).then(|| self.changed.clone())
     }
 
-    /// Whether anything is changed on behalf of `user`.
+    /// Whether any sysctl is changed on behalf of `user`.
     pub(super) fn has_user(&self, user: &str) -> bool {
         self.changed.iter().any(|setting| setting.users.contains(user))
     }
 
-    /// Gives a setting the value that `user` needs, and sees to it that it keeps it: see [`Self::look_again`].
-    ///
-    /// # Errors
-    /// Whatever leaves it at another value.
+    /// Sets a sysctl to the value that `user` requires; [`Self::enforce`] keeps it there.
+    //=> require
     pub(super) fn need(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
         let before = change(path, value)?;
         self.note(path, before, value, user, true);
@@ -104,39 +102,38 @@ impl Settings {
         Ok(())
     }
 
-    /// Gives a setting a value on behalf of `user`; others may change it.
-    ///
-    /// # Errors
-    /// Whatever leaves it at another value.
+    /// Sets a sysctl on behalf of `user`, without enforcing the value.
     pub(super) fn set(&mut self, path: &str, value: &str, user: &str) -> Result<(), SettingError> {
         let before = change(path, value)?;
         self.note(path, before, value, user, false);
         Ok(())
     }
 
-    /// Those who need that setting as it is.
+    /// The users that require the current value of this sysctl.
     pub(super) fn users_of(&self, path: &str) -> impl Iterator<Item = &str> {
         let setting = self.changed.iter().find(|setting| setting.needed && setting.path == path);
         setting.into_iter().flat_map(|setting| &setting.users).map(String::as_str)
     }
 
-    /// Whether anything is to be looked at again.
+    /// Whether any sysctl is being enforced.
     pub(super) fn needs_upkeep(&self) -> bool {
         self.changed.iter().any(|setting| setting.needed)
     }
 
-    /// The kernel says that settings were changed.
+    /// Schedules a check, because the kernel notified a sysctl change.
+    //=> schedule_check
     pub(super) fn others_changed(&mut self) {
         self.upkeep.hint(now());
     }
 
-    /// When [`Self::look_again`] wants to be called.
+    /// When to call [`Self::enforce`].
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.upkeep.deadline().filter(|_| self.needs_upkeep())
     }
 
-    /// Looks at the next few settings, and gives those back their values that others have changed though they are needed.
-    /// Answers which these are, with what others wanted.
+    /// Checks the next few required sysctls, and resets those that another process changed. Returns their
+    /// paths and the values found.
+    //=> enforce
     pub(super) fn look_again(&mut self, now: Instant) -> Vec<(String, String)> {
         let slice = self.upkeep.slice(now, self.changed.len());
         let mut found = Vec::new();
@@ -148,11 +145,11 @@ impl Settings {
                         Ok(_) => found.push((setting.path.clone(), is.clone())),
                         Err(error) => debug!(%error, "others changed a setting that is needed"),
                     }
-                    // That is what they will want when nobody needs it any more.
+                    // Restore the other process's value once the sysctl is no longer required.
                     setting.before = is;
                     self.untold = true;
                 }
-                // Gone with its interface, or as it should be.
+                // The value is correct, or the interface has been deleted.
                 Ok(_) | Err(_) => {}
             }
         }
@@ -163,38 +160,39 @@ impl Settings {
             let ours = self.changed.iter().find(|setting| setting.path == *path);
             let is = ours.map_or("as it was", |setting| &setting.ours);
             warn!(
-                "somebody set {path} to {wanted}; it is {is} again, without which virtual addresses fail{left_out}"
+                "another process set {path} to {wanted}; it is {is} again, without which virtual addresses fail{left_out}"
             );
         }
         found
     }
 
-    /// Makes `user` one more for whom the settings that satisfy `which` were changed, but for those that others need.
+    /// Adds `user` to the changed but not enforced sysctls whose path satisfies `which`.
     pub(super) fn share(&mut self, user: &str, which: impl Fn(&str) -> bool) {
         for setting in self.changed.iter_mut().filter(|setting| !setting.needed && which(&setting.path)) {
             self.untold |= setting.users.insert(user.to_owned());
         }
     }
 
-    /// Puts back what nobody but `user` needed, the last change first; what somebody else changed since, or what is
-    /// gone with its interface, stays as it is.
+    /// Restores, in reverse order, the sysctls whose last user is `user`. A sysctl that another process has
+    /// changed since, or whose interface is gone, is left alone.
     pub(super) fn release(&mut self, user: &str) -> Vec<SettingError> {
         let mut failed = Vec::new();
-        for place in (0..self.changed.len()).rev() {
-            let setting = &mut self.changed[place];
+        for index in (0..self.changed.len()).rev() {
+            let setting = &mut self.changed[index];
             self.untold |= setting.users.remove(user);
             if setting.users.is_empty() {
-                failed.extend(put_back(&self.changed.remove(place)).err());
+                failed.extend(put_back(&self.changed.remove(index)).err());
             }
         }
         failed
     }
 
+    //=> record
     fn note(&mut self, path: &str, before: String, ours: &str, user: &str, needed: bool) {
         let known = self.changed.iter_mut().find(|setting| setting.path == path);
         match known {
             Some(setting) => {
-                // It was changed by somebody else in between, or belongs to a new interface of that name.
+                // Another process changed the value in between, or the interface was recreated.
                 if before != setting.ours {
                     setting.before = before;
                 }
@@ -213,7 +211,7 @@ impl Settings {
     }
 }
 
-/// Gives a setting a value, which it may have; answers what it was.
+/// Sets a sysctl if it differs, verifies the result, and returns the previous value.
 fn change(path: &str, value: &str) -> Result<String, SettingError> {
     let before = read(path)?;
     if before != value {
@@ -226,6 +224,7 @@ fn change(path: &str, value: &str) -> Result<String, SettingError> {
     Ok(before)
 }
 
+//=> restore
 fn put_back(setting: &ChangedSetting) -> Result<(), SettingError> {
     match read(&setting.path) {
         Ok(now) if now == setting.ours && now != setting.before => write(&setting.path, &setting.before),
@@ -235,20 +234,14 @@ fn put_back(setting: &ChangedSetting) -> Result<(), SettingError> {
     }
 }
 
-/// The value without the line's end.
-///
-/// # Errors
-/// That of the file.
+/// Reads a sysctl, without the trailing newline.
 pub(super) fn read(path: &str) -> Result<String, SettingError> {
     let text = fs::read_to_string(file(path));
     text.map(|text| text.trim_end().to_owned())
         .map_err(|source| SettingError::Io { path: path.to_owned(), source })
 }
 
-/// As it is, without a look at what came of it.
-///
-/// # Errors
-/// That of the file.
+/// Writes a sysctl without verifying the result.
 pub(super) fn write(path: &str, value: &str) -> Result<(), SettingError> {
     fs::write(file(path), value).map_err(|source| SettingError::Io { path: path.to_owned(), source })
 }

@@ -1,27 +1,27 @@
-//! What the kernel tells of changed settings: of all that matter here, only when a reverse path filter is turned on.
+//! Detects that `rp_filter` was enabled. Among the sysctls that vrrpd needs, it is the only one whose change
+//! the kernel notifies.
 
 use std::io;
 
 use crate::kernel::netlink::{HEADER, Notice, Subscription, raw_messages};
 
-/// `RTNLGRP_IPV4_NETCONF`.
+/// The bit of the multicast group `RTNLGRP_IPV4_NETCONF`.
 const GROUP: u32 = 1 << (24 - 1);
 const RTM_NEWNETCONF: u16 = 80;
-/// `struct netconfmsg`, padded.
+/// The padded size of `struct netconfmsg`.
 const FAMILY_HEADER: usize = 4;
 /// `NETCONFA_RP_FILTER`.
 const RP_FILTER: u16 = 3;
 
-/// The subscription, from the first wait on. One that was refused is not asked for again: the worker waits at every turn.
+/// A subscription to `rp_filter` changes, opened on first use. A failed open is not retried, because the
+/// event loop waits on it in every iteration.
 #[derive(Default)]
+//=> RpFilterWatch
 pub(in super::super) struct FilterNotices(Option<io::Result<Subscription>>);
 
 impl FilterNotices {
-    /// Waits until a filter is on that may have been off, for ever where the kernel does not tell. Needs the runtime;
-    /// cancel-safe.
-    ///
-    /// # Errors
-    /// That of the socket.
+    /// Waits until `rp_filter` may have been enabled on some interface; forever if notifications are
+    /// unavailable. Needs a tokio runtime. Cancel-safe.
     pub(in super::super) async fn next(&mut self) -> io::Result<()> {
         let Ok(subscription) = self.0.get_or_insert_with(|| Subscription::new(GROUP)) else {
             return std::future::pending().await;
@@ -57,6 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> only_an_enabled_rp_filter_is_reported
     fn only_a_filter_that_is_on_is_news() {
         let message = |kind: u16, attribute: u8, value: u8| {
             let head = [&36_u32.to_ne_bytes()[..], &kind.to_ne_bytes(), &[0; 10], &[2, 0, 0, 0]].concat();

@@ -1,5 +1,5 @@
-//! When settings are looked at again that others may have changed: udev applies `sysctl.d` to a new interface a moment
-//! after it was made, others do so whenever they like.
+//! Schedules the checks of required sysctls. udev applies `sysctl.d` to a new interface shortly after its
+//! creation, and other processes may change values at any time.
 
 use std::time::Duration;
 
@@ -7,19 +7,21 @@ use vrrpd_model::units::{Backoff, Instant};
 
 use crate::kernel::retry::Retry;
 
-/// Soon after a change of ours, then each minute.
+/// The check interval: short after our own change, growing to one minute.
+//=> CHECK_INTERVALS
 const LOOKS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
 
-/// The next look, and how far the one under way has come.
+/// The time of the next sysctl check, and the progress of the current one.
 #[derive(Debug)]
 pub(super) struct Upkeep {
+    //=> intervals
     looks: Backoff,
     at: Option<Instant>,
-    /// The kernel said that something changed; in a fight that is answered ever less often.
+    /// Schedules checks after kernel notifications, with backoff if another process keeps changing the value.
     retry: Retry,
-    /// How many settings the look under way has seen.
+    /// Number of sysctls that the current check has read.
     seen: usize,
-    /// Something was put back in it.
+    /// The current check has reset a value.
     changed: bool,
 }
 
@@ -30,13 +32,13 @@ impl Default for Upkeep {
 }
 
 impl Upkeep {
-    /// We changed something: others may do so at this moment as well.
+    /// Restarts the schedule after our own change, which other processes such as udev may react to.
     pub(super) fn begin(&mut self, now: Instant) {
         self.looks.reset();
         self.at = Some(now + self.looks.next_pause());
     }
 
-    /// The kernel tells of a change.
+    /// Schedules a check, because the kernel notified a change.
     pub(super) fn hint(&mut self, now: Instant) {
         self.retry.lost(now);
     }
@@ -45,9 +47,9 @@ impl Upkeep {
         self.at.into_iter().chain(self.retry.deadline()).min()
     }
 
-    /// The next few of `count` settings to look at; a look that has come to its end is followed by a pause.
+    /// The indices of the next few of `count` sysctls to check. After the last one, schedules the next check.
     pub(super) fn slice(&mut self, now: Instant, count: usize) -> std::ops::Range<usize> {
-        /// Read at once, some 4 µs each: adverts are due between them.
+        /// Number of sysctls read in one step, at about 4 µs each, so that adverts can be sent between steps.
         const SLICE: usize = 64;
         let from = self.seen.min(count);
         let to = (from + SLICE).min(count);
@@ -59,7 +61,8 @@ impl Upkeep {
         from..to
     }
 
-    /// What came of it.
+    /// Records whether the last step reset a value.
+    //=> record_step
     pub(super) fn looked(&mut self, now: Instant, changed: bool) {
         self.changed |= changed;
         if self.seen > 0 {
@@ -77,6 +80,7 @@ impl Upkeep {
 mod tests {
     use super::*;
 
+    //=> check
     fn look(upkeep: &mut Upkeep, now: Instant, changed: bool) {
         assert!(upkeep.deadline().is_some_and(|at| at <= now));
         assert_eq!(upkeep.slice(now, 3), 0..3);
@@ -84,6 +88,7 @@ mod tests {
     }
 
     #[test]
+    //=> check_interval_grows_to_one_minute
     fn a_look_comes_soon_then_each_minute() {
         let mut upkeep = Upkeep::default();
         assert_eq!(upkeep.deadline(), None);
@@ -99,6 +104,7 @@ mod tests {
     }
 
     #[test]
+    //=> repeated_changes_are_corrected_with_backoff
     fn who_changes_it_again_and_again_waits_ever_longer_for_the_answer() {
         let (mut upkeep, mut now) = (Upkeep::default(), Instant::ZERO);
         for pause in [0, 1, 2, 4, 8, 16, 32] {
@@ -110,6 +116,7 @@ mod tests {
     }
 
     #[test]
+    //=> many_sysctls_are_checked_in_slices
     fn many_settings_are_looked_at_a_few_at_a_time() {
         let mut upkeep = Upkeep::default();
         upkeep.begin(Instant::ZERO);

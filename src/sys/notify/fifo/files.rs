@@ -1,6 +1,7 @@
-//! The FIFOs as files: made, checked, held open and removed by the supervisor, which outlives every worker.
+//! Creates, validates, holds open and removes the notify FIFOs. The supervisor does this, because it outlives
+//! every worker.
 //!
-//! While it holds them no reader sees an end and no line is lost, even when a worker dies.
+//! While it holds a FIFO open, readers see no end of file and no line is lost, even if a worker crashes.
 
 use std::fs::{self, File};
 use std::io;
@@ -24,76 +25,79 @@ use crate::script::{AccountError, Identity, ScriptPermissions};
 /// Why a FIFO is not used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FifoError {
-    /// It could not be made.
+    /// The FIFO could not be created.
     #[error("Unable to create notify fifo {0}: {1}")]
     NotMade(String, io::Error),
-    /// It could not be opened.
+    /// The FIFO could not be opened.
     #[error("Unable to open notify fifo {0}: {1}")]
     NotOpened(String, io::Error),
-    /// There is something else, or somebody else's.
+    /// The path is not a FIFO, or belongs to another user.
     #[error("notify fifo {0} is not a fifo we own - not using")]
     NotOurs(String),
-    /// Nobody to make it for.
+    /// The configured owner cannot be resolved.
     #[error("notify fifo {0} is not used: {1}")]
     Account(String, AccountError),
 }
 
-/// The FIFOs of the configuration that runs, with the scripts that read them.
+/// The notify FIFOs of the running configuration, with the scripts that read them.
 #[derive(Debug)]
 pub struct FifoFiles {
     held: Vec<Held>,
-    /// Scripts that have been told to end.
+    /// The tasks of reader scripts that are being terminated.
     ending: Vec<JoinHandle<()>>,
-    /// Bits that a new FIFO does not get.
+    /// The umask for new FIFOs.
     umask: u32,
-    /// The lines of a stop may have been read.
+    /// The daemon is stopping, so a reader script may exit after reading the STOP lines.
     stops: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
 struct Held {
     fifo: Fifo,
-    /// Held open, so that no line is lost while nobody else has it open.
+    /// Held open, so that no line is lost while no other process has the FIFO open.
     file: File,
-    /// Made by us, so it goes with us.
+    /// vrrpd created the FIFO and therefore removes it.
     made: bool,
     reader: Option<Reader>,
-    /// Of the configuration that is about to run, or runs.
+    /// The FIFO belongs to the configuration that was prepared last.
     wanted: bool,
 }
 
 impl FifoFiles {
-    /// keepalived's umask where the operator gives none: FIFOs are for their owner only.
+    /// keepalived's default umask, which restricts a FIFO to its owner.
     const UMASK: u32 = 0o077;
-    /// What keepalived asks for when it makes one.
+    /// The mode with which keepalived creates a FIFO, before the umask.
     const MODE: u32 = 0o644;
-    /// How long a reader has to read what is left and to end by itself, once nobody writes any more.
+    /// How long a reader script may take to read the remaining lines and exit, after the last writer has
+    /// closed.
+    //=> DRAIN_TIMEOUT
     const LAST_WORDS: Duration = Duration::from_secs(1);
 
-    /// None yet; `umask` is what the operator wants.
+    /// Creates an empty set. `umask` is the configured one, if any.
     pub fn new(umask: Option<u16>) -> Self {
         let umask = umask.map_or(Self::UMASK, u32::from);
         Self { held: Vec::new(), ending: Vec::new(), umask, stops: Arc::default() }
     }
 
-    /// The daemon stops: a script that reads so may end by itself.
+    /// Records that the daemon is stopping, so that the exit of a reader script is no longer reported.
     pub fn stop(&self) {
         self.stops.store(true, Ordering::Relaxed);
     }
 
-    /// Goes on to hold one that the program before this one held, and had `made` or found.
+    /// Adopts a FIFO from the previous binary after an upgrade. `made` is whether vrrpd created it.
+    //=> adopt
     pub fn hold_on(&mut self, fifo: Fifo, file: File, made: bool) {
         self.held.push(Held { fifo, file, made, reader: None, wanted: false });
     }
 
-    /// All of them, for [`Self::hold_on`].
+    /// The held FIFOs, in the form that [`Self::adopt`] takes.
     pub fn held(&self) -> impl Iterator<Item = (&Fifo, &File, bool)> {
         self.held.iter().map(|held| (&held.fifo, &held.file, held.made))
     }
 
-    /// Makes and opens what `fifos` names; answers the paths of those that can be used, in order.
+    /// Creates and opens `fifos`, and returns the paths of the usable ones in order.
     ///
-    /// Those of the configuration before stay until [`Self::settle`].
+    /// The FIFOs of the previous configuration stay until [`Self::commit`].
     pub fn prepare(&mut self, fifos: &[Fifo], permissions: &ScriptPermissions) -> Vec<String> {
         self.held.iter_mut().for_each(|held| held.wanted = false);
         let mut usable = Vec::new();
@@ -133,7 +137,7 @@ impl FifoFiles {
         };
         let not_opened = |error| FifoError::NotOpened(path.clone(), error);
         let file = open(path).map_err(|error| match error.raw_os_error() {
-            // A link, a folder or a socket.
+            // A symlink, a directory or a socket.
             Some(libc::ELOOP | libc::EISDIR | libc::ENXIO) => FifoError::NotOurs(path.clone()),
             _ => not_opened(error),
         })?;
@@ -150,24 +154,27 @@ impl FifoFiles {
         Ok(Held { fifo: fifo.clone(), file, made, reader: None, wanted: true })
     }
 
-    /// Ends the scripts, before anything is written for the configuration to come: keepalived starts them anew at a
-    /// reload, and one that is about to end must not take lines away from the next. What is unread stays.
+    /// Terminates the reader scripts before any line is written for a new configuration. keepalived restarts
+    /// them on a reload, and an exiting script must not consume lines meant for the next. Unread lines stay
+    /// in the FIFO.
     pub fn end_readers(&mut self) {
         let readers = self.held.iter_mut().filter_map(|held| held.reader.take());
         self.ending.extend(readers.map(|reader| reader.end_after(Duration::ZERO)));
     }
 
-    /// Waits for that. Cancel-safe.
+    /// Waits until the terminated reader scripts have exited. Cancel-safe.
+    //=> wait_for_readers
     pub async fn readers_have_ended(&mut self) {
         while let Some(reader) = self.ending.last_mut() {
-            // One that failed is over too.
+            // A task that failed has ended too.
             let _ = reader.await;
             self.ending.pop();
         }
     }
 
-    /// The configuration of the last [`Self::prepare`] runs: what only the one before named goes, and the scripts that
-    /// do not run start. Needs the runtime.
+    /// Activates the configuration of the last [`Self::prepare`]: removes obsolete FIFOs and starts the
+    /// reader scripts. Needs a tokio runtime.
+    //=> commit
     pub fn settle(&mut self, permissions: &mut ScriptPermissions) {
         for mut gone in self.held.extract_if(.., |held| !held.wanted) {
             gone.remove();
@@ -179,14 +186,15 @@ impl FifoFiles {
         }
     }
 
-    /// Removes what was made, lets the scripts read to the end, and ends those that do not end by themselves.
+    /// Removes the FIFOs that vrrpd created, lets the scripts read to the end, and terminates those that do
+    /// not exit.
     pub async fn finish(&mut self) {
         let mut readers = Vec::new();
         for mut held in self.held.drain(..) {
             held.remove();
             readers.extend(held.reader.take());
         }
-        // With the last of them closed, readers see the end behind the last line.
+        // With all writers closed, the readers get end of file after the last line.
         self.ending.extend(readers.into_iter().map(|reader| reader.end_after(Self::LAST_WORDS)));
         self.readers_have_ended().await;
     }
@@ -199,7 +207,7 @@ impl Drop for FifoFiles {
 }
 
 impl Held {
-    /// Whether its path still leads to it.
+    /// Whether the path still refers to the open FIFO.
     fn is_in_place(&self) -> bool {
         let (Ok(ours), Ok(there)) = (self.file.metadata(), fs::symlink_metadata(path_of(&self.fifo.path)))
         else {
@@ -218,11 +226,12 @@ impl Held {
     }
 }
 
+//=> set_owner
 fn give(file: &File, owner: &Identity) -> io::Result<()> {
     Ok(fchown(file, Some(Uid::from_raw(owner.uid)), Some(Gid::from_raw(owner.gid)))?)
 }
 
-/// Never waits for a reader and follows no link.
+/// Opens a FIFO without waiting for a reader and without following a symlink.
 fn open(path: &str) -> io::Result<File> {
     File::options()
         .read(true)

@@ -1,4 +1,4 @@
-//! FIFOs as files, with the scripts that read them.
+//! Tests of the FIFO files and their reader scripts.
 
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::PathBuf;
@@ -18,8 +18,10 @@ fn account(user: &str) -> Option<Account> {
     Some(Account { user: user.to_owned(), group: None })
 }
 
-/// A folder and FIFOs in it.
+/// A temporary directory with FIFOs in it.
+//=> Fixture
 struct Lab {
+    //=> directory
     folder: TempDir,
     files: FifoFiles,
     permissions: ScriptPermissions,
@@ -73,12 +75,13 @@ impl Lab {
         let until = Instant::now() + Duration::from_secs(10);
         while !self.log().contains(text) {
             assert!(Instant::now() < until, "`{text}` is not in: {}", self.log());
-            // A file tells nobody that it has grown.
+            // Poll, since there is no event for a file that has grown.
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
 }
 
+//=> stat
 fn look(path: &std::path::Path) -> (bool, u32, u32) {
     let found = fs::symlink_metadata(path).unwrap();
     (found.file_type().is_fifo(), found.mode() & 0o777, found.uid())
@@ -117,8 +120,8 @@ async fn what_was_there_is_used_only_if_it_is_our_fifo_and_stays() {
     made("elsewhere", 0);
     std::os::unix::fs::symlink(lab.path("elsewhere"), lab.path("link")).unwrap();
     fs::write(lab.path("file"), "kept").unwrap();
-    fs::create_dir(lab.path("folder")).unwrap();
-    let names = ["ours", "theirs", "link", "file", "folder", "missing/x"];
+    fs::create_dir(lab.path("directory")).unwrap();
+    let names = ["ours", "theirs", "link", "file", "directory", "missing/x"];
     let root: Vec<Fifo> = names.iter().map(|name| lab.fifo(name, account("root"))).collect();
     assert_eq!(lab.prepare(&root), [root[0].path.clone()]);
     let daemon: Vec<Fifo> = ["ours", "theirs"].iter().map(|name| lab.fifo(name, account("daemon"))).collect();
@@ -148,6 +151,7 @@ async fn a_reload_keeps_the_fifos_that_stay_and_removes_the_others() {
 }
 
 #[tokio::test]
+//=> reader_gets_the_last_line_before_it_is_terminated
 async fn a_reader_hears_the_last_line_before_it_is_ended() {
     let mut lab = Lab::new();
     let fifo = lab
@@ -182,7 +186,7 @@ async fn a_reader_that_ignores_sigterm_is_killed_and_replaced_at_a_reload() {
     let began = Instant::now();
     while lab.log().lines().count() < 2 {
         assert!(began.elapsed() < Duration::from_secs(10), "no second reader");
-        // A file tells nobody that it has grown.
+        // Poll, since there is no event for a file that has grown.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     let pids: Vec<PathBuf> =

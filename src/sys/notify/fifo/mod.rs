@@ -1,7 +1,5 @@
-//! FIFOs: made and held open by the supervisor, written by the worker, read by whoever likes or by a script.
-//!
-//! In: FIFOs of the model, lines. Out: files, bytes, processes that read them.
-//! Never here: which words a line has, waiting for a reader.
+//! Notify FIFOs. The supervisor creates them, holds them open and runs their reader scripts; workers write
+//! lines to them without blocking.
 
 mod files;
 mod pending;

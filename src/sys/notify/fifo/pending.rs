@@ -1,8 +1,8 @@
-//! Lines that a FIFO has no room for.
+//! Buffers the lines that do not fit into a full FIFO.
 
 use std::collections::VecDeque;
 
-/// What waits for a reader; the oldest line gives way when there is too much.
+/// A bounded queue of lines for one FIFO. When it is full, the oldest line is dropped.
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     lines: VecDeque<Vec<u8>>,
@@ -13,10 +13,10 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    /// Bytes that may wait, beside the 64 KiB that the kernel keeps: two states of 10,000 instances.
+    /// Capacity in bytes, in addition to the kernel's 64 KiB: two state changes of 10,000 instances.
     pub(super) const MAX_BYTES: usize = 1 << 20;
 
-    /// Adds a line; answers whether this is the first time that one was lost for it.
+    /// Appends a line. Returns whether this caused the first loss since the last [`Self::take_lost`].
     pub(super) fn push(&mut self, line: Vec<u8>) -> bool {
         let before = self.lost;
         self.bytes += line.len();
@@ -25,7 +25,7 @@ impl Pending {
         before == 0 && self.lost > 0
     }
 
-    /// Leaves out the oldest line of which nothing was written.
+    /// Drops the oldest line that has not been partly written.
     fn drop_oldest(&mut self) -> bool {
         let whole = usize::from(self.written > 0);
         let Some(line) = self.lines.remove(whole) else { return false };
@@ -39,7 +39,7 @@ impl Pending {
         self.lines.front().and_then(|line| line.get(self.written..))
     }
 
-    /// So many bytes of [`Self::first`] have been written.
+    /// Consumes `count` bytes of [`Self::first`].
     pub(super) fn wrote(&mut self, count: usize) {
         self.written += count;
         if let Some(line) = self.lines.front().filter(|line| self.written >= line.len()) {
@@ -49,17 +49,16 @@ impl Pending {
         }
     }
 
-    /// Whether nothing waits.
     pub(super) fn is_empty(&self) -> bool {
         self.lines.is_empty()
     }
 
-    /// Lines that wait.
+    /// The number of queued lines.
     pub(super) fn len(&self) -> usize {
         self.lines.len()
     }
 
-    /// How many lines were lost, once nothing waits any more; counted anew from here.
+    /// Once the queue has drained, returns and resets the number of lost lines.
     pub(super) fn take_lost(&mut self) -> Option<u64> {
         (self.is_empty() && self.lost > 0).then(|| std::mem::take(&mut self.lost))
     }
@@ -75,13 +74,13 @@ mod tests {
         for line in ["one\n", "two\n"] {
             assert!(!pending.push(line.into()));
         }
-        let mut said = Vec::new();
+        let mut output = Vec::new();
         while let Some(first) = pending.first() {
             let count = first.len().min(3);
-            said.extend_from_slice(&first[..count]);
+            output.extend_from_slice(&first[..count]);
             pending.wrote(count);
         }
-        assert_eq!(said, b"one\ntwo\n");
+        assert_eq!(output, b"one\ntwo\n");
         assert_eq!((pending.len(), pending.bytes, pending.take_lost()), (0, 0, None));
     }
 
@@ -93,7 +92,7 @@ mod tests {
             assert!(!pending.push(line(n)));
         }
         pending.wrote(1);
-        assert!(pending.push(line(4)), "the first loss is told");
+        assert!(pending.push(line(4)), "the first loss is reported");
         assert!(!pending.push(line(5)), "and only the first");
         assert_eq!(pending.take_lost(), None, "not before all was read");
         let mut order = Vec::new();

@@ -1,4 +1,4 @@
-//! The script that reads a FIFO.
+//! Runs the script that reads a notify FIFO (`notify_fifo_script`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,27 +13,27 @@ use vrrpd_model::config::Command;
 
 use crate::script::{Leader, ScriptPermission, ScriptPermissions};
 
-/// A script that reads one FIFO until it is told to end.
+/// The handle of a running FIFO reader script.
 #[derive(Debug)]
 pub(super) struct Reader {
-    /// How long it may take to end by itself from now on.
+    /// Requests termination, with the time that the script gets to exit by itself.
     end: oneshot::Sender<Duration>,
     task: JoinHandle<()>,
 }
 
 impl Reader {
-    /// What a script gets between SIGTERM and SIGKILL.
+    /// The time between SIGTERM and SIGKILL.
     const GRACE: Duration = Duration::from_secs(1);
 
-    /// Starts `command` with `path` as its last argument. One that ends by itself is reported until the daemon `stops`. Needs
-    /// the runtime.
+    /// Starts `command` with `path` as its last argument. An unrequested exit is logged unless `stops` is
+    /// set. Needs a tokio runtime.
     pub(super) fn start(
         command: &Command,
         path: &str,
         permissions: &mut ScriptPermissions,
         stops: Arc<AtomicBool>,
     ) -> Option<Self> {
-        // Why it is disabled was told when that was decided.
+        // The reason for a disabled script has already been logged.
         let permission = permissions.get(command).ok()?.clone();
         let configured = command.argv.iter().skip(1).cloned();
         let script = Script {
@@ -42,20 +42,22 @@ impl Reader {
             stops,
             arguments: configured.chain([path.to_owned()]).collect(),
         };
-        let (end, told) = oneshot::channel();
-        let task = tokio::spawn(async move { script.run(told).await });
+        let (end, stop_request) = oneshot::channel();
+        let task = tokio::spawn(async move { script.run(stop_request).await });
         Some(Self { end, task })
     }
 
-    /// Has it end: by itself within `patience`, then by SIGTERM, then by SIGKILL. The task is over when it has.
-    pub(super) fn end_after(self, patience: Duration) -> JoinHandle<()> {
-        // An error says that it has ended already.
-        let _ = self.end.send(patience);
+    /// Gives the script `exit_timeout` to exit by itself, then sends SIGTERM, then SIGKILL. The returned task
+    /// completes when it has exited.
+    pub(super) fn end_after(self, exit_timeout: Duration) -> JoinHandle<()> {
+        // An error means that the script has already exited.
+        let _ = self.end.send(exit_timeout);
         self.task
     }
 }
 
 struct Script {
+    //=> command_line
     words: String,
     permission: ScriptPermission,
     stops: Arc<AtomicBool>,
@@ -63,11 +65,11 @@ struct Script {
 }
 
 impl Script {
-    async fn run(&self, mut told: oneshot::Receiver<Duration>) {
+    async fn run(&self, mut stop_request: oneshot::Receiver<Duration>) {
         // A start that merely takes a moment is not cancelled: the script must still read the last lines.
         let cancelled = async {
             sleep(Reader::GRACE).await;
-            (&mut told).await
+            (&mut stop_request).await
         };
         let started = tokio::select! {
             biased;
@@ -81,18 +83,18 @@ impl Script {
             Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.words),
         };
         let group = leader.group();
-        let patience = tokio::select! {
+        let exit_timeout = tokio::select! {
             ended = leader.ended() => {
                 if self.stops.load(Ordering::Relaxed) {
-                    // It has read of the stop.
+                    // The script has read the STOP line.
                     return;
                 }
                 let how = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
                 return warn!("FIFO script {} ended by itself ({how}); nobody reads until the next reload", self.words);
             }
-            patience = told => patience.unwrap_or_default(),
+            exit_timeout = stop_request => exit_timeout.unwrap_or_default(),
         };
-        if !patience.is_zero() && timeout(patience, leader.ended()).await.is_ok() {
+        if !exit_timeout.is_zero() && timeout(exit_timeout, leader.ended()).await.is_ok() {
             return;
         }
         group.end(Signal::SIGTERM);

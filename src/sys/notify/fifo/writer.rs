@@ -1,4 +1,4 @@
-//! The worker's ends of the FIFOs: a line is one write that never waits.
+//! The workers' write ends of the notify FIFOs. Each line is one non-blocking write.
 
 use std::future::pending;
 use std::io;
@@ -11,21 +11,20 @@ use vrrpd_model::units::any_bytes::{bytes_of, path_of};
 
 use super::pending::Pending;
 
-/// All FIFOs of a configuration; each gets every line.
+/// The writers for all notify FIFOs of a configuration. Every line goes to each of them.
 #[derive(Debug, Default)]
 pub struct FifoWriters {
     writers: Vec<Writer>,
 }
 
 impl FifoWriters {
-    /// Opens the FIFOs at `paths`; one that cannot be opened is told and left out. Needs the runtime.
-    ///
-    /// What waits in `self` for a FIFO of the same path goes on waiting.
+    /// Opens the FIFOs at `paths`; one that cannot be opened is logged and skipped. Lines queued for the same
+    /// path are kept. Needs a tokio runtime.
     pub fn reopen(&mut self, paths: &[String]) {
         let mut before = std::mem::take(&mut self.writers);
         for path in paths {
             let kept = before.iter().position(|writer| writer.path == *path).map(|at| before.swap_remove(at));
-            // Opened anew: it may be another FIFO in the same place.
+            // Always reopen, since the path may now be a different FIFO.
             match Writer::open(path) {
                 Ok(writer) => {
                     let pending = kept.map(|kept| kept.pending).unwrap_or_default();
@@ -37,23 +36,24 @@ impl FifoWriters {
         self.flush();
     }
 
-    /// Writes `line` to all of them, or keeps it until there is room.
+    /// Writes `line` to every FIFO, or queues it for those that are full.
     pub fn write(&mut self, line: &str) {
         self.writers.iter_mut().for_each(|writer| writer.write(line));
     }
 
-    /// Writes what waits, as far as there is room.
+    /// Writes as many queued lines as fit.
     pub fn flush(&mut self) {
         self.writers.iter_mut().for_each(Writer::flush);
     }
 
-    /// Whether lines wait.
+    /// Whether any lines are queued.
+    //=> has_pending
     pub fn wait(&self) -> bool {
         self.writers.iter().any(|writer| !writer.pending.is_empty())
     }
 
-    /// Until [`Self::flush`] may have something to do; for ever while nothing waits. The first line after
-    /// [`Self::reopen`] always waits for it.
+    /// Waits until [`Self::flush`] can make progress; forever if no lines are queued. The first line after
+    /// [`Self::reopen`] is always queued.
     pub async fn writable(&self) {
         let mut waiting = self.writers.iter().filter(|writer| !writer.pending.is_empty());
         let (first, second) = (waiting.next(), waiting.next());
@@ -63,15 +63,15 @@ impl FifoWriters {
         }
     }
 
-    /// Waits until every line has found room, but no longer than `patience`; then says what nobody has read.
-    pub async fn finish(&mut self, patience: Duration) {
+    /// Flushes the queued lines for at most `limit`, then logs how many were not read.
+    pub async fn finish(&mut self, limit: Duration) {
         let read = async {
             while self.wait() {
                 self.writable().await;
                 self.flush();
             }
         };
-        if timeout(patience, read).await.is_err() {
+        if timeout(limit, read).await.is_err() {
             self.give_up();
         }
     }
@@ -85,7 +85,7 @@ impl FifoWriters {
 
 async fn writable(writer: Option<&Writer>) {
     match writer {
-        // An error shows at the next write.
+        // The next write reports any error.
         Some(writer) => drop(writer.pipe.writable().await),
         None => pending().await,
     }
@@ -99,10 +99,10 @@ struct Writer {
 }
 
 impl Writer {
-    /// Lines written in one go, about 1 µs each; what still waits has room at once.
+    /// Maximum number of lines per flush, at about 1 µs each. The FIFO stays ready for the rest.
     const BURST: usize = 256;
 
-    /// For reading too, so that no reader is needed, as keepalived does.
+    /// Opens the FIFO for reading too, as keepalived does, so that no reader is required.
     fn open(path: &str) -> io::Result<Self> {
         let pipe = OpenOptions::new().read_write(true).open_sender(path_of(path))?;
         Ok(Self { path: path.to_owned(), pipe, pending: Pending::default() })

@@ -1,4 +1,4 @@
-//! FIFOs with readers that read, stall and are not there.
+//! Tests of FIFO writers with readers that read, stall or are absent.
 
 use std::fs::File;
 use std::io::Read;
@@ -13,8 +13,8 @@ use super::*;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-fn fifo(folder: &TempDir, name: &str) -> String {
-    let path = folder.path().join(name);
+fn fifo(directory: &TempDir, name: &str) -> String {
+    let path = directory.path().join(name);
     nix::unistd::mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
     path.to_str().unwrap().to_owned()
 }
@@ -23,15 +23,15 @@ fn reader(path: &str) -> File {
     File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path).unwrap()
 }
 
-/// What can be read at once.
+/// Reads what is available without blocking.
 fn read(file: &mut File) -> String {
     let mut text = Vec::new();
-    // The end comes as "would block": the FIFO has a writer.
+    // The read ends with `WouldBlock`, because the FIFO still has a writer.
     let _ = file.read_to_end(&mut text);
     String::from_utf8(text).unwrap()
 }
 
-/// As the worker's loop does.
+/// Flushes as the worker's event loop does.
 async fn drain(writers: &mut FifoWriters) {
     while writers.wait() {
         timeout(LIMIT, writers.writable()).await.expect("there is room");
@@ -41,8 +41,8 @@ async fn drain(writers: &mut FifoWriters) {
 
 #[tokio::test]
 async fn every_fifo_gets_every_line_with_or_without_a_reader() {
-    let folder = tempfile::tempdir().unwrap();
-    let paths = [fifo(&folder, "a"), fifo(&folder, "b")];
+    let directory = tempfile::tempdir().unwrap();
+    let paths = [fifo(&directory, "a"), fifo(&directory, "b")];
     let mut writers = FifoWriters::default();
     writers.reopen(&paths);
     let mut early = reader(&paths[0]);
@@ -56,8 +56,8 @@ async fn every_fifo_gets_every_line_with_or_without_a_reader() {
 
 #[tokio::test]
 async fn a_reader_that_stalls_makes_lines_wait_and_gets_them_all_later() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = fifo(&folder, "a");
+    let directory = tempfile::tempdir().unwrap();
+    let path = fifo(&directory, "a");
     let mut writers = FifoWriters::default();
     writers.reopen(std::slice::from_ref(&path));
     let mut file = reader(&path);
@@ -68,25 +68,25 @@ async fn a_reader_that_stalls_makes_lines_wait_and_gets_them_all_later() {
         writers.write(&line(n));
     }
     assert!(writers.wait(), "more than a pipe takes");
-    // A reload in between loses nothing either.
+    // Reopening on a reload loses no lines either.
     writers.reopen(std::slice::from_ref(&path));
-    let mut said = String::new();
+    let mut output = String::new();
     while writers.wait() {
-        said.push_str(&read(&mut file));
+        output.push_str(&read(&mut file));
         timeout(LIMIT, writers.writable()).await.expect("there is room again");
         writers.flush();
     }
-    said.push_str(&read(&mut file));
-    assert!(said == (0..5000).map(line).collect::<String>(), "all lines, in order");
+    output.push_str(&read(&mut file));
+    assert!(output == (0..5000).map(line).collect::<String>(), "all lines, in order");
 }
 
 #[tokio::test]
 async fn what_is_no_fifo_is_left_out() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("file").to_str().unwrap().to_owned();
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("file").to_str().unwrap().to_owned();
     std::fs::write(&file, "kept").unwrap();
     let mut writers = FifoWriters::default();
-    writers.reopen(&[file.clone(), folder.path().join("missing").to_str().unwrap().to_owned()]);
+    writers.reopen(&[file.clone(), directory.path().join("missing").to_str().unwrap().to_owned()]);
     writers.write("line\n");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "kept");
     assert!(writers.writers.is_empty());

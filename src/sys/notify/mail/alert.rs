@@ -1,20 +1,20 @@
-//! What a mail says, in keepalived's words.
+//! The subject and body of email alerts, in keepalived's wording.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::notify::of_state;
 use vrrpd_proto::vrrp::{Notice, NoticeKind, State, Subject};
 
-/// A mail without the parts that are the same for all of them.
+/// An email alert, without the sender and recipients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
-    /// The subject, without the `router_id` before it.
+    /// The subject, without the `router_id` prefix.
     pub subject: String,
-    /// The only line of the body.
+    /// The body, a single line.
     pub body: String,
 }
 
 impl Alert {
-    /// The mail for a notice; `None` for what is not told by mail.
+    /// The alert for a notice; `None` if that kind of notice is not sent by email.
     pub fn of(notice: &Notice) -> Option<Self> {
         let subject = notice.subject;
         let (title, body) = match notice.kind {
@@ -48,15 +48,15 @@ impl Alert {
 }
 
 fn entered(subject: Subject, state: State) -> Option<(String, String)> {
-    let word = of_state(state)?;
+    let state_name = of_state(state)?;
     let body = match (subject, state) {
-        (Subject::Group, _) => format!("All VRRP group instances are now in {word} state"),
+        (Subject::Group, _) => format!("All VRRP group instances are now in {state_name} state"),
         (Subject::Instance(_), State::Master) => "VRRP Instance is now owning VRRP VIPs".to_owned(),
         (Subject::Instance(_), State::Init | State::Backup | State::Fault) => {
             "VRRP Instance is no longer owning VRRP VIPs".to_owned()
         }
     };
-    Some((format!("Entering {word} state"), body))
+    Some((format!("Entering {state_name} state"), body))
 }
 
 fn stopping(subject: Subject) -> &'static str {
@@ -76,13 +76,14 @@ mod tests {
 
     use super::*;
 
-    fn said(subject: Subject, kind: NoticeKind, reports_deleted: bool) -> Option<(String, String)> {
+    fn alert_text(subject: Subject, kind: NoticeKind, reports_deleted: bool) -> Option<(String, String)> {
         let scripts = Arc::new(NotifyScripts { reports_deleted, ..NotifyScripts::default() });
         let notice = Notice { name: "X".into(), kind, subject, scripts, reason: Reason::Start };
         Alert::of(&notice).map(|alert| (alert.subject, alert.body))
     }
 
     #[test]
+    //=> alerts_use_the_wording_of_keepalived
     fn instances_and_groups_are_told_of_in_keepalived_s_words() {
         let (instance, group) = (Subject::Instance(Priority::DEFAULT), Subject::Group);
         let (stopped, deleted) = (NoticeKind::Stopped, NoticeKind::Deleted);
@@ -133,7 +134,7 @@ mod tests {
         ];
         for (subject, kind, reports_deleted, title, body) in cases {
             let want = (format!("VRRP {title}"), format!("=> {body} <="));
-            assert_eq!(said(subject, kind, reports_deleted), Some(want));
+            assert_eq!(alert_text(subject, kind, reports_deleted), Some(want));
         }
         for kind in [
             NoticeKind::Entered(State::Init),
@@ -141,7 +142,7 @@ mod tests {
             NoticeKind::PriorityChanged(State::Master),
             NoticeKind::Kept(State::Master),
         ] {
-            assert_eq!(said(instance, kind, false), None, "{kind:?}");
+            assert_eq!(alert_text(instance, kind, false), None, "{kind:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Which changes are told by mail: those of a state that was not the last one told.
+//! Decides which state changes cause an email alert: those to a state other than the last one reported.
 
 use std::collections::HashMap;
 
@@ -7,32 +7,34 @@ use vrrpd_proto::vrrp::{Notice, NoticeKind, State};
 
 use super::Alert;
 
-/// Decides what is sent.
+/// Filters the notices that cause an email alert.
 #[derive(Debug)]
 pub struct Alerts {
-    /// The state that was mailed last.
+    /// The last state reported by email for each instance.
+    //=> reported
     told: HashMap<InstanceId, State>,
-    /// Unless `no_email_faults` is given.
+    /// Whether FAULT is reported; `no_email_faults` turns that off.
     faults: bool,
 }
 
 impl Alerts {
-    /// Nothing was mailed yet; `faults` says whether FAULT is told.
+    /// Creates the filter. `faults` is whether FAULT is reported.
     pub fn new(faults: bool) -> Self {
         Self { told: HashMap::new(), faults }
     }
 
-    /// The settings of a new configuration.
+    /// Applies the `no_email_faults` setting of a new configuration.
     pub fn set_faults(&mut self, faults: bool) {
         self.faults = faults;
     }
 
-    /// The mail for a change of `id`, if there is to be one.
+    /// The alert for a change of instance `id`, if one is due.
     pub fn alert(&mut self, id: InstanceId, notice: &Notice) -> Option<Alert> {
         let wanted = notice.scripts.smtp_alert && self.is_news(id, notice);
         wanted.then(|| Alert::of(notice)).flatten()
     }
 
+    //=> record
     fn is_news(&mut self, id: InstanceId, notice: &Notice) -> bool {
         match notice.kind {
             NoticeKind::Entered(State::Init) => false,
@@ -58,6 +60,7 @@ mod tests {
 
     use super::*;
 
+    //=> alerts_sent
     fn told(alerts: &mut Alerts, smtp_alert: bool, kinds: &[NoticeKind]) -> Vec<bool> {
         let scripts = Arc::new(NotifyScripts { smtp_alert, ..NotifyScripts::default() });
         let notice = |kind| Notice {
@@ -71,6 +74,7 @@ mod tests {
     }
 
     #[test]
+    //=> state_is_reported_only_if_it_differs_from_the_last_report
     fn a_state_is_told_when_it_is_not_the_one_told_last() {
         let entered = NoticeKind::Entered;
         let kinds =
@@ -83,7 +87,7 @@ mod tests {
         let kinds: Vec<NoticeKind> = kinds.collect();
         let all = [true, true, true, true, false, false, false, true];
         assert_eq!(told(&mut Alerts::new(true), true, &kinds), all);
-        // As keepalived was seen to do it: after a FAULT that is not told, the BACKUP before it is no news.
+        // As observed in keepalived: after an unreported FAULT, a return to BACKUP is not reported either.
         let no_faults = [true, false, false, true, false, false, false, true];
         assert_eq!(told(&mut Alerts::new(false), true, &kinds), no_faults);
         assert_eq!(told(&mut Alerts::new(true), false, &kinds), [false; 8]);

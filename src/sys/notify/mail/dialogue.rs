@@ -1,16 +1,16 @@
-//! The client's side of SMTP (RFC 5321) as keepalived speaks it, without sockets: replies in, lines out.
+//! The SMTP client state machine (RFC 5321), with keepalived's command sequence and without I/O.
 
 use std::fmt;
 
 use super::envelope::Mail;
 
-/// Where the dialogue stands: what the reply that comes next answers.
+/// The SMTP command whose reply is expected next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Greeting,
     Helo,
     From,
-    /// The recipient with this number.
+    /// `RCPT TO` for the recipient with this index.
     Recipient(usize),
     Data,
     Body,
@@ -30,20 +30,20 @@ impl fmt::Display for Step {
     }
 }
 
-/// What came of a reply.
+/// What the SMTP client does after a reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Write this and wait for a reply.
+    /// Send this text and wait for a reply.
     Write(String),
-    /// The relay will never take this recipient, but others may do; write this and wait for a reply.
+    /// The server rejected one recipient permanently. Send this text and continue with the others.
     Without(String, Rejection),
-    /// The mail is in the relay's hands for those whom it takes; say so and close.
+    /// The server has accepted the mail for the recipients that it did not reject. Send `QUIT`.
     Done,
-    /// The relay does not take the mail; say so and close.
+    /// The server rejected the mail. Send `QUIT`.
     Failed(Rejection),
 }
 
-/// A reply that was not the one hoped for.
+/// An unexpected SMTP reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Error processing {step} cmd. SMTP status code = {code}")]
 pub(super) struct Rejection {
@@ -52,24 +52,26 @@ pub(super) struct Rejection {
 }
 
 impl Rejection {
-    /// Whether the same mail may be taken later (RFC 5321 §4.2.1).
+    /// Whether the server may accept the same mail later (RFC 5321 §4.2.1).
     pub(super) fn is_temporary(self) -> bool {
         !(500..600).contains(&self.code)
     }
 }
 
-/// One mail on its way.
+/// The SMTP transaction for one mail.
 #[derive(Debug)]
 pub(super) struct Dialogue<'m> {
     mail: &'m Mail,
     step: Step,
-    /// Recipients that the relay takes.
+    /// Number of recipients that the server has accepted.
     accepted: usize,
-    /// Those that it may take later.
+    /// Recipients that were rejected temporarily.
+    //=> deferred
     later: Vec<String>,
-    /// Its first word on one of them.
+    /// The first temporary rejection of a recipient.
+    //=> deferral
     not_now: Option<Rejection>,
-    /// Those that it will never take.
+    /// Recipients that were rejected permanently.
     refused: Vec<String>,
 }
 
@@ -85,7 +87,7 @@ impl<'m> Dialogue<'m> {
         }
     }
 
-    /// Takes the code of a whole reply.
+    /// Handles the code of a complete reply.
     pub(super) fn reply(&mut self, code: u16) -> Next {
         let rejection = Rejection { step: self.step, code };
         let ok = match self.step {
@@ -100,7 +102,7 @@ impl<'m> Dialogue<'m> {
         }
     }
 
-    /// Whom another attempt is for, once this one is over.
+    /// The recipients for the next attempt. `taken` is whether the server accepted the mail.
     pub(super) fn left_over(self, taken: bool) -> Vec<String> {
         if taken {
             return self.later;
@@ -108,7 +110,8 @@ impl<'m> Dialogue<'m> {
         self.mail.recipients.iter().filter(|address| !self.refused.contains(address)).cloned().collect()
     }
 
-    /// Its first word on those that it may take later.
+    /// The first temporary rejection of a recipient, if any.
+    //=> deferral
     pub(super) fn not_now(&self) -> Option<Rejection> {
         self.not_now
     }
@@ -124,7 +127,7 @@ impl<'m> Dialogue<'m> {
         }
         let last = number + 1 >= self.mail.recipients.len();
         if last && self.accepted == 0 {
-            // As long as it may take one later the mail is not lost.
+            // Prefer a temporary rejection, so that the mail is retried.
             return Next::Failed(self.not_now.unwrap_or(rejection));
         }
         match self.advance() {

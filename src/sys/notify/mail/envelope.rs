@@ -1,4 +1,4 @@
-//! From whom, to whom, and the text of a mail byte by byte as keepalived writes it.
+//! Builds the sender, recipients and text of an email alert, byte for byte as keepalived does.
 
 use chrono::{DateTime, Local};
 use nix::unistd::{User, geteuid, gethostname};
@@ -7,15 +7,15 @@ use vrrpd_model::config as model;
 
 use super::Alert;
 
-/// What is the same for all mails of a configuration.
+/// The settings that are the same for all email alerts of a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
     settings: model::Mail,
-    /// What stands before each subject.
+    /// The prefix of each subject.
     router_id: String,
-    /// Of the sender and for HELO where none is configured.
+    /// This host's name, the default for the sender's domain and for `HELO`.
     host: String,
-    /// `notification_email_from`, or what stands for it.
+    /// `notification_email_from`, or its default `user@host`.
     from: String,
 }
 
@@ -23,15 +23,15 @@ pub struct Envelope {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Mail {
     pub(super) helo: String,
-    /// Bare addresses for the envelope.
+    /// Bare addresses for `MAIL FROM` and `RCPT TO`.
     pub(super) sender: String,
     pub(super) recipients: Vec<String>,
-    /// Headers and body, up to the line with the dot.
+    /// The headers and body, including the terminating dot line.
     pub(super) text: String,
 }
 
 impl Envelope {
-    /// For a configuration, with the names of this host where it gives none; may take as long as name services do.
+    /// Creates the settings, with defaults from this host's name and user. May block on name services.
     pub fn new(global: &model::GlobalDefs) -> Self {
         let host = host_name();
         let user =
@@ -44,7 +44,7 @@ impl Envelope {
         }
     }
 
-    /// The relay and what each step may take; `None` when no mail is to leave.
+    /// The SMTP server and the timeout for each step; `None` if no server or no recipient is configured.
     pub(super) fn relay(&self) -> Option<(&model::MailServer, std::time::Duration)> {
         let server = self.settings.server.as_ref().filter(|_| !self.settings.recipients.is_empty())?;
         Some((server, self.settings.timeout))
@@ -71,7 +71,7 @@ impl Envelope {
     }
 }
 
-/// A configured word can hold any character, but must not make a line of its own.
+/// Replaces control characters, so that a configured value cannot inject a header line.
 fn on_one_line(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
@@ -82,7 +82,7 @@ fn bare(address: &str) -> String {
     on_one_line(inside.map_or(address, |(inside, _)| inside))
 }
 
-/// The name of this host with its domain where `/etc/hosts` tells it, as its line's first name.
+/// This host's fully qualified name according to `/etc/hosts`, or else its plain host name.
 fn host_name() -> String {
     let name = gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default();
     let hosts = std::fs::read_to_string("/etc/hosts").unwrap_or_default();

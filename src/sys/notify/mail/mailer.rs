@@ -1,4 +1,5 @@
-//! The queue of mails: in order, one at a time, again and again until the relay has them or they are old.
+//! The queue of email alerts. They are sent in order, one at a time, and retried until they are accepted or
+//! too old.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,14 +16,14 @@ use super::envelope::Mail;
 use super::send::send;
 use super::{Alert, Envelope};
 
-/// Sends mails in a task of its own.
+/// Sends email alerts from a background task.
 #[derive(Debug)]
 pub struct Mailer {
     envelope: Arc<Envelope>,
     queue: mpsc::Sender<Waiting>,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
-    /// Lines about mails that found no room.
+    /// Rate limit for warnings that the queue is full.
     full: LogLimit<()>,
     started: Instant,
 }
@@ -31,21 +32,24 @@ pub struct Mailer {
 struct Waiting {
     mail: Mail,
     server: MailServer,
+    //=> step_timeout
     patience: Duration,
     since: Instant,
 }
 
 impl Mailer {
-    /// Mails that may wait; what comes then is left out.
+    /// Capacity of the queue; further alerts are dropped.
     const MAX_WAITING: usize = 1024;
-    /// Between two lines about those.
+    /// Minimum interval between warnings that the queue is full.
+    //=> FULL_LOG_INTERVAL
     const FULL: Duration = Duration::from_secs(60);
-    /// For how long attempts to send a mail go on.
+    /// How long the delivery of one alert is retried.
     const MAX_AGE: Duration = Duration::from_secs(3600);
-    /// What a stop allows for the mails that wait, its own among them.
+    /// How long the shutdown waits for queued alerts, including those about the shutdown.
+    //=> STOP_TIMEOUT
     pub const AT_STOP: Duration = Duration::from_secs(5);
 
-    /// Needs the runtime, which it keeps until [`Self::finish`].
+    /// Starts the task, which runs on the current tokio runtime until [`Self::finish`].
     pub fn start(envelope: Envelope) -> Self {
         let (queue, waiting) = mpsc::channel(Self::MAX_WAITING);
         let (stopping, stops) = watch::channel(false);
@@ -54,12 +58,12 @@ impl Mailer {
         Self { envelope: Arc::new(envelope), queue, stopping, task, full, started }
     }
 
-    /// Mails from now on go out as a new configuration says; those that wait go as they were.
+    /// Applies new settings to later alerts. Queued alerts keep theirs.
     pub fn reload(&mut self, envelope: Envelope) {
         self.envelope = Arc::new(envelope);
     }
 
-    /// Queues a mail; without a relay or a recipient it is nothing.
+    /// Queues an alert. Does nothing if no server or no recipient is configured.
     pub fn alert(&mut self, alert: &Alert) {
         let Some((server, patience)) = self.envelope.relay() else { return };
         let mail = self.envelope.mail(alert, Local::now());
@@ -71,11 +75,11 @@ impl Mailer {
         }
     }
 
-    /// Sends what waits, each mail once more, within a bounded time.
+    /// Tries once more to send each queued alert, within [`Self::STOP_TIMEOUT`].
     pub async fn finish(self) {
         let Self { queue, stopping, mut task, .. } = self;
         drop(queue);
-        // An error says that the task has ended.
+        // An error means that the task has ended.
         let _ = stopping.send(true);
         if timeout(Self::AT_STOP, &mut task).await.is_err() {
             task.abort();
@@ -84,6 +88,7 @@ impl Mailer {
     }
 }
 
+//=> Delivery
 struct Postman {
     waiting: mpsc::Receiver<Waiting>,
     stops: watch::Receiver<bool>,
@@ -102,10 +107,10 @@ impl Postman {
         }
     }
 
-    /// Until the relay has the mail or it is given up; answers whether others may be tried.
+    /// Retries one alert until it is accepted or given up. Returns whether to continue with the next.
     async fn deliver(&mut self, waiting: Waiting) -> bool {
         let Waiting { mut mail, server, patience, since } = waiting;
-        let mut pauses = Backoff::RETRY;
+        let mut backoff = Backoff::RETRY;
         loop {
             let error = match send(&server, patience, &mut mail).await {
                 Ok(()) => {
@@ -123,18 +128,19 @@ impl Postman {
                 warn!("SMTP alert is lost: [{host}]:{port}: {error}");
                 return !stopping;
             }
-            if pauses.is_fresh() {
+            if backoff.is_fresh() {
                 warn!("SMTP alert waits for [{host}]:{port}: {error}");
             }
-            self.rest(pauses.next_pause()).await;
+            self.rest(backoff.next_pause()).await;
         }
     }
 
-    /// For `pause`, or until the stop.
+    /// Sleeps for `pause`, or until the shutdown begins.
+    //=> back_off
     async fn rest(&mut self, pause: Duration) {
         tokio::select! {
             () = sleep(pause) => {}
-            // An error says that the mailer is gone: there is nothing to wait for either.
+            // An error means that the mailer has been dropped, which also ends the wait.
             _ = self.stops.wait_for(|stops| *stops) => {}
         }
     }

@@ -1,4 +1,4 @@
-//! Mails to relays that take them, refuse them, stall and are not there.
+//! Tests of email alerts against SMTP servers that accept, reject, stall or are absent.
 
 use std::time::Duration;
 
@@ -8,18 +8,18 @@ use vrrpd_model::config as model;
 
 use super::*;
 
-/// What a relay answers to a line, by how it begins; 250 to all others.
-type Answers = &'static [(&'static str, &'static str)];
+/// The server's reply to each command prefix; any other command gets 250.
+type Replies = &'static [(&'static str, &'static str)];
 
-const USUAL: Answers = &[("greeting", "220-a\r\n220 b\r\n"), ("DATA", "354 go\r\n"), ("QUIT", "221 bye\r\n")];
+const DEFAULT_REPLIES: Replies = &[("greeting", "220-a\r\n220 b\r\n"), ("DATA", "354 go\r\n"), ("QUIT", "221 bye\r\n")];
 
-/// Takes one connection; answers what the client wrote.
-async fn take(listener: &TcpListener, answers: Answers) -> String {
+/// Serves one connection, and returns what the client sent.
+async fn take(listener: &TcpListener, replies: Replies) -> String {
     let (stream, _) = listener.accept().await.unwrap();
     let mut stream = BufReader::new(stream);
-    let mut said = String::new();
+    let mut sent = String::new();
     let answer = |line: &str| {
-        let found = answers.iter().chain(USUAL).find(|(word, _)| line.starts_with(word));
+        let found = replies.iter().chain(DEFAULT_REPLIES).find(|(word, _)| line.starts_with(word));
         found.map_or("250 ok\r\n", |(_, answer)| *answer)
     };
     stream.write_all(answer("greeting").as_bytes()).await.unwrap();
@@ -27,9 +27,9 @@ async fn take(listener: &TcpListener, answers: Answers) -> String {
     loop {
         let mut line = String::new();
         if stream.read_line(&mut line).await.unwrap() == 0 {
-            return said;
+            return sent;
         }
-        said.push_str(&line);
+        sent.push_str(&line);
         let is_end = line == ".\r\n";
         if in_text && !is_end {
             continue;
@@ -63,10 +63,10 @@ async fn relay() -> (TcpListener, u16) {
     (listener, port)
 }
 
-fn commands(said: &str) -> Vec<&str> {
-    let text = said.lines().skip_while(|line| !line.starts_with("Date: ")).take_while(|line| *line != ".");
+fn commands(sent: &str) -> Vec<&str> {
+    let text = sent.lines().skip_while(|line| !line.starts_with("Date: ")).take_while(|line| *line != ".");
     let text: Vec<&str> = text.collect();
-    said.lines().filter(|line| !text.contains(line)).collect()
+    sent.lines().filter(|line| !text.contains(line)).collect()
 }
 
 #[tokio::test]
@@ -74,7 +74,7 @@ async fn the_dialogue_is_keepalived_s() {
     let (listener, port) = relay().await;
     let mut mailer = Mailer::start(envelope(port));
     mailer.alert(&alert("one"));
-    let said = take(&listener, &[]).await;
+    let sent = take(&listener, &[]).await;
     let expected = [
         "HELO here",
         "MAIL FROM:<v@example.org>",
@@ -84,8 +84,8 @@ async fn the_dialogue_is_keepalived_s() {
         ".",
         "QUIT",
     ];
-    assert_eq!(commands(&said), expected, "{said}");
-    assert!(said.contains(
+    assert_eq!(commands(&sent), expected, "{sent}");
+    assert!(sent.contains(
         "\r\nX-Mailer: Keepalived\r\nTo: a@example.org,\r\n B <b@example.org>\r\n\r\n=> x <=\r\n\r\n.\r\n"
     ));
     mailer.finish().await;
@@ -96,11 +96,11 @@ async fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
     let (listener, port) = relay().await;
     let mut mailer = Mailer::start(envelope(port));
     mailer.alert(&alert("one"));
-    let said = take(&listener, &[("RCPT TO:<a", "550 who\r\n")]).await;
-    assert!(said.contains("\r\nDATA\r\n"), "{said}");
+    let sent = take(&listener, &[("RCPT TO:<a", "550 who\r\n")]).await;
+    assert!(sent.contains("\r\nDATA\r\n"), "{sent}");
     mailer.alert(&alert("two"));
-    let said = take(&listener, &[("RCPT", "550 who\r\n")]).await;
-    assert!(!said.contains("DATA") && said.ends_with("QUIT\r\n"), "{said}");
+    let sent = take(&listener, &[("RCPT", "550 who\r\n")]).await;
+    assert!(!sent.contains("DATA") && sent.ends_with("QUIT\r\n"), "{sent}");
     mailer.finish().await;
 }
 
@@ -108,16 +108,16 @@ async fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
 async fn a_recipient_that_is_not_taken_now_gets_the_mail_later_and_the_others_get_it_once() {
     const NOT_NOW: (&str, &str) = ("RCPT TO:<a", "450 later\r\n");
     const NEVER: (&str, &str) = ("RCPT TO:<b", "550 who\r\n");
-    for (answers, others_have_it) in [(&[NOT_NOW] as Answers, true), (&[NOT_NOW, NEVER], false)] {
+    for (replies, others_have_it) in [(&[NOT_NOW] as Replies, true), (&[NOT_NOW, NEVER], false)] {
         let (listener, port) = relay().await;
         let mut mailer = Mailer::start(envelope(port));
         mailer.alert(&alert("one"));
-        let said = take(&listener, answers).await;
-        assert_eq!(said.contains("\r\nDATA\r\n"), others_have_it, "{said}");
-        let said = take(&listener, &[]).await;
+        let sent = take(&listener, replies).await;
+        assert_eq!(sent.contains("\r\nDATA\r\n"), others_have_it, "{sent}");
+        let sent = take(&listener, &[]).await;
         assert!(
-            said.contains("] one\r\n") && said.contains("RCPT TO:<a") && !said.contains("RCPT TO:<b"),
-            "{said}"
+            sent.contains("] one\r\n") && sent.contains("RCPT TO:<a") && !sent.contains("RCPT TO:<b"),
+            "{sent}"
         );
         mailer.finish().await;
     }
@@ -125,12 +125,12 @@ async fn a_recipient_that_is_not_taken_now_gets_the_mail_later_and_the_others_ge
 
 #[tokio::test]
 async fn a_mail_that_is_not_taken_now_is_sent_again_and_those_behind_it_after_it() {
-    for answers in [&[("greeting", "421 later\r\n")], &[(".", "451 later\r\n")]] as [Answers; 2] {
+    for replies in [&[("greeting", "421 later\r\n")], &[(".", "451 later\r\n")]] as [Replies; 2] {
         let (listener, port) = relay().await;
         let mut mailer = Mailer::start(envelope(port));
         mailer.alert(&alert("one"));
         mailer.alert(&alert("two"));
-        take(&listener, answers).await;
+        take(&listener, replies).await;
         assert!(take(&listener, &[]).await.contains("] one\r\n"));
         assert!(take(&listener, &[]).await.contains("] two\r\n"));
         mailer.finish().await;
@@ -153,8 +153,8 @@ async fn the_last_mail_is_sent_before_the_end() {
     let (listener, port) = relay().await;
     let mut mailer = Mailer::start(envelope(port));
     mailer.alert(&alert("Stopping"));
-    let (said, ()) = tokio::join!(take(&listener, &[]), mailer.finish());
-    assert!(said.contains("] Stopping\r\n"));
+    let (sent, ()) = tokio::join!(take(&listener, &[]), mailer.finish());
+    assert!(sent.contains("] Stopping\r\n"));
 }
 
 #[tokio::test]
@@ -195,6 +195,6 @@ async fn what_is_too_much_is_left_out() {
         mailer.alert(&alert("more"));
     }
     let later = units::Instant::ZERO + Duration::from_secs(3_600);
-    assert_eq!(mailer.full.admit(later, &()), Some(units::LeftOut(2)), "the first of three was told at once");
+    assert_eq!(mailer.full.admit(later, &()), Some(units::LeftOut(2)), "the first of three was logged at once");
     mailer.task.abort();
 }

@@ -1,8 +1,7 @@
-//! SMTP alerts: what is told, as a mail, to a relay.
+//! Email alerts (`smtp_alert`). Workers create the alerts, and the supervisor sends them, because it may wait
+//! for the server and outlives the workers.
 //!
-//! In: notices (in the worker), alerts (in the supervisor, which can wait for a relay and outlives the worker).
-//! Out: alerts, mails on the wire.
-//! Never here: encryption or passwords, which `keepalived.conf` has no words for; a wait in the worker.
+//! There is no TLS or authentication, since `keepalived.conf` has no keywords for them.
 
 mod alert;
 mod alerts;

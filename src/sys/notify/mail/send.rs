@@ -1,4 +1,4 @@
-//! One attempt to hand one mail to the relay.
+//! One attempt to deliver a mail to the SMTP server.
 
 use std::io;
 use std::time::Duration;
@@ -14,27 +14,27 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use super::dialogue::{Dialogue, Next, Rejection};
 use super::envelope::Mail;
 
-/// Longest line of a reply; RFC 5321 §4.5.3.1.5 says 512.
+/// Maximum length of a reply line. RFC 5321 §4.5.3.1.5 allows 512.
 const MAX_LINE: u64 = 4096;
-/// Lines of one reply.
+/// Maximum number of lines in one reply.
 const MAX_LINES: usize = 128;
 
-/// Why a mail has not been taken.
+/// Why a mail was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SendError {
-    /// The relay cannot be reached, or the connection broke.
+    /// The server is unreachable, or the connection failed.
     #[error("{0}")]
     Io(#[from] io::Error),
-    /// A step took too long.
+    /// A step timed out.
     #[error("no answer within {} s", .0.as_secs())]
     Timeout(Duration),
-    /// It said no.
+    /// The server rejected a command.
     #[error("{0}")]
     Rejected(#[from] Rejection),
 }
 
 impl SendError {
-    /// Whether another attempt may go better.
+    /// Whether another attempt may succeed.
     pub(super) fn is_temporary(&self) -> bool {
         match self {
             Self::Io(_) | Self::Timeout(_) => true,
@@ -49,19 +49,19 @@ async fn connect(server: &MailServer) -> io::Result<TcpStream> {
     TcpStream::connect(addresses.as_slice()).await
 }
 
-/// Looks the relay up, connects and speaks; each step may take `patience`. Whoever has the mail, or will never have it, is
-/// no recipient of another attempt.
+/// Resolves the server, connects and sends the mail, with `step_timeout` for each step. Removes from `mail`
+/// the recipients that accepted it or rejected it permanently.
 ///
 /// # Errors
-/// Why not all have it that may.
-pub(super) async fn send(server: &MailServer, patience: Duration, mail: &mut Mail) -> Result<(), SendError> {
-    let stream = within(patience, connect(server)).await?;
+/// The mail was not accepted for all recipients that might still accept it.
+pub(super) async fn send(server: &MailServer, step_timeout: Duration, mail: &mut Mail) -> Result<(), SendError> {
+    let stream = within(step_timeout, connect(server)).await?;
     debug!("Remote SMTP server [{}]:{} connected.", server.host, server.port);
     let mut stream = BufReader::new(stream);
     let mut dialogue = Dialogue::new(mail);
     let mut taken = false;
     let outcome = loop {
-        let code = within(patience, reply(&mut stream)).await?;
+        let code = within(step_timeout, reply(&mut stream)).await?;
         let line = match dialogue.reply(code) {
             Next::Write(line) => line,
             Next::Without(line, rejection) => {
@@ -74,25 +74,25 @@ pub(super) async fn send(server: &MailServer, patience: Duration, mail: &mut Mai
             }
             Next::Failed(rejection) => break Err(rejection.into()),
         };
-        within(patience, stream.write_all(&bytes_of(&line))).await?;
+        within(step_timeout, stream.write_all(&bytes_of(&line))).await?;
     };
     let left_over = dialogue.left_over(taken);
     mail.recipients = left_over;
-    // It has the mail or does not want it; how the farewell goes changes nothing.
-    if within(patience, stream.write_all(b"QUIT\r\n")).await.is_ok() {
-        drop(within(patience, reply(&mut stream)).await);
+    // The result is decided, so errors during `QUIT` are ignored.
+    if within(step_timeout, stream.write_all(b"QUIT\r\n")).await.is_ok() {
+        drop(within(step_timeout, reply(&mut stream)).await);
     }
     outcome
 }
 
-async fn within<T>(patience: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, SendError> {
-    match timeout(patience, step).await {
+async fn within<T>(step_timeout: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, SendError> {
+    match timeout(step_timeout, step).await {
         Ok(done) => Ok(done?),
-        Err(_) => Err(SendError::Timeout(patience)),
+        Err(_) => Err(SendError::Timeout(step_timeout)),
     }
 }
 
-/// The code of a reply of one or more lines (RFC 5321 §4.2).
+/// Reads a reply of one or more lines and returns its code (RFC 5321 §4.2).
 async fn reply(stream: &mut BufReader<TcpStream>) -> io::Result<u16> {
     for _ in 0..MAX_LINES {
         let mut line = Vec::new();

@@ -11,7 +11,7 @@ use super::{Error, systemctl};
 
 const DIRECTORY: &str = "/run/systemd/system";
 const FILE_NAME: &str = "50-vrrpd.conf";
-/// Assumed when vrrpd does not run as a service.
+/// The unit name that is assumed when vrrpd does not run as a service.
 const PACKAGED_UNIT: &str = "vrrpd.service";
 
 /// Creates the drop-in of a running unit, unless it exists.

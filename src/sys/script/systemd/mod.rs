@@ -1,7 +1,7 @@
 //! `vrrpd __systemd ACTION UNIT`: the built-in resource agent for `systemd:` services.
 //!
-//! In: an action and a unit name. Out: an OCF exit status, and an exit reason on standard error.
-//! Never here: timeouts and recovery, which the caller handles as for any other agent.
+//! It returns an OCF exit status and writes an exit reason to standard error. The caller handles timeouts and
+//! recovery, as for any other agent.
 
 mod drop_in;
 mod systemctl;
