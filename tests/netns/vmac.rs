@@ -97,7 +97,7 @@ fn changed_vmac_sysctls_are_restored_and_logged_once() {
         lab.wait(LIMIT, "the settings are restored", || kept.iter().all(|(name, value)| is(name, value)));
         lab.wait(LIMIT, "eth7 is as strict as all was to be", || is("eth7/rp_filter", "2"));
         assert!(lab.whose_is("10.0.0.100").is_some());
-        node.assert_logged("somebody set", 1);
+        node.assert_logged("another process set", 1);
         assert!(node.stop(LIMIT).success());
         assert_eq!(
             place.sysctl("net/ipv4/conf/all/rp_filter"),

@@ -32,7 +32,7 @@ pub struct CheckStatus {
 
 /// The latest result of a health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> CheckResult
+//=> LastResult
 pub struct Finding {
     /// When the probe completed; `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
     pub at: Option<Instant>,

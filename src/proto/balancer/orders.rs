@@ -175,7 +175,7 @@ impl Balancer {
                 "its sorry server {} gets all new connections",
                 names::title_of_member(&pool.plan.key, sorry.address, sorry.port)
             ),
-            None if weight == 0 => "nobody gets new connections".to_owned(),
+            None if weight == 0 => "no server gets new connections".to_owned(),
             None => "those that are left get all new connections".to_owned(),
         };
         Some(format!("{how}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {who}"))

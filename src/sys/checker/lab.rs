@@ -13,8 +13,7 @@ use super::{Means, look};
 use crate::script::ScriptPermissions;
 
 /// The probe timeout for tests in which the server answers.
-//=> LONG
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const LONG: Duration = Duration::from_secs(20);
 /// The probe timeout for tests in which the server does not answer.
 pub(super) const SHORT: Duration = Duration::from_secs(1);
 
@@ -32,7 +31,7 @@ pub(super) fn target(address: SocketAddr) -> Target {
         source_port: 0,
         interface: None,
         fwmark: 0,
-        timeout: PATIENCE,
+        timeout: LONG,
     }
 }
 

@@ -9,7 +9,7 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind};
 
 use super::*;
 use crate::checker::Means;
-use crate::checker::lab::{PASSED, PATIENCE, SHORT, failed, target};
+use crate::checker::lab::{PASSED, LONG, SHORT, failed, target};
 use crate::checker::look as look_at;
 use crate::script::{own_account, write_executable};
 
@@ -40,8 +40,8 @@ async fn the_exit_status_is_the_verdict_or_the_weight() {
     ];
     for (text, plain, dynamic) in cases {
         let command = program(directory.path(), &format!("#!/bin/sh\n{text}\n"));
-        assert_eq!(run(command.clone(), PATIENCE, false).await, plain, "{text}");
-        assert_eq!(run(command, PATIENCE, true).await, dynamic, "{text}, dynamic");
+        assert_eq!(run(command.clone(), LONG, false).await, plain, "{text}");
+        assert_eq!(run(command, LONG, true).await, dynamic, "{text}, dynamic");
     }
 }
 
@@ -58,7 +58,7 @@ async fn one_that_does_not_end_is_ended() {
 async fn one_that_cannot_run_says_nothing_of_the_server() {
     let command = Command { argv: vec!["/nonexistent".to_owned()], account: Some(own_account()) };
     let unknown = Outcome::Unknown("/nonexistent does not exist".to_owned());
-    assert_eq!(run(command, PATIENCE, false).await, unknown);
+    assert_eq!(run(command, LONG, false).await, unknown);
 }
 
 /// The script holds the FIFO open until it is killed.
@@ -70,7 +70,7 @@ async fn one_for_which_nobody_waits_any_more_is_killed() {
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
     let command =
         program(directory.path(), "#!/bin/sh\ntrap '' TERM\nexec >$1/fifo\necho here\nsleep 600\nsleep 600\n");
-    let task = tokio::spawn(run(command, PATIENCE, false));
+    let task = tokio::spawn(run(command, LONG, false));
     let first_line = blocking::spawn_or_run(move || {
         let mut fifo = std::io::BufReader::new(fs::File::open(fifo).unwrap());
         let mut line = String::new();
@@ -82,5 +82,5 @@ async fn one_for_which_nobody_waits_any_more_is_killed() {
     task.abort();
     let rest =
         blocking::spawn_or_run(move || std::io::Read::read_to_end(&mut fifo, &mut Vec::new()).unwrap());
-    assert_eq!(at_most(PATIENCE, rest).await.expect("it ends"), 0);
+    assert_eq!(at_most(LONG, rest).await.expect("it ends"), 0);
 }

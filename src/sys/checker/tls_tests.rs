@@ -17,20 +17,19 @@ use crate::checker::lab::{PASSED, SHORT, failed, look_at, look_showing, server, 
 struct Server {
     target: Target,
     _process: Child,
-    //=> directory
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Server {
     async fn start(options: &[&str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let make = "req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=a.example";
         let mut openssl = Program::new("openssl");
-        let made = openssl.args(make.split(' ')).current_dir(&folder).stderr(Stdio::null()).status();
+        let made = openssl.args(make.split(' ')).current_dir(&directory).stderr(Stdio::null()).status();
         assert!(made.expect("openssl is installed").success());
         let serve = "s_server -accept 127.0.0.1:0 -www -cert cert -key key -cert2 cert -key2 key";
         let mut command = Command::new("openssl");
-        command.args(serve.split(' ')).args(options).current_dir(&folder).kill_on_drop(true);
+        command.args(serve.split(' ')).args(options).current_dir(&directory).kill_on_drop(true);
         let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let address: SocketAddr = loop {
@@ -41,7 +40,7 @@ impl Server {
         };
         // Keep draining the server's output.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
-        Self { target: target(address), _process: process, folder }
+        Self { target: target(address), _process: process, directory }
     }
 }
 
@@ -79,7 +78,7 @@ async fn servers_of_every_age_are_asked() {
 //=> client_certificate_is_presented
 async fn a_server_that_asks_who_we_are_is_told() {
     let server = Server::start(&["-Verify", "1", "-verify_return_error", "-CAfile", "cert"]).await;
-    let file = |name: &str| Some(server.folder.path().join(name).to_str().unwrap().to_owned());
+    let file = |name: &str| Some(server.directory.path().join(name).to_str().unwrap().to_owned());
     let own = TlsClient { ca: file("cert"), certificate: file("cert"), key: file("key"), password: None };
     let show = async |tls: &TlsClient| {
         let kind = ProbeKind::Http(Box::new(probe(None, "Cipher")));
@@ -90,7 +89,7 @@ async fn a_server_that_asks_who_we_are_is_told() {
     assert!(matches!(&refused, Outcome::Failed(why) if why.contains("certificate required")), "{refused:?}");
     let mut openssl = Program::new("openssl");
     let lock = "rsa -aes256 -passout pass:secret -in key -out locked";
-    let locked = openssl.args(lock.split(' ')).current_dir(&server.folder).stderr(Stdio::null()).status();
+    let locked = openssl.args(lock.split(' ')).current_dir(&server.directory).stderr(Stdio::null()).status();
     assert!(locked.unwrap().success());
     let locked = |password: Option<&str>| TlsClient {
         key: file("locked"),

@@ -40,8 +40,7 @@ const MOST: u64 = 127;
 const RETRY: Duration = Duration::from_secs(1);
 /// How long to wait for the file system when all files are read or initialized. Slower files are reported
 /// when they respond.
-//=> RESPONSE_TIMEOUT
-const PATIENCE: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A new value of a tracked file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,8 +56,7 @@ pub struct FileFact {
 pub struct FileWatch {
     /// `None` if inotify is unavailable; then every file is polled.
     inotify: Option<Watched<Inotify>>,
-    //=> directories
-    folders: Vec<Folder>,
+    directories: Vec<Directory>,
     files: Vec<Known>,
     //=> updates
     facts: VecDeque<FileFact>,
@@ -80,8 +78,7 @@ struct Look {
 }
 
 #[derive(Debug)]
-//=> Directory
-struct Folder {
+struct Directory {
     path: PathBuf,
     watch: Option<WatchDescriptor>,
 }
@@ -92,8 +89,7 @@ struct Folder {
 struct Known {
     path: String,
     /// Index of the parent directory in `FileWatch::directories`.
-    //=> directory
-    folder: usize,
+    directory: usize,
     name: OsString,
     /// `None` until the file has been read once.
     value: Option<i32>,
@@ -113,7 +109,7 @@ impl FileWatch {
     pub fn start(files: &[TrackFile]) -> (Self, Vec<FileFact>) {
         let mut watch = Self {
             inotify: if files.is_empty() { None } else { open() },
-            folders: Vec::new(),
+            directories: Vec::new(),
             files: Vec::new(),
             facts: VecDeque::new(),
             next_try: now() + RETRY,
@@ -121,9 +117,9 @@ impl FileWatch {
         };
         files.iter().for_each(|file| watch.add(&file.path));
         let responsive = watch.answering_folders();
-        responsive.iter().for_each(|folder| watch.watch_folder(*folder));
+        responsive.iter().for_each(|directory| watch.watch_folder(*directory));
         for file in 0..watch.files.len() {
-            if responsive.contains(&watch.files[file].folder) {
+            if responsive.contains(&watch.files[file].directory) {
                 watch.read(file);
             }
         }
@@ -142,8 +138,8 @@ impl FileWatch {
             }
             let is_due = self.files.iter().any(|known| self.wants_a_look(known));
             tokio::select! {
-                Some(Ok((file, look))) = self.looks.join_next() => self.looked(file, look),
-                () = rest_until(self.next_try), if is_due => self.look(),
+                Some(Ok((file, reading))) = self.looks.join_next() => self.looked(file, reading),
+                () = rest_until(self.next_try), if is_due => self.start_polls(),
                 () = readable(self.inotify.as_ref()) => self.take_notices(),
             }
         }
@@ -159,13 +155,13 @@ impl FileWatch {
         let parent = whole.parent().filter(|parent| !parent.as_os_str().is_empty());
         let parent = parent.unwrap_or(Path::new("."));
         let Some(name) = whole.file_name() else { return };
-        let folder = self.folders.iter().position(|folder| folder.path == parent).unwrap_or_else(|| {
-            self.folders.push(Folder { path: parent.to_owned(), watch: None });
-            self.folders.len() - 1
+        let directory = self.directories.iter().position(|directory| directory.path == parent).unwrap_or_else(|| {
+            self.directories.push(Directory { path: parent.to_owned(), watch: None });
+            self.directories.len() - 1
         });
         self.files.push(Known {
             path: path.to_owned(),
-            folder,
+            directory,
             name: name.to_owned(),
             value: None,
             is_untold: false,
@@ -178,20 +174,20 @@ impl FileWatch {
     //=> responsive_directories
     fn answering_folders(&self) -> Vec<usize> {
         let (sender, answers) = mpsc::channel();
-        for folder in 0..self.folders.len() {
-            let files = self.files.iter().filter(|known| known.folder == folder);
+        for directory in 0..self.directories.len() {
+            let files = self.files.iter().filter(|known| known.directory == directory);
             let (paths, sender) = (files.map(|known| known.path.clone()).collect::<Vec<_>>(), sender.clone());
             blocking::spawn_or_run(move || {
                 paths.iter().for_each(|path| drop(look_at(path)));
                 // The receiver is gone if the timeout has passed.
-                let _ = sender.send(folder);
+                let _ = sender.send(directory);
             });
         }
         drop(sender);
-        let until = std::time::Instant::now() + PATIENCE;
+        let until = std::time::Instant::now() + RESPONSE_TIMEOUT;
         let next = || answers.recv_timeout(until.saturating_duration_since(std::time::Instant::now())).ok();
         let responsive: Vec<usize> = std::iter::from_fn(next).collect();
-        for (_, silent) in self.folders.iter().enumerate().filter(|(folder, _)| !responsive.contains(folder)) {
+        for (_, silent) in self.directories.iter().enumerate().filter(|(directory, _)| !responsive.contains(directory)) {
             warn!("{} gives no answer; its files count as soon as they can be read", silent.path.display());
         }
         responsive
@@ -199,7 +195,7 @@ impl FileWatch {
 
     /// Adds an inotify watch. The directory must have just responded, or this could block.
     //=> watch_directory
-    fn watch_folder(&mut self, folder: usize) {
+    fn watch_folder(&mut self, directory: usize) {
         let Some(inotify) = &self.inotify else { return };
         let flags = AddWatchFlags::IN_CLOSE_WRITE
             | AddWatchFlags::IN_CREATE
@@ -208,20 +204,19 @@ impl FileWatch {
             | AddWatchFlags::IN_DELETE_SELF
             | AddWatchFlags::IN_MOVE_SELF
             | AddWatchFlags::IN_ONLYDIR;
-        let folder = &mut self.folders[folder];
-        if folder.watch.is_none() {
-            folder.watch = inotify.get().add_watch(&folder.path, flags).ok();
+        let directory = &mut self.directories[directory];
+        if directory.watch.is_none() {
+            directory.watch = inotify.get().add_watch(&directory.path, flags).ok();
         }
     }
 
     /// Whether a file must be polled, because inotify does not cover it or its directory is not watched.
     //=> should_poll
     fn wants_a_look(&self, known: &Known) -> bool {
-        !known.is_looked_at && (known.is_untold || self.folders[known.folder].watch.is_none())
+        !known.is_looked_at && (known.is_untold || self.directories[known.directory].watch.is_none())
     }
 
-    //=> start_polls
-    fn look(&mut self) {
+    fn start_polls(&mut self) {
         for file in 0..self.files.len() {
             if self.wants_a_look(&self.files[file]) {
                 self.files[file].is_looked_at = true;
@@ -233,13 +228,13 @@ impl FileWatch {
     }
 
     //=> finish_poll
-    fn looked(&mut self, file: usize, look: Look) {
+    fn looked(&mut self, file: usize, reading: Look) {
         self.files[file].is_looked_at = false;
-        if look.is_untold {
-            self.take_look(file, look);
+        if reading.is_untold {
+            self.take_look(file, reading);
         } else {
             // inotify covers the file from now on, but it may have changed since the poll.
-            self.watch_folder(self.files[file].folder);
+            self.watch_folder(self.files[file].directory);
             self.read(file);
         }
     }
@@ -257,7 +252,7 @@ impl FileWatch {
                 Err(error) => {
                     warn!("tracked files are read each second from now on: {error}");
                     self.inotify = None;
-                    self.folders.iter_mut().for_each(|folder| folder.watch = None);
+                    self.directories.iter_mut().for_each(|directory| directory.watch = None);
                     return;
                 }
             }
@@ -269,20 +264,20 @@ impl FileWatch {
         if mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
             return self.read_where(|_| true);
         }
-        let Some(folder) = self.folders.iter().position(|folder| folder.watch == Some(watch)) else { return };
+        let Some(directory) = self.directories.iter().position(|directory| directory.watch == Some(watch)) else { return };
         let gone = AddWatchFlags::IN_IGNORED | AddWatchFlags::IN_DELETE_SELF | AddWatchFlags::IN_MOVE_SELF;
         if mask.intersects(gone) {
-            warn!("{} is gone; looking for it each second", self.folders[folder].path.display());
-            self.folders[folder].watch = None;
+            warn!("{} is gone; looking for it each second", self.directories[directory].path.display());
+            self.directories[directory].watch = None;
             if let Some(inotify) = &self.inotify {
                 // A directory that was only renamed would keep producing events.
                 let _gone_already = inotify.get().rm_watch(watch);
             }
-            return self.read_where(|known| known.folder == folder);
+            return self.read_where(|known| known.directory == directory);
         }
         // A symlink may point into the same directory, as with a configuration volume in a container.
         let concerned = |known: &Known| Some(&*known.name) == name || path_of(&known.path).is_symlink();
-        self.read_where(|known| known.folder == folder && concerned(known));
+        self.read_where(|known| known.directory == directory && concerned(known));
     }
 
     /// Reads the matching files. Those that need polling are scheduled for a helper thread instead.
@@ -297,8 +292,8 @@ impl FileWatch {
     }
 
     fn read(&mut self, file: usize) {
-        let look = look_at(&self.files[file].path);
-        self.take_look(file, look);
+        let reading = look_at(&self.files[file].path);
+        self.take_look(file, reading);
     }
 
     /// A missing or unreadable file counts as 0. A number beyond 32 bits or a resource shortage leaves the value unchanged.
@@ -337,7 +332,7 @@ pub fn write_initial_contents(files: &[TrackFile]) {
         }
     }
     drop(sender);
-    if ends.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
+    if ends.recv_timeout(RESPONSE_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
         warn!("a tracked file cannot be initialised now; continuing without waiting");
     }
 }
@@ -396,14 +391,14 @@ fn is_untold(path: &Path) -> bool {
         // A file system on which `statfs` fails is not trusted to send events.
         kind.map_or(true, |kind| SILENT.contains(&kind) || OTHERS.contains(&(kind.0 as u32)))
     };
-    let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let folder = match folder.canonicalize() {
-        Ok(folder) => folder,
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let directory = match directory.canonicalize() {
+        Ok(directory) => directory,
         Err(error) => return error.kind() != io::ErrorKind::NotFound,
     };
     match path.canonicalize() {
-        Ok(real) => is_silent(&real) || real.parent() != Some(&folder),
-        Err(_) => is_silent(&folder) || path.is_symlink(),
+        Ok(real) => is_silent(&real) || real.parent() != Some(&directory),
+        Err(_) => is_silent(&directory) || path.is_symlink(),
     }
 }
 

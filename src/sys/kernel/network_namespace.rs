@@ -7,8 +7,7 @@ use std::path::Path;
 use nix::sched::{CloneFlags, setns};
 
 /// The directory in which `ip netns` mounts named namespaces.
-//=> NETNS_DIR
-const FOLDER: &str = "/run/netns";
+const NETNS_DIR: &str = "/run/netns";
 
 /// Moves the calling thread into the named network namespace. Threads and processes that it starts later
 /// inherit the namespace.
@@ -19,7 +18,7 @@ pub fn enter_network_namespace(name: &str) -> io::Result<()> {
     if name.is_empty() || name.contains('/') {
         return Err(io::ErrorKind::InvalidInput.into());
     }
-    enter(&Path::new(FOLDER).join(name))
+    enter(&Path::new(NETNS_DIR).join(name))
 }
 
 /// Moves the calling thread into the network namespace of PID 1.

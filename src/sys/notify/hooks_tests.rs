@@ -22,27 +22,26 @@ const BACKUP: NoticeKind = NoticeKind::Entered(State::Backup);
 /// A temporary directory with scripts that write to `log`, and a virtual clock.
 //=> Fixture
 struct Lab {
-    //=> directory
-    folder: TempDir,
+    directory: TempDir,
     hooks: Hooks,
     now: Instant,
 }
 
 impl Lab {
     fn new() -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), hooks: Hooks::default(), now: Instant::ZERO }
+        Self { directory: tempfile::tempdir().unwrap(), hooks: Hooks::default(), now: Instant::ZERO }
     }
 
     /// A script that runs `text`, in which `$L` is the log file.
     fn hook(&self, name: &str, text: &str) -> Option<Box<Command>> {
-        let path = self.folder.path().join(name);
+        let path = self.directory.path().join(name);
         write_executable(&path, &format!("#!/bin/sh\nL={}\n{text}\n", self.path("log").display()));
         let account = Some(own_account());
         Some(Box::new(Command { argv: vec![path.to_str().unwrap().to_owned(), "a b".to_owned()], account }))
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     //=> notify

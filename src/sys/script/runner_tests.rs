@@ -23,25 +23,24 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// A temporary directory with scripts, and a runner that runs them as the current user.
 //=> Fixture
 struct Lab {
-    //=> directory
-    folder: TempDir,
+    directory: TempDir,
     runner: Runner,
 }
 
 impl Lab {
     fn new() -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), runner: Runner::default() }
+        Self { directory: tempfile::tempdir().unwrap(), runner: Runner::default() }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// A track script that runs `text` with the directory as its argument.
     fn script(&self, name: &str, text: &str) -> VrrpScript {
         let path = self.path(name);
         write_executable(&path, text);
-        let argv = [&path, &self.folder.path().to_owned()].map(|part| part.to_str().unwrap().to_owned());
+        let argv = [&path, &self.directory.path().to_owned()].map(|part| part.to_str().unwrap().to_owned());
         check(Test::Run(Command { argv: argv.to_vec(), account: Some(own_account()) }))
     }
 

@@ -27,8 +27,7 @@ use crate::kernel::{now, rest_until};
 //=> SCAN_INTERVAL
 const PERIOD: Duration = Duration::from_secs(1);
 /// Timeout for the kernel's acknowledgement of the subscription, which normally arrives at once.
-//=> ACK_TIMEOUT
-const PATIENCE: Duration = Duration::from_secs(1);
+const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Capacity of the channel that carries counts to the VRRP event loop.
 //=> CHANNEL_CAPACITY
 const WAITING: usize = 256;
@@ -118,7 +117,7 @@ fn follow(
     sender: &mpsc::Sender<ProcessFact>,
     ended: &AtomicBool,
 ) {
-    let is_acknowledged = |connector: &Connector| connector.await_answer(PATIENCE).inspect_err(count_instead).is_ok();
+    let is_acknowledged = |connector: &Connector| connector.await_answer(ACK_TIMEOUT).inspect_err(count_instead).is_ok();
     let mut connector = connector.filter(is_acknowledged);
     // Events since the first scan may have been discarded while waiting for the acknowledgement.
     table.scan();
@@ -206,7 +205,7 @@ mod tests {
         }
 
         fn spawn(&self) -> Child {
-            Command::new(self.folder.path().join(&self.name)).arg("100").spawn().unwrap()
+            Command::new(self.directory.path().join(&self.name)).arg("100").spawn().unwrap()
         }
     }
 

@@ -21,24 +21,23 @@ fn account(user: &str) -> Option<Account> {
 /// A temporary directory with FIFOs in it.
 //=> Fixture
 struct Lab {
-    //=> directory
-    folder: TempDir,
+    directory: TempDir,
     files: FifoFiles,
     permissions: ScriptPermissions,
 }
 
 impl Lab {
     fn new() -> Self {
-        let folder = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o755)).tempdir();
+        let directory = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o755)).tempdir();
         Self {
-            folder: folder.unwrap(),
+            directory: directory.unwrap(),
             files: FifoFiles::new(None),
             permissions: ScriptPermissions::default(),
         }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn fifo(&self, name: &str, account: Option<Account>) -> Fifo {
@@ -147,7 +146,7 @@ async fn a_reload_keeps_the_fifos_that_stay_and_removes_the_others() {
     assert_eq!(fs::metadata(lab.path("a")).unwrap().ino(), inode);
     assert_eq!(look(&lab.path("a")), (true, 0o600, DAEMON));
     drop(lab.files);
-    assert!(!lab.folder.path().join("a").exists());
+    assert!(!lab.directory.path().join("a").exists());
 }
 
 #[tokio::test]

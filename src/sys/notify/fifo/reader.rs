@@ -90,7 +90,7 @@ impl Script {
                     return;
                 }
                 let how = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
-                return warn!("FIFO script {} ended by itself ({how}); nobody reads until the next reload", self.words);
+                return warn!("FIFO script {} ended by itself ({how}); the FIFO has no reader until the next reload", self.words);
             }
             exit_timeout = stop_request => exit_timeout.unwrap_or_default(),
         };

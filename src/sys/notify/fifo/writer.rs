@@ -78,7 +78,7 @@ impl FifoWriters {
 
     fn give_up(&mut self) {
         for writer in self.writers.drain(..).filter(|writer| !writer.pending.is_empty()) {
-            warn!("notify fifo {}: nobody read the last {} lines", writer.path, writer.pending.len());
+            warn!("notify fifo {}: the last {} lines were not read", writer.path, writer.pending.len());
         }
     }
 }

@@ -32,8 +32,7 @@ pub struct Mailer {
 struct Waiting {
     mail: Mail,
     server: MailServer,
-    //=> step_timeout
-    patience: Duration,
+    step_timeout: Duration,
     since: Instant,
 }
 
@@ -65,9 +64,9 @@ impl Mailer {
 
     /// Queues an alert. Does nothing if no server or no recipient is configured.
     pub fn alert(&mut self, alert: &Alert) {
-        let Some((server, patience)) = self.envelope.relay() else { return };
+        let Some((server, step_timeout)) = self.envelope.relay() else { return };
         let mail = self.envelope.mail(alert, Local::now());
-        let waiting = Waiting { mail, server: server.clone(), patience, since: Instant::now() };
+        let waiting = Waiting { mail, server: server.clone(), step_timeout, since: Instant::now() };
         if self.queue.try_send(waiting).is_err()
             && let Some(left_out) = self.full.admit(units::Instant::ZERO + self.started.elapsed(), &())
         {
@@ -109,10 +108,10 @@ impl Postman {
 
     /// Retries one alert until it is accepted or given up. Returns whether to continue with the next.
     async fn deliver(&mut self, waiting: Waiting) -> bool {
-        let Waiting { mut mail, server, patience, since } = waiting;
+        let Waiting { mut mail, server, step_timeout, since } = waiting;
         let mut backoff = Backoff::RETRY;
         loop {
-            let error = match send(&server, patience, &mut mail).await {
+            let error = match send(&server, step_timeout, &mut mail).await {
                 Ok(()) => {
                     info!("SMTP alert successfully sent.");
                     return true;
