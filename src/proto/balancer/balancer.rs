@@ -1,119 +1,100 @@
-//! The owner of the rules: takes each fact to the virtual servers that it concerns.
+//! The entry point of the load balancing logic, which routes each event to the components that it concerns.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
-use std::net::IpAddr;
-use std::time::Duration;
+use std::net::SocketAddr;
 
-use rustc_hash::FxHashMap;
-use tracing::info;
+use tracing::{debug, info};
 use vrrpd_model::config::{Model, TableAtStop, VirtualServer};
 use vrrpd_model::units::Instant;
 
-use super::check::{Birth, Check, News};
-use super::check_plan::{CheckPlan, Subject};
-use super::history::Cause;
-use super::mails::Mails;
-use super::orders::Orders;
-use super::plan::{Whole, plans, plans_of};
+use super::check::{News, cancel};
+use super::check_plan::Subject;
+use super::factory::CheckFactory;
+use super::mail_limiter::Mails;
+use super::overrides::{self, Overrides};
+use super::plan::{Whole, plans, plans_of, whole};
 use super::pool::{Pool, settle};
 use super::proven::Proven;
-use super::reconcile;
+use super::reload::Reload;
+use super::scheduler::{Location, Scheduler};
 use super::start::Start;
+use super::status::StatusView;
 use super::table::{Outage, Table};
-use super::words::{self, Names};
-use super::{Action, Change, CheckId, Counted, Event, Outcome, ServiceId, TableEntry};
+use super::{
+    Action, Change, CheckId, Counted, Event, Part, Place, ServerOrder, ServiceId, Standing, TableEntry,
+    reconcile,
+};
+use crate::bfd;
 
-/// From the start to the first check.
-const FIRST_RUN: Duration = Duration::from_secs(1);
-
-/// Balances by the rules of a configuration.
+/// The state of all virtual servers. It turns events into IPVS changes, health check probes and notifications.
 #[derive(Debug)]
 pub struct Balancer {
-    pub(super) phase: Phase,
-    pub(super) pools: Vec<Pool>,
-    pub(super) table: Table,
-    /// Where each check stands: virtual server, real server, check.
-    pub(super) checks: FxHashMap<CheckId, [usize; 3]>,
-    /// When each check runs next.
-    due: BTreeSet<(Instant, CheckId)>,
-    pub(super) facts: Facts,
-    proven: Proven,
+    phase: Phase,
+    pools: Vec<Pool>,
+    table: Table,
+    scheduler: Scheduler,
+    factory: CheckFactory,
+    overrides: Overrides,
     mails: Mails,
-    next_id: u32,
     /// This is the daemon's first checker process, so nothing in the table has been reported yet.
-    pub(super) is_daemon_start: bool,
-    /// How the table is left.
-    pub(super) at_stop: TableAtStop,
-    /// Since when there is something to tell of a start. Clients are served first: this is for the next event, whatever it
-    /// is.
-    pub(super) to_tell: Option<Start>,
-    pub(super) orders: Orders,
-    /// Configurations since the first one.
-    pub(super) reloads: u32,
-    /// What the kernel counts, as it was lately; nothing unless somebody wants to know.
-    pub(super) counted: Counted,
-    /// Checks whose first run was put somewhere into their warm-up.
-    spread: u32,
+    is_daemon_start: bool,
+    /// What happens to the IPVS table at shutdown.
+    at_stop: TableAtStop,
+    /// The notifications of the start. They wait for the next event, so that the IPVS table is filled first.
+    unreported_start: Option<Start>,
+    /// The number of reloads so far.
+    reloads: u32,
+    /// The kernel's most recent traffic counters; empty unless a client has asked for them.
+    counters: Counted,
 }
 
 #[derive(Debug)]
-pub(super) enum Phase {
-    /// Facts are gathered until this time is told as [`Event::Due`].
+enum Phase {
+    /// Not started yet. Inputs are collected until the first [`Event::Due`] at or after this time.
     New(Vec<Whole>, Instant),
     Running,
     Stopped,
 }
 
-/// What was told, for checks that come later.
-#[derive(Debug, Default)]
-pub(super) struct Facts {
-    pub(super) files: HashMap<String, i32>,
-    pub(super) sessions: HashMap<String, bool>,
-    held: HashSet<IpAddr>,
-}
-
 impl Balancer {
-    /// Rules that begin with the first [`Event::Due`]; what is told before that counts from the beginning.
+    /// Creates a balancer that starts with the first [`Event::Due`]. Earlier events set its initial state.
     ///
-    /// `table` is what the kernel holds. What stands there was put there by a predecessor and stays: a real server that is
-    /// missing from a service of his had failed, and has to pass its checks. Without any it is a fresh start.
+    /// `table` is the kernel's current IPVS table. Entries of a previous checker process stay, and a real
+    /// server that is missing from its service is assumed to have failed and must pass its checks.
     pub fn new(model: &Model, table: &[TableEntry], now: Instant) -> Self {
-        Self::with(model, plans(model), table, now)
+        Self::with_plans(model, plans(model), table, now)
     }
 
-    /// The same for the virtual servers that `servers` brings one after the other: of thousands they need much room.
+    /// Like [`Self::new`], but takes the virtual servers from an iterator, so that thousands of them need not
+    /// be in memory at once.
+    //=> with_servers
     pub fn of(
         model: &Model,
         servers: impl Iterator<Item = VirtualServer>,
         table: &[TableEntry],
         now: Instant,
     ) -> Self {
-        Self::with(model, plans_of(model, servers), table, now)
+        Self::with_plans(model, plans_of(model, servers), table, now)
     }
 
-    fn with(model: &Model, plans: Vec<Whole>, table: &[TableEntry], now: Instant) -> Self {
+    fn with_plans(model: &Model, plans: Vec<Whole>, table: &[TableEntry], now: Instant) -> Self {
         Self {
             phase: Phase::New(plans, now),
             pools: Vec::new(),
             table: Table::new(table),
-            checks: FxHashMap::default(),
-            due: BTreeSet::new(),
-            facts: Facts::default(),
-            proven: Proven::default(),
+            scheduler: Scheduler::default(),
+            factory: CheckFactory::default(),
+            overrides: Overrides::default(),
             mails: Mails::default(),
-            next_id: 0,
             is_daemon_start: false,
             at_stop: model.global.balancing.at_stop,
-            to_tell: None,
+            unreported_start: None,
             reloads: 0,
-            orders: Orders::default(),
-            counted: Counted::default(),
-            spread: 0,
+            counters: Counted::default(),
         }
     }
 
-    /// Makes the start report every quorum, even of services that are already in the table. Without this, they are assumed
-    /// to have been reported by an earlier checker process of the same daemon.
+    /// Makes the start report every quorum, even of services that are already in the table. Without this, they
+    /// are assumed to have been reported by an earlier checker process of the same daemon.
     pub fn mark_daemon_start(&mut self) {
         self.is_daemon_start = true;
     }
@@ -123,27 +104,33 @@ impl Balancer {
         self.pools.iter().any(|pool| pool.is_unconfirmed)
     }
 
-    /// When to say [`Event::Due`].
+    /// When to send [`Event::Due`].
     pub fn deadline(&self) -> Option<Instant> {
-        match self.phase {
-            Phase::Running if self.to_tell.is_some() => self.to_tell.as_ref().map(|start| start.since),
-            Phase::New(_, at) => Some(at),
-            Phase::Running => {
-                let check = self.due.first().map(|(at, _)| *at);
-                let others = [self.table.deadline(), self.mails.deadline(), self.orders.deadline()];
-                others.into_iter().flatten().chain(check).min()
+        match (&self.phase, &self.unreported_start) {
+            (Phase::New(_, at), _) => Some(*at),
+            (Phase::Running, Some(start)) => Some(start.since()),
+            (Phase::Running, None) => {
+                let Self { table, mails, overrides, scheduler, .. } = self;
+                let deadlines =
+                    [table.deadline(), mails.deadline(), overrides.deadline(), scheduler.deadline()];
+                deadlines.into_iter().flatten().min()
             }
-            Phase::Stopped => None,
+            (Phase::Stopped, _) => None,
         }
     }
 
-    /// One service that the kernel should hold, if there is any: where it is missing somebody else was at the table.
+    /// One service that the kernel should have. If it is missing, another program has changed the table.
     pub fn service_in_table(&self) -> Option<ServiceId> {
         self.table.any_service()
     }
 
-    /// The virtual IPs whose services the kernel has all rejected. A rejection counts once it has been repeated, so that a
-    /// transient error does not cause a failover.
+    /// The expected contents of the kernel's IPVS table, in no particular order.
+    pub fn table(&self) -> Vec<TableEntry> {
+        self.table.believed()
+    }
+
+    /// The virtual IPs whose services the kernel has all rejected. A rejection counts once it has been
+    /// repeated, so that a transient error does not cause a failover.
     pub fn outage(&self) -> Option<Outage> {
         self.table.outage()
     }
@@ -158,12 +145,52 @@ impl Balancer {
         reconcile::observe(&mut self.table, &self.pools, entries);
     }
 
-    /// The `MISC_CHECK` commands that have taken effect by succeeding.
-    pub fn proven(&mut self) -> &mut Proven {
-        &mut self.proven
+    /// Records the kernel's traffic counters for status reports.
+    //=> record_traffic
+    pub fn note_traffic(&mut self, counters: Counted) {
+        self.counters = counters;
     }
 
-    /// Hears of an event, and appends what is to be done.
+    /// The `MISC_CHECK` commands that have taken effect by succeeding.
+    pub fn proven(&mut self) -> &mut Proven {
+        self.factory.proven()
+    }
+
+    /// The page of the status that starts at `from`, with at most `limit` items.
+    //=> status_page
+    pub fn part(&self, from: Place, limit: usize) -> Part {
+        StatusView::new(&self.pools, &self.table, &self.counters).page(from, limit, self.reloads)
+    }
+
+    /// The state of all virtual servers, for dump files.
+    //=> snapshot
+    pub fn standing(&self) -> Standing {
+        Standing::new(&self.pools, self.factory.file_values())
+    }
+
+    /// Describes a real server for the operator who has just overridden it; `None` if the names are unknown.
+    //=> describe_real_server
+    pub fn told_of(&self, server: &str, real: &str) -> Option<String> {
+        // The IPv4 and the IPv6 service of a fwmark have the same title.
+        self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
+            let index = (0..pool.reals.len()).find(|index| pool.name_of(*index) == real)?;
+            Some(overrides::describe(pool, index))
+        })
+    }
+
+    /// For each virtual server in configuration order, the real or sorry servers that get its traffic.
+    pub fn receivers(&self) -> Vec<Vec<String>> {
+        self.pools.iter().map(Pool::receivers).collect()
+    }
+
+    /// The real server that a health check belongs to.
+    //=> real_server_of
+    pub fn looked_at(&self, id: CheckId) -> Option<SocketAddr> {
+        let [pool, real, _] = self.scheduler.locate(id)?;
+        self.pools.get(pool)?.name_of(real).parse().ok()
+    }
+
+    /// Handles one event, and appends the resulting actions to `out` in execution order.
     pub fn handle(&mut self, now: Instant, event: Event, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Stopped) {
             return;
@@ -172,8 +199,8 @@ impl Balancer {
             self.table.rejections_mut().end_retries();
         }
         let before = out.len();
-        self.hear(now, event, out);
-        // A start orders tens of thousands of changes and no mail.
+        self.dispatch(now, event, out);
+        // Look before splitting: a start produces tens of thousands of changes and no mail.
         if out[before..].iter().any(|action| matches!(action, Action::Mail { .. })) {
             for action in out.split_off(before) {
                 match action {
@@ -189,15 +216,20 @@ impl Balancer {
         }
     }
 
-    fn hear(&mut self, now: Instant, event: Event, out: &mut Vec<Action>) {
-        if let Some(start) = self.to_tell.take() {
-            self.tell_start(&start, out);
-            self.index(now, out);
+    fn dispatch(&mut self, now: Instant, event: Event, out: &mut Vec<Action>) {
+        if let Some(start) = self.unreported_start.take() {
+            start.report(&mut self.pools, out);
+            self.activate_checks(now, out);
         }
         match event {
             Event::Due => self.due(now, out),
-            Event::Checked(id, outcome) => self.checked(now, id, outcome, out),
-            Event::Refused(change, why) => self.table.refused(now, &change, &why),
+            Event::Checked(id, outcome) => {
+                if let Some((location, verdict)) = self.scheduler.complete(now, id, outcome, &mut self.pools)
+                {
+                    self.apply_verdict(now, location, &verdict, out);
+                }
+            }
+            Event::Refused(change, reason) => self.table.refused(now, &change, &reason),
             Event::Table(entries) => {
                 self.observe_table(&entries);
                 reconcile::refill(&mut self.table, out);
@@ -206,10 +238,12 @@ impl Balancer {
                 self.observe_table(&entries);
                 reconcile::restore(&mut self.table, out);
             }
-            Event::AddressHeld(address, is_held) => self.address(now, address, is_held, out),
-            Event::File { path, value } => self.file(now, path, value, out),
-            Event::Bfd(news) => self.session_told(now, news, out),
-            Event::Orders(orders) => self.obey(now, orders, out),
+            Event::AddressHeld(address, is_held) => {
+                self.scheduler.set_address_held(now, address, is_held, &mut self.pools, out);
+            }
+            Event::File { path, value } => self.file_changed(now, path, value, out),
+            Event::Bfd(update) => self.session_reported(now, update, out),
+            Event::Orders(overrides) => self.set_overrides(now, overrides, out),
             Event::Reload(model) => self.reload(now, &model, out),
             Event::ReloadSome(model, servers) => self.reload_some(now, &model, &servers, out),
             Event::Stop => self.stop(out),
@@ -218,252 +252,151 @@ impl Balancer {
 
     fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if let Phase::New(plans, at) = &mut self.phase {
-            if now < *at {
-                return;
+            if now >= *at {
+                let plans = std::mem::take(plans);
+                let (start, pools) =
+                    Start::begin(now, plans, self.is_daemon_start, &mut self.factory, &mut self.table, out);
+                self.phase = Phase::Running;
+                self.pools = pools;
+                self.unreported_start = Some(start);
             }
-            let plans = std::mem::take(plans);
-            self.phase = Phase::Running;
-            return self.start(now, plans, out);
+            return;
         }
-        self.end_orders(now, out);
+        if self.overrides.expire(now) {
+            self.overrides.apply(now, &mut self.pools, &mut self.table, out);
+        }
         self.table.retry(now, &mut |change| out.push(Action::Change(change)));
-        while let Some((_, id)) = self.due.first().copied().filter(|(at, _)| *at <= now) {
-            self.due.pop_first();
-            let Some(check) = self.check(id) else { continue };
-            out.extend(check.begin(now).map(|probe| Action::Check(id, probe)));
-        }
+        self.scheduler.start_due(now, &mut self.pools, out);
     }
 
-    pub(super) fn check(&mut self, id: CheckId) -> Option<&mut Check> {
-        let [pool, real, check] = *self.checks.get(&id)?;
-        self.pools.get_mut(pool)?.reals.get_mut(real)?.checks.get_mut(check)
+    fn activate_checks(&mut self, now: Instant, out: &mut Vec<Action>) {
+        self.scheduler.register_all(now, &mut self.pools, out);
+        self.replay_sessions(now, out);
     }
 
-    /// Sets when a check runs next.
-    fn plan_run(&mut self, id: CheckId, at: Option<Instant>) {
-        let Some(check) = self.check(id) else { return };
-        let before = std::mem::replace(&mut check.next, at);
-        if let Some(before) = before {
-            self.due.remove(&(before, id));
-        }
-        self.due.extend(at.map(|at| (at, id)));
-    }
-
-    /// An unused number for a check or a virtual server.
-    pub(super) fn new_id(&mut self) -> u32 {
-        let id = self.next_id;
-        self.next_id = id.wrapping_add(1);
-        id
-    }
-
-    pub(super) fn new_check(&mut self, plan: CheckPlan, birth: Birth) -> Check {
-        let id = CheckId(self.new_id());
-        let is_unproven = self.proven.is_unproven(&plan);
-        let mut check = Check::new(id, plan, birth, is_unproven);
-        match &check.plan.subject {
-            Subject::Looks { .. } => {}
-            Subject::File { path, .. } => {
-                if let Some((path, value)) = self.facts.files.get_key_value(path) {
-                    check.hear_file(path, *value);
-                }
-            }
-            Subject::Session(name) => {
-                if let Some(is_up) = self.facts.sessions.get(name) {
-                    check.is_up = *is_up;
-                }
-            }
-        }
-        check
-    }
-
-    /// Finds every check again, and lets those begin that have no time yet.
-    pub(super) fn index(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.checks.clear();
-        self.due.clear();
-        self.checks
-            .reserve(self.pools.iter().flat_map(|pool| &pool.reals).map(|real| real.checks.len()).sum());
-        (0..self.pools.len()).for_each(|place| self.index_pool(now, place, out));
-        self.follow_sessions(now, out);
-    }
-
-    /// The same for one virtual server, whose checks are not known yet.
-    pub(super) fn index_pool(&mut self, now: Instant, place: usize, out: &mut Vec<Action>) {
-        let mut idle = Vec::new();
-        for (real_place, real) in self.pools[place].reals.iter().enumerate() {
-            for (check_place, check) in real.checks.iter().enumerate() {
-                self.checks.insert(check.id, [place, real_place, check_place]);
-                self.due.extend(check.next.map(|at| (at, check.id)));
-                if check.is_idle() {
-                    idle.push(check.id);
-                }
-            }
-        }
-        self.rest_or_wake(now, place, out);
-        for id in idle {
-            let waits = self.check(id).is_some_and(|check| check.next.is_none());
-            if waits && !self.pools[place].rests {
-                self.activate(now + FIRST_RUN, place, id);
-            }
-        }
-    }
-
-    /// Forgets where the checks of a virtual server stand.
-    pub(super) fn forget_checks(&mut self, pool: &Pool) {
-        for check in pool.reals.iter().flat_map(|real| &real.checks) {
-            self.checks.remove(&check.id);
-            if let Some(at) = check.next {
-                self.due.remove(&(at, check.id));
-            }
-        }
-    }
-
-    /// First runs fill the warm-up evenly, however many there are.
-    fn activate(&mut self, from: Instant, place: usize, id: CheckId) {
-        const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
-        let Some([_, real, check]) = self.checks.get(&id).copied() else { return };
-        let pool = &self.pools[place];
-        let real = &pool.reals[real];
-        let CheckPlan { rhythm, subject } = &real.checks[check].plan;
-        match subject {
-            Subject::Looks { .. } => {}
-            Subject::File { .. } | Subject::Session(_) => return,
-        }
-        info!("Activating healthchecker for service {} for VS {}", real.plan.member.name(), pool.plan.name);
-        let part = (f64::from(self.spread) * GOLDEN_RATIO).fract();
-        let at = from + rhythm.warmup.mul_f64(part);
-        self.spread = self.spread.wrapping_add(1);
-        self.plan_run(id, Some(at));
-    }
-
-    /// Lets the checks of a virtual server with `ha_suspend` rest while none of its addresses is here.
-    fn rest_or_wake(&mut self, now: Instant, place: usize, out: &mut Vec<Action>) {
-        let pool = &mut self.pools[place];
-        let is_here = |ranges: &Vec<_>| self.facts.held.iter().any(|held| covers(ranges, held));
-        let rests = !pool.plan.needs_one_of.as_ref().is_none_or(is_here);
-        if std::mem::replace(&mut pool.rests, rests) == rests {
-            return;
-        }
-        let checks = pool.reals.iter().flat_map(|real| real.checks.iter().map(move |check| (real, check)));
-        let mut ids = Vec::new();
-        for (real, check) in checks.filter(|(_, check)| matches!(check.plan.subject, Subject::Looks { .. })) {
-            if rests {
-                let word = if check.is_idle() { "Deactivating" } else { "Suspending" };
-                let name = real.plan.member.name();
-                info!("{word} healthchecker for service {name} for VS {}", pool.plan.name);
-            }
-            ids.push(check.id);
-        }
-        for id in ids {
-            if rests {
-                self.plan_run(id, None);
-                let runs = self.check(id).is_some_and(Check::rest);
-                out.extend(runs.then_some(Action::Cancel(id)));
-            } else if self.check(id).is_some_and(|check| check.is_idle()) {
-                self.activate(now, place, id);
-            }
-        }
-    }
-
-    fn address(&mut self, now: Instant, address: IpAddr, is_held: bool, out: &mut Vec<Action>) {
-        let changed =
-            if is_held { self.facts.held.insert(address) } else { self.facts.held.remove(&address) };
-        if !changed {
-            return;
-        }
-        let concerns =
-            |pool: &&Pool| pool.plan.needs_one_of.as_ref().is_some_and(|all| covers(all, &address));
-        let concerned: Vec<usize> = self.pools.iter().filter(concerns).map(|pool| pool.place).collect();
-        concerned.into_iter().for_each(|place| self.rest_or_wake(now, place, out));
-    }
-
-    fn checked(&mut self, now: Instant, id: CheckId, outcome: Outcome, out: &mut Vec<Action>) {
-        let Some([pool, real, _]) = self.checks.get(&id).copied() else { return };
-        let Some(check) = self.check(id) else { return };
-        let Some(news) = check.ended(now, outcome) else { return };
-        let next = check.next.take();
-        self.plan_run(id, next);
-        self.judge(now, [pool, real], id, &news, out);
-    }
-
-    /// Draws the consequences of what a check found. Mails come last: nobody waits for them.
-    pub(super) fn judge(
-        &mut self,
-        now: Instant,
-        [pool, real]: [usize; 2],
-        id: CheckId,
-        news: &News,
-        out: &mut Vec<Action>,
-    ) {
+    fn apply_verdict(&mut self, now: Instant, location: Location, verdict: &News, out: &mut Vec<Action>) {
+        let [pool, real, check] = location;
         let count = self.pools.len();
-        let (pool, table) = (&mut self.pools[pool], &mut self.table);
-        let has_failed = matches!(news, News::Failed { .. });
-        if has_failed {
-            // It gets nothing anyway.
-            pool.reals[real].weight = pool.reals[real].weighs();
-        } else {
-            pool.reweigh(real, table, out);
-        }
-        let member = &pool.reals[real];
-        let Some(check) = member.checks.iter().find(|check| check.id == id) else { return };
-        words::log(Names { real: &member.plan.member.name(), server: &pool.plan.name }, check, news);
-        self.proven.record(&check.plan, news);
-        let mail = match news {
-            News::Passed { was_up: false, .. } => Some(words::mail(check, None)),
-            // keepalived tells of the first success of programs alone.
-            News::Passed { is_first: true, .. } if check.is_program() => Some(words::mail(check, None)),
-            News::Failed { why, was_up: true, .. } => Some(words::mail(check, Some(why))),
-            News::Half(_)
-            | News::Passed { .. }
-            | News::Forgiven(_)
-            | News::Ignored { .. }
-            | News::Failed { .. }
-            | News::Unknown { .. } => None,
-        };
-        let turns = pool.turn(real, table, out);
-        let mail = mail.filter(|_| turns || pool.reals[real].plan.mails_checks);
-        if (has_failed && !pool.reals[real].is_known) || pool.reals[real].is_up_report_due() {
-            pool.tell(real, out);
-        }
-        pool.keep_quorum(table, out);
-        pool.look_back(now, [real], Cause::Check, count, out);
-        mail.into_iter().for_each(|body| pool.mail(real, body, out));
+        let pool = &mut self.pools[pool];
+        self.factory.proven().record(&pool.reals[real].checks[check].plan, verdict);
+        pool.apply_verdict(now, [real, check], verdict, count, &mut self.table, out);
     }
 
-    fn file(&mut self, now: Instant, path: String, value: i32, out: &mut Vec<Action>) {
+    fn file_changed(&mut self, now: Instant, path: String, value: i32, out: &mut Vec<Action>) {
         let count = self.pools.len();
         for pool in &mut self.pools {
-            for real in 0..pool.reals.len() {
-                let checks = pool.reals[real].checks.iter_mut();
-                if checks.fold(false, |changed, check| check.hear_file(&path, value) | changed) {
-                    pool.reweigh(real, &mut self.table, out);
-                    pool.turn(real, &mut self.table, out);
-                }
-            }
-            pool.keep_quorum(&mut self.table, out);
-            pool.look_back(now, 0..pool.reals.len(), Cause::Check, count, out);
+            pool.apply_file_value(now, &path, value, count, &mut self.table, out);
         }
-        self.facts.files.insert(path, value);
+        self.factory.record_file_value(path, value);
     }
 
+    /// Handles a BFD session report. Reports repeat; a change takes effect at once, without retries.
+    fn session_reported(&mut self, now: Instant, update: bfd::News, out: &mut Vec<Action>) {
+        let bfd::News { name, up, sent } = update;
+        let (state, delay) = (if up { "Up" } else { "Down" }, now.since(sent).as_micros());
+        debug!("Received BFD event: instance {name} is in state {state} (delivered in {delay} usec)");
+        self.apply_session(now, &name, up, out);
+        self.factory.record_session(name, up);
+    }
+
+    /// Applies the known BFD sessions again, so that newly created `BFD_CHECK`s log and notify their state.
+    fn replay_sessions(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self
+            .pools
+            .iter()
+            .flat_map(Pool::checks)
+            .any(|check| matches!(check.plan.subject, Subject::Session(_)))
+        {
+            info!("Activating BFD healthchecker");
+            for (name, is_up) in self.factory.sessions().clone() {
+                self.apply_session(now, &name, is_up, out);
+            }
+        }
+    }
+
+    fn apply_session(&mut self, now: Instant, name: &str, is_up: bool, out: &mut Vec<Action>) {
+        let mut verdicts = Vec::new();
+        for (pool_index, pool) in self.pools.iter_mut().enumerate() {
+            for (real_index, real) in pool.reals.iter_mut().enumerate() {
+                for (check_index, check) in real.checks.iter_mut().enumerate() {
+                    let location = [pool_index, real_index, check_index];
+                    verdicts.extend(check.hear_session(name, is_up).map(|verdict| (location, verdict)));
+                }
+            }
+        }
+        for (location, verdict) in verdicts {
+            self.apply_verdict(now, location, &verdict, out);
+        }
+    }
+
+    fn set_overrides(&mut self, now: Instant, overrides: Vec<ServerOrder>, out: &mut Vec<Action>) {
+        self.overrides = Overrides::new(overrides);
+        match &mut self.phase {
+            Phase::New(plans, _) => self.overrides.assign(plans),
+            Phase::Running | Phase::Stopped => {
+                self.overrides.apply(now, &mut self.pools, &mut self.table, out)
+            }
+        }
+    }
+
+    fn reload(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
+        let mut plans = plans(model);
+        self.overrides.assign(&mut plans);
+        self.at_stop = model.global.balancing.at_stop;
+        if let Phase::New(waiting, _) = &mut self.phase {
+            *waiting = plans;
+            return;
+        }
+        self.reloads = self.reloads.wrapping_add(1);
+        let reload = Reload::new(now, &mut self.factory, &mut self.table, out);
+        self.pools = reload.replace_all(std::mem::take(&mut self.pools), plans);
+        self.activate_checks(now, out);
+    }
+
+    /// Like [`Self::reload`] when only `servers` differ, and each keeps its identity.
+    fn reload_some(&mut self, now: Instant, model: &Model, servers: &[(usize, VirtualServer)], out: &mut Vec<Action>) {
+        self.reloads = self.reloads.wrapping_add(1);
+        let key = |index: usize| match &self.phase {
+            Phase::New(waiting, _) => waiting[index].0.key.clone(),
+            Phase::Running | Phase::Stopped => self.pools[index].plan.key.clone(),
+        };
+        let mut plans: Vec<Whole> =
+            servers.iter().map(|(index, server)| whole(model, server, key(*index))).collect();
+        self.overrides.assign(&mut plans);
+        let changed = servers.iter().map(|(index, _)| *index).zip(plans);
+        if let Phase::New(waiting, _) = &mut self.phase {
+            changed.for_each(|(index, plan)| waiting[index] = plan);
+            return;
+        }
+        for (index, _) in servers {
+            self.scheduler.unregister(&self.pools[*index]);
+        }
+        let reload = Reload::new(now, &mut self.factory, &mut self.table, out);
+        self.pools = reload.replace_some(std::mem::take(&mut self.pools), changed);
+        for (index, _) in servers {
+            self.scheduler.register(now, &mut self.pools[*index], out);
+        }
+        self.replay_sessions(now, out);
+    }
+
+    /// Shuts down, and leaves out the IPVS changes that `lvs_flush_on_stop` makes unnecessary.
     fn stop(&mut self, out: &mut Vec<Action>) {
-        let mut orders = Vec::new();
-        self.give_up(&mut orders);
+        let mut actions = Vec::new();
+        self.remove_all(&mut actions);
         match self.at_stop {
             TableAtStop::Emptied => {}
             TableAtStop::ServicesRemoved => {
-                let is_needless =
-                    |order: &Action| matches!(order, Action::Change(Change::RemoveDestination(..)));
-                orders.retain(|order| !is_needless(order));
+                actions.retain(|action| !matches!(action, Action::Change(Change::RemoveDestination(..))));
             }
             TableAtStop::Flushed => {
                 out.push(Action::Change(Change::Flush));
-                orders.retain(|order| !matches!(order, Action::Change(_)));
+                actions.retain(|action| !matches!(action, Action::Change(_)));
             }
         }
-        out.append(&mut orders);
+        out.append(&mut actions);
     }
 
-    fn give_up(&mut self, out: &mut Vec<Action>) {
+    fn remove_all(&mut self, out: &mut Vec<Action>) {
         match std::mem::replace(&mut self.phase, Phase::Stopped) {
             Phase::New(plans, _) => {
                 for service in plans.iter().flat_map(|(plan, _)| &plan.services) {
@@ -472,14 +405,12 @@ impl Balancer {
                 settle(&mut self.table, out);
             }
             Phase::Running => {
-                let running = self.pools.iter().flat_map(|pool| &pool.reals).flat_map(|real| &real.checks);
-                let running = running.filter(|check| check.is_running());
-                out.extend(running.map(|check| Action::Cancel(check.id)));
+                cancel(self.pools.iter().flat_map(Pool::checks), out);
                 for pool in &mut self.pools {
                     pool.withdraw(&mut self.table);
                     settle(&mut self.table, out);
                     if self.at_stop != TableAtStop::Emptied {
-                        // keepalived says nothing of single real servers then.
+                        // With `lvs_flush_on_stop`, keepalived does not report individual real servers.
                         pool.reals.clear();
                     }
                     pool.end("Shutting down", pool.plan.omega, out);
@@ -488,8 +419,4 @@ impl Balancer {
             Phase::Stopped => {}
         }
     }
-}
-
-fn covers(ranges: &[(IpAddr, IpAddr)], address: &IpAddr) -> bool {
-    ranges.iter().any(|(first, last)| (first..=last).contains(&address))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::check_plan::{CheckPlan, Subject};
-use super::{CheckId, Outcome, Probe, ProbeKind};
+use super::{Action, CheckId, Outcome, Probe, ProbeKind};
 
 /// Upper bound for the amount that a `FILE_CHECK` adds to or subtracts from a weight.
 //=> MAX_WEIGHT_ADJUSTMENT
@@ -145,6 +145,11 @@ impl Check {
             Says::Weight(weight) => i64::from(weight) - i64::from(configured),
             Says::More(more) => more,
         }
+    }
+
+    /// Whether the check sends probes, unlike `FILE_CHECK` and `BFD_CHECK`.
+    pub(super) fn has_probes(&self) -> bool {
+        matches!(self.plan.subject, Subject::Looks { .. })
     }
 
     /// Whether this is a `MISC_CHECK` with `misc_dynamic`, whose exit status sets the weight.
@@ -312,6 +317,12 @@ impl Check {
     pub(super) fn hear_session(&mut self, name: &str, is_up: bool) -> Option<News> {
         let own = matches!(&self.plan.subject, Subject::Session(own) if own == name);
         let has_changed = own && (!self.is_judged || self.is_up != is_up);
-        has_changed.then(|| if is_up { self.is_well() } else { self.is_broken("session is down".to_owned(), 0) })
+        has_changed
+            .then(|| if is_up { self.is_well() } else { self.is_broken("session is down".to_owned(), 0) })
     }
+}
+
+/// Cancels the probes of `checks` that are in progress.
+pub(super) fn cancel<'c>(checks: impl Iterator<Item = &'c Check>, out: &mut Vec<Action>) {
+    out.extend(checks.filter(|check| check.is_running()).map(|check| Action::Cancel(check.id)));
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::{Model, VirtualServer};
 
-use super::{Change, CheckId, ServerOrder, TableEntry};
+use super::{Change, CheckId, Outcome, ServerOrder, TableEntry};
 use crate::bfd::News;
 
 /// An input to the balancer, passed together with the time at which it occurred.
@@ -40,18 +40,4 @@ pub enum Event {
     ReloadSome(Box<Model>, Vec<(usize, VirtualServer)>),
     /// Remove the virtual servers and shut down.
     Stop,
-}
-
-/// The result of one health check probe.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The probe has passed.
-    Passed {
-        /// The weight that a `misc_dynamic` script has set.
-        weight: Option<u32>,
-    },
-    /// The real server failed the probe, with the reason for the log.
-    Failed(String),
-    /// A local error prevented the probe, so the state of the real server is unknown.
-    Unknown(String),
 }

@@ -5,9 +5,6 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
-use super::pool::Pool;
-use super::{Action, names};
-
 /// Maximum number of transitions kept per virtual server, and in total.
 //=> MAX_PER_SERVER
 const MOST: usize = 32;
@@ -63,6 +60,7 @@ pub enum Cause {
     /// A configuration reload.
     Reload,
     /// An operator override was set or removed.
+    //=> Override
     Order,
 }
 
@@ -87,7 +85,7 @@ pub(super) struct Seen(Option<(Instant, Serving)>);
 impl Seen {
     /// Records the current state. Returns the previous state if it differs; the first call returns `None`.
     //=> update
-    fn turns(&mut self, now: Instant, is: Serving) -> Option<Serving> {
+    pub(super) fn turns(&mut self, now: Instant, is: Serving) -> Option<Serving> {
         let before = self.0.map(|(_, was)| was);
         if before != Some(is) {
             self.0 = Some((now, is));
@@ -109,44 +107,10 @@ pub(super) struct History {
     pub(super) turns: VecDeque<Turn>,
 }
 
-impl Pool {
-    /// Takes down which of the real servers in `places` have turned, and the quorum. It is one virtual server of `pools`.
-    pub(super) fn look_back(
-        &mut self,
-        now: Instant,
-        places: impl IntoIterator<Item = usize>,
-        cause: Cause,
-        pools: usize,
-        out: &mut Vec<Action>,
-    ) {
-        let before = out.len();
-        let plan = &self.plan;
-        let turn = |real, from, to, cause, detail| {
-            Action::Turned(Turn { at: now, server: plan.title(), real, from, to, cause, detail })
-        };
-        for place in places {
-            let real = &mut self.reals[place];
-            let to = real.serving();
-            if let Some(from) = real.seen.turns(now, to) {
-                let order = real.plan.order.as_ref().filter(|_| cause == Cause::Order);
-                let detail = order.map_or_else(|| real.why(), ToString::to_string);
-                let member = &real.plan.member;
-                let name = names::title_of_member(&self.plan.key, member.address, member.port);
-                out.push(turn(Some(name), from, to, cause, detail));
-            }
-        }
-        let to = if self.has_quorum { Serving::Up } else { Serving::Down };
-        if let Some(from) = self.history.quorum.turns(now, to) {
-            let detail = format!("weight {} is up, quorum {}", self.alive(), self.plan.quorum);
-            out.push(turn(None, from, to, Cause::Quorum, detail));
-        }
-        let turns = out[before..].iter().filter_map(|action| match action {
-            Action::Turned(turn) => Some(turn.clone()),
-            _ => None,
-        });
-        self.history.turns.extend(turns);
-        let room = (MOST_OF_ALL / pools.max(1)).clamp(1, MOST);
-        let excess = self.history.turns.len().saturating_sub(room);
-        self.history.turns.drain(..excess);
+impl History {
+    /// Drops the oldest transitions beyond this virtual server's share of the total.
+    pub(super) fn truncate(&mut self, pool_count: usize) {
+        let capacity = (MOST_OF_ALL / pool_count.max(1)).clamp(1, MOST);
+        self.turns.drain(..self.turns.len().saturating_sub(capacity));
     }
 }

@@ -10,11 +10,7 @@ use vrrpd_model::units::Family;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Selector {
     /// Packets to an address and port; port 0 matches every port.
-    Address {
-        protocol: Protocol,
-        address: IpAddr,
-        port: u16,
-    },
+    Address { protocol: Protocol, address: IpAddr, port: u16 },
     /// Packets with this firewall mark.
     Fwmark(u32),
 }

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_model::units::Family;
 
-use super::plan::{Key, Plan};
+use super::key::Key;
+use super::plan::Plan;
 
 /// For each plan in `new`, the index of the same virtual server in `old`.
 ///

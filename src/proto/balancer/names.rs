@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use vrrpd_model::config::virtual_server::{Protocol, Service};
 use vrrpd_model::config::{Model, VirtualServer};
 
-use super::plan::{Key, keys};
+use super::key::{Key, keys};
 
 /// The name of a virtual server in keepalived's format: `[10.0.0.1]:tcp:80`, `[GROUP]:0` or `FWM 5`.
 pub(super) fn of_virtual_server(key: &Key) -> String {

@@ -2,7 +2,7 @@
 //! and then from its virtual server.
 
 use std::borrow::Borrow;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -14,21 +14,15 @@ use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::Family;
 
 use super::check_plan::{CheckPlan, Origin};
+use super::key::{Groups, Key};
 use super::names;
-use super::{DestinationId, DestinationSettings, Selector, ServerOrder, ServiceId, ServiceSettings};
+use super::{
+    DestinationId, DestinationSettings, Selector, ServerOrder, ServerTask, ServiceId, ServiceSettings,
+};
 
 /// Maximum number of addresses per virtual server. An IPv6 range can be larger than any IPVS table.
 //=> MAX_ADDRESSES
 const MOST_ADDRESSES: usize = 65_536;
-
-/// The parts of a virtual server's name. Its IPv4 and IPv6 variants can have the same key.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Key {
-    Address(IpAddr, u16, Option<Protocol>),
-    Fwmark(u32),
-    /// A group name, and the number of earlier virtual servers that use the group.
-    Group(String, usize),
-}
 
 /// The resolved configuration of a virtual server, without its real servers.
 #[derive(Debug)]
@@ -101,6 +95,26 @@ impl Plan {
     pub(super) fn title(&self) -> String {
         names::title_of_virtual_server(&self.key)
     }
+
+    /// The display name of one of the virtual server's real servers, or of its sorry server.
+    pub(super) fn title_of(&self, member: &Member) -> String {
+        names::title_of_member(&self.key, member.address, member.port)
+    }
+}
+
+impl RealPlan {
+    /// Whether an operator has drained the server.
+    pub(super) fn is_drained(&self) -> bool {
+        self.order.as_ref().is_some_and(|order| order.task == ServerTask::Drain)
+    }
+
+    /// The base weight, configured or overridden, which health checks may adjust.
+    pub(super) fn weight(&self) -> u32 {
+        match self.order.as_ref().map(|order| order.task) {
+            Some(ServerTask::Weight(weight)) => weight,
+            Some(ServerTask::Drain) | None => self.member.weight,
+        }
+    }
 }
 
 impl Member {
@@ -152,36 +166,6 @@ pub(super) fn plans_of(
         whole(model, server, groups.key(server))
     };
     servers.map(plan).collect()
-}
-
-/// The key of each virtual server in `model`.
-pub(super) fn keys(model: &Model) -> impl Iterator<Item = Key> {
-    let mut groups = Groups::default();
-    model.virtual_servers.iter().map(move |server| groups.key(server))
-}
-
-/// How many virtual servers have used each group so far.
-#[derive(Default)]
-struct Groups(HashMap<String, usize>);
-
-impl Groups {
-    /// The key of the next virtual server.
-    fn key(&mut self, server: &VirtualServer) -> Key {
-        key(server, |name| {
-            let count = self.0.entry(name.to_owned()).or_default();
-            *count += 1;
-            *count - 1
-        })
-    }
-}
-
-/// `before` counts the earlier virtual servers that use the given group.
-fn key(server: &VirtualServer, before: impl FnOnce(&str) -> usize) -> Key {
-    match &server.service {
-        Service::Address { address, port } => Key::Address(*address, *port, server.protocol),
-        Service::Fwmark(mark) => Key::Fwmark(*mark),
-        Service::Group(name) => Key::Group(name.clone(), before(name)),
-    }
 }
 
 /// Resolves one virtual server.

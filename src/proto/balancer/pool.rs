@@ -2,12 +2,14 @@
 
 use tracing::info;
 use vrrpd_model::config::Command;
+use vrrpd_model::units::Instant;
 
-use super::check::{Birth, Check};
-use super::history::{History, Seen, Serving};
+use super::check::{Birth, Check, News};
+use super::history::{Cause, History, Seen, Serving, Turn};
+use super::messages::{self, Names};
 use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
-use super::{Action, Hook, HookSubject, names};
+use super::{Action, Hook, HookSubject};
 
 /// The index that stands for the sorry server in a claim on the IPVS table.
 const SORRY: usize = usize::MAX;
@@ -160,9 +162,27 @@ impl Pool {
     }
 
     /// The display name of the real server with this index.
-    pub(super) fn name_of(&self, place: usize) -> String {
-        let member = &self.reals[place].plan.member;
-        names::title_of_member(&self.plan.key, member.address, member.port)
+    pub(super) fn name_of(&self, index: usize) -> String {
+        self.plan.title_of(&self.reals[index].plan.member)
+    }
+
+    /// The health checks of all real servers.
+    pub(super) fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.reals.iter().flat_map(|real| &real.checks)
+    }
+
+    /// The real servers and the sorry server.
+    pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
+        self.reals.iter().map(|real| &real.plan.member).chain(&self.plan.sorry)
+    }
+
+    /// The display names of the servers that get new connections.
+    pub(super) fn receivers(&self) -> Vec<String> {
+        if let Some(sorry) = self.plan.sorry.as_ref().filter(|_| self.is_sorry()) {
+            return vec![self.plan.title_of(sorry)];
+        }
+        let receives = |real: &&Real| self.due_to(real).is_some_and(|weight| weight > 0);
+        self.reals.iter().filter(receives).map(|real| self.plan.title_of(&real.plan.member)).collect()
     }
 
     /// The weight that a real server should have in the IPVS table; `None` if it should be absent.
@@ -181,16 +201,16 @@ impl Pool {
 
     /// Updates the claim of one real server on the IPVS table.
     //=> claim_real
-    pub(super) fn ask(&self, place: usize, table: &mut Table) {
-        let real = &self.reals[place];
-        self.want(place, &real.plan.member, self.due_to(real), table);
+    pub(super) fn ask(&self, index: usize, table: &mut Table) {
+        let real = &self.reals[index];
+        self.want(index, &real.plan.member, self.due_to(real), table);
     }
 
     //=> claim_member
-    fn want(&self, place: usize, member: &Member, weight: Option<u32>, table: &mut Table) {
+    fn want(&self, index: usize, member: &Member, weight: Option<u32>, table: &mut Table) {
         let settings = weight.map(|weight| member.settings(weight));
         for service in &self.plan.services {
-            table.want((self.place, place), service, member.within(service), settings);
+            table.want((self.place, index), service, member.within(service), settings);
         }
     }
 
@@ -206,7 +226,7 @@ impl Pool {
 
     //=> claim_members
     fn ask_members(&self, table: &mut Table) {
-        (0..self.reals.len()).for_each(|place| self.ask(place, table));
+        (0..self.reals.len()).for_each(|index| self.ask(index, table));
         if let Some(sorry) = &self.plan.sorry {
             self.want(SORRY, sorry, self.due_to_sorry(sorry), table);
         }
@@ -214,30 +234,119 @@ impl Pool {
 
     /// Withdraws all claims on the IPVS table.
     pub(super) fn withdraw(&self, table: &mut Table) {
-        self.plan.sorry.iter().for_each(|sorry| self.want(SORRY, sorry, None, table));
-        for (place, real) in self.reals.iter().enumerate() {
-            self.want(place, &real.plan.member, None, table);
+        if let Some(sorry) = &self.plan.sorry {
+            self.want(SORRY, sorry, None, table);
+        }
+        for (index, real) in self.reals.iter().enumerate() {
+            self.want(index, &real.plan.member, None, table);
         }
         for service in &self.plan.services {
             table.look_after((self.place, SORRY), service, None);
         }
     }
 
+    /// Applies the verdict of check `check` of real server `index`: first to the IPVS table, then to notify
+    /// scripts and the history. The email alert comes last, since it is the least urgent.
+    pub(super) fn apply_verdict(
+        &mut self,
+        now: Instant,
+        [index, check]: [usize; 2],
+        verdict: &News,
+        pool_count: usize,
+        table: &mut Table,
+        out: &mut Vec<Action>,
+    ) {
+        let has_failed = matches!(verdict, News::Failed { .. });
+        if has_failed {
+            // The server gets no traffic, so the new weight is neither logged nor sent to the kernel.
+            self.reals[index].weight = self.reals[index].weighs();
+        } else {
+            self.reweigh(index, table, out);
+        }
+        let real = &self.reals[index];
+        let check = &real.checks[check];
+        messages::log(Names { real: &real.name(), server: &self.plan.name }, check, verdict);
+        let alert = messages::alert(check, verdict);
+        let has_changed = self.turn(index, table, out);
+        if (has_failed && !self.reals[index].is_known) || self.reals[index].is_up_report_due() {
+            self.tell(index, out);
+        }
+        self.keep_quorum(table, out);
+        self.record_transitions(now, [index], Cause::Check, pool_count, out);
+        if let Some(body) = alert.filter(|_| has_changed || self.reals[index].plan.mails_checks) {
+            self.mail(index, body, out);
+        }
+    }
+
+    /// Applies the new value of a tracked file to every `FILE_CHECK` that reads it.
+    pub(super) fn apply_file_value(
+        &mut self,
+        now: Instant,
+        path: &str,
+        value: i32,
+        pool_count: usize,
+        table: &mut Table,
+        out: &mut Vec<Action>,
+    ) {
+        for index in 0..self.reals.len() {
+            let checks = self.reals[index].checks.iter_mut();
+            if checks.fold(false, |changed, check| check.hear_file(path, value) | changed) {
+                self.reweigh(index, table, out);
+                self.turn(index, table, out);
+            }
+        }
+        self.keep_quorum(table, out);
+        self.record_transitions(now, 0..self.reals.len(), Cause::Check, pool_count, out);
+    }
+
+    /// Publishes and records the state changes of the real servers at `indices` and of the quorum.
+    /// `pool_count`, the number of virtual servers, determines how much history each may keep.
+    pub(super) fn record_transitions(
+        &mut self,
+        now: Instant,
+        indices: impl IntoIterator<Item = usize>,
+        cause: Cause,
+        pool_count: usize,
+        out: &mut Vec<Action>,
+    ) {
+        let mut record = |pool: &mut Self, real, from, to, cause, detail| {
+            let transition = Turn { at: now, server: pool.plan.title(), real, from, to, cause, detail };
+            pool.history.turns.push_back(transition.clone());
+            out.push(Action::Turned(transition));
+        };
+        for index in indices {
+            let real = &mut self.reals[index];
+            let to = real.serving();
+            if let Some(from) = real.seen.turns(now, to) {
+                let by_operator = real.plan.order.as_ref().filter(|_| cause == Cause::Order);
+                let detail = by_operator.map_or_else(|| real.why(), ToString::to_string);
+                let name = self.name_of(index);
+                record(self, Some(name), from, to, cause, detail);
+            }
+        }
+        let to = if self.has_quorum { Serving::Up } else { Serving::Down };
+        if let Some(from) = self.history.quorum.turns(now, to) {
+            let detail = format!("weight {} is up, quorum {}", self.alive(), self.plan.quorum);
+            record(self, None, from, to, Cause::Quorum, detail);
+        }
+        self.history.truncate(pool_count);
+    }
+
     /// Recomputes the weight of a real server and applies a change to the IPVS table.
     //=> apply_weight
-    pub(super) fn reweigh(&mut self, place: usize, table: &mut Table, out: &mut Vec<Action>) {
-        if self.note_weight(place) {
-            self.ask(place, table);
+    fn reweigh(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) {
+        if self.note_weight(index) {
+            self.ask(index, table);
             settle(table, out);
         }
     }
 
     /// Recomputes the weight of a real server. Logs a change and returns whether there was one.
     //=> update_weight
-    pub(super) fn note_weight(&mut self, place: usize) -> bool {
-        let weight = self.reals[place].weighs();
-        let is_active = self.reals[place].is_alive && !self.is_sorry();
-        let real = &mut self.reals[place];
+    pub(super) fn note_weight(&mut self, index: usize) -> bool {
+        let weight = self.reals[index].weighs();
+        let is_active = self.reals[index].is_alive && !self.is_sorry();
+        let real = &mut self.reals[index];
         let before = std::mem::replace(&mut real.weight, weight);
         if before != weight {
             let active = if is_active { "active" } else { "inactive" };
@@ -250,20 +359,20 @@ impl Pool {
     /// Adds or removes a real server according to its checks, and notifies about it. Returns whether its
     /// state changed.
     //=> apply_state
-    pub(super) fn turn(&mut self, place: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
-        let has_changed = self.note_life(place);
+    fn turn(&mut self, index: usize, table: &mut Table, out: &mut Vec<Action>) -> bool {
+        let has_changed = self.note_life(index);
         if has_changed {
-            self.ask(place, table);
+            self.ask(index, table);
             settle(table, out);
-            self.tell(place, out);
+            self.tell(index, out);
         }
         has_changed
     }
 
     /// Recomputes whether a real server is up. Logs a change and returns whether there was one.
     //=> update_state
-    pub(super) fn note_life(&mut self, place: usize) -> bool {
-        let real = &mut self.reals[place];
+    pub(super) fn note_life(&mut self, index: usize) -> bool {
+        let real = &mut self.reals[index];
         let is_alive = real.passes();
         if real.is_alive == is_alive {
             return false;
@@ -281,20 +390,20 @@ impl Pool {
 
     /// Reports the state of a real server to its script and the FIFOs.
     //=> notify_real
-    pub(super) fn tell(&mut self, place: usize, out: &mut Vec<Action>) {
-        self.reals[place].is_known = true;
-        let Real { plan, is_alive, .. } = &self.reals[place];
+    pub(super) fn tell(&mut self, index: usize, out: &mut Vec<Action>) {
+        self.reals[index].is_known = true;
+        let Real { plan, is_alive, .. } = &self.reals[index];
         let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
         let subject = HookSubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
         run(subject, *is_alive, script.as_deref(), out);
-        out.push(fifo_line(&self.fifo_name_of(&self.reals[place]), *is_alive));
+        out.push(fifo_line(&self.fifo_name_of(&self.reals[index]), *is_alive));
     }
 
     /// Reports a new real server that is up, if `rs_init_notifies` or `alpha` requires it.
     //=> notify_initial_state
-    pub(super) fn tell_arrival(&mut self, place: usize, out: &mut Vec<Action>) {
-        if self.reals[place].reports_arrival() {
-            self.tell(place, out);
+    pub(super) fn tell_arrival(&mut self, index: usize, out: &mut Vec<Action>) {
+        if self.reals[index].reports_arrival() {
+            self.tell(index, out);
         }
     }
 
@@ -314,11 +423,12 @@ impl Pool {
     }
 
     /// Sends an email alert about the state of a real server, if `smtp_alert` is enabled for it.
-    pub(super) fn mail(&self, place: usize, body: String, out: &mut Vec<Action>) {
-        let real = &self.reals[place];
+    fn mail(&self, index: usize, body: String, out: &mut Vec<Action>) {
+        let real = &self.reals[index];
         if real.plan.mails {
             let phrase = if real.is_alive { "UP" } else { "DOWN" };
-            let subject = format!("Realserver {} of virtual server {} - {phrase}", real.name(), self.plan.name);
+            let subject =
+                format!("Realserver {} of virtual server {} - {phrase}", real.name(), self.plan.name);
             out.push(Action::Mail { subject, body });
         }
     }
@@ -501,8 +611,8 @@ impl Pool {
     /// Marks all real servers and the quorum as down. `notifies` is set after removal by a reload, and at
     /// shutdown with `omega`.
     pub(super) fn end(&mut self, phrase: &'static str, notifies: bool, out: &mut Vec<Action>) {
-        for place in 0..self.reals.len() {
-            self.end_real(place, phrase, notifies, out);
+        for index in 0..self.reals.len() {
+            self.end_real(index, phrase, notifies, out);
         }
         if notifies && std::mem::replace(&mut self.has_quorum, false) {
             self.tell_quorum(QuorumChange::Ended(phrase), out);
@@ -510,13 +620,13 @@ impl Pool {
     }
 
     /// Marks one real server as down because it is being removed.
-    pub(super) fn end_real(&mut self, place: usize, phrase: &str, notifies: bool, out: &mut Vec<Action>) {
-        let real = &mut self.reals[place];
+    pub(super) fn end_real(&mut self, index: usize, phrase: &str, notifies: bool, out: &mut Vec<Action>) {
+        let real = &mut self.reals[index];
         let inhibited = if !real.is_alive && real.plan.member.inhibit { "(inhibited) " } else { "" };
         info!("{phrase} {inhibited}service {} from VS {}", real.name(), self.plan.name);
         if std::mem::replace(&mut real.is_alive, false) && notifies {
-            self.tell(place, out);
-            self.mail(place, format!("=> {phrase} <="), out);
+            self.tell(index, out);
+            self.mail(index, format!("=> {phrase} <="), out);
         }
     }
 }

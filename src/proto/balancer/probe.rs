@@ -1,4 +1,4 @@
-//! The description of one health check probe, which the checker process executes.
+//! The description of one health check probe, which the checker process executes, and its result.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -94,4 +94,18 @@ pub struct HttpProbe {
     pub tls_compliant: bool,
     /// The path to request, and the expected status, digest or pattern.
     pub url: Url,
+}
+
+/// The result of one health check probe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The probe has passed.
+    Passed {
+        /// The weight that a `misc_dynamic` script has set.
+        weight: Option<u32>,
+    },
+    /// The real server failed the probe, with the reason for the log.
+    Failed(String),
+    /// A local error prevented the probe, so the state of the real server is unknown.
+    Unknown(String),
 }

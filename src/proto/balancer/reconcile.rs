@@ -2,7 +2,6 @@
 
 use tracing::warn;
 
-use super::plan::Member;
 use super::pool::{Pool, settle};
 use super::table::Table;
 use super::{Action, TableEntry};
@@ -11,7 +10,7 @@ use super::{Action, TableEntry};
 pub(super) fn observe(table: &mut Table, pools: &[Pool], entries: &[TableEntry]) {
     let configured = pools.iter().flat_map(|pool| {
         let services = pool.plan.services.iter();
-        services.flat_map(|service| members(pool).map(|member| (*service, member.within(service))))
+        services.flat_map(|service| pool.members().map(|member| (*service, member.within(service))))
     });
     table.observe(entries, configured);
 }
@@ -33,9 +32,4 @@ pub(super) fn restore(table: &mut Table, out: &mut Vec<Action>) {
         warn!("The IPVS table differs from the configuration; entries to restore: {count}");
     }
     settle(table, out);
-}
-
-/// The real servers and the sorry server of a virtual server.
-pub(super) fn members(pool: &Pool) -> impl Iterator<Item = &Member> {
-    pool.reals.iter().map(|real| &real.plan.member).chain(&pool.plan.sorry)
 }

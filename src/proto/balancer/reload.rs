@@ -4,17 +4,17 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
-use vrrpd_model::config::{Model, VirtualServer};
 use vrrpd_model::units::Instant;
 
-use super::balancer::{Balancer, Phase};
-use super::check::{Birth, Check};
-use super::check_plan::{CheckPlan, Subject};
+use super::check::{Birth, Check, cancel};
+use super::check_plan::CheckPlan;
+use super::factory::CheckFactory;
 use super::history::Cause;
 use super::matching::predecessors;
 use super::notifications::Notifications;
-use super::plan::{Plan, RealPlan, Whole, plans, whole};
+use super::plan::{Plan, RealPlan, Whole};
 use super::pool::{Pool, Real, settle};
+use super::table::Table;
 use super::{Action, ServiceId};
 
 /// State taken from other virtual servers that had the same kernel service, for example before a group was renamed.
@@ -39,100 +39,94 @@ enum Origin {
     Kept { is_renamed: bool },
 }
 
-impl Balancer {
-    /// Switches to `model`. The table changes in one step, so that an entry that stays is never removed in between.
-    /// Notifications follow.
-    pub(super) fn reload(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
-        let mut plans = plans(model);
-        self.orders.enter(&mut plans);
-        self.at_stop = model.global.balancing.at_stop;
-        if let Phase::New(waiting, _) = &mut self.phase {
-            *waiting = plans;
-            return;
-        }
-        self.reloads = self.reloads.wrapping_add(1);
-        let old = std::mem::take(&mut self.pools);
+/// One reload in progress. The IPVS table changes in a single step, so that an entry that stays is never
+/// removed in between. The notifications follow.
+pub(super) struct Reload<'b> {
+    now: Instant,
+    factory: &'b mut CheckFactory,
+    table: &'b mut Table,
+    notifications: Notifications,
+    /// The state changes to publish, after the notifications.
+    transitions: Vec<Action>,
+    out: &'b mut Vec<Action>,
+}
+
+impl<'b> Reload<'b> {
+    pub(super) fn new(
+        now: Instant,
+        factory: &'b mut CheckFactory,
+        table: &'b mut Table,
+        out: &'b mut Vec<Action>,
+    ) -> Self {
+        Self { now, factory, table, notifications: Notifications::default(), transitions: Vec::new(), out }
+    }
+
+    /// Replaces the virtual servers `old` by those of `plans`.
+    pub(super) fn replace_all(mut self, old: Vec<Pool>, plans: Vec<Whole>) -> Vec<Pool> {
         for pool in old.iter().rev() {
-            pool.withdraw(&mut self.table);
+            pool.withdraw(self.table);
         }
         let old_plans: Vec<&Plan> = old.iter().map(|pool| &pool.plan).collect();
         let new_plans: Vec<&Plan> = plans.iter().map(|(plan, _)| plan).collect();
         let matches = predecessors(&old_plans, &new_plans);
         let inherited = inherit_from_others(&old, &plans, &matches);
 
-        let mut notifications = Notifications::default();
         let mut old: Vec<Option<Pool>> = old.into_iter().map(Some).collect();
         let mut rebuilt = Vec::with_capacity(plans.len());
-        for (place, (whole, inherited)) in plans.into_iter().zip(inherited).enumerate() {
-            let previous = matches[place].and_then(|index| old[index].take());
-            rebuilt.push(self.rebuild(place, whole, previous, inherited, &mut notifications, out));
+        for (index, (plan, inherited)) in plans.into_iter().zip(inherited).enumerate() {
+            let previous = matches[index].and_then(|old_index| old[old_index].take());
+            rebuilt.push(self.rebuild(index, plan, previous, inherited));
         }
         for mut pool in old.into_iter().flatten() {
             info!("Removing Virtual Server {}", pool.plan.name);
-            cancel(pool.reals.iter().flat_map(|real| &real.checks), out);
-            notifications.record_removed(&pool.reals);
-            pool.end("Removing", true, notifications.of_state(false));
+            cancel(pool.checks(), self.out);
+            self.notifications.record_removed(&pool.reals);
+            pool.end("Removing", true, self.notifications.of_state(false));
         }
         let count = rebuilt.len();
-        let mut turns = Vec::new();
-        for rebuilt in rebuilt {
-            let mut pool = rebuilt.evaluate(&mut notifications);
-            pool.ask_all(&mut self.table);
-            pool.look_back(now, 0..pool.reals.len(), Cause::Reload, count, &mut turns);
-            self.pools.push(pool);
-        }
-        settle(&mut self.table, out);
-        notifications.emit(out);
-        out.append(&mut turns);
-        self.index(now, out);
+        let pools = rebuilt.into_iter().map(|rebuilt| self.activate(rebuilt, count)).collect();
+        self.finish();
+        pools
     }
 
-    /// Like [`Self::reload`] when only `servers` differ, and each keeps its identity.
-    pub(super) fn reload_some(
-        &mut self,
-        now: Instant,
-        model: &Model,
-        servers: &[(usize, VirtualServer)],
-        out: &mut Vec<Action>,
-    ) {
-        self.reloads = self.reloads.wrapping_add(1);
-        let places: Vec<usize> = servers.iter().map(|(place, _)| *place).collect();
-        let key = |place: usize| match &self.phase {
-            Phase::New(waiting, _) => waiting[place].0.key.clone(),
-            _ => self.pools[place].plan.key.clone(),
-        };
-        let mut plans: Vec<Whole> =
-            servers.iter().map(|(place, server)| whole(model, server, key(*place))).collect();
-        self.orders.enter(&mut plans);
-        let changed = places.iter().copied().zip(plans);
-        if let Phase::New(waiting, _) = &mut self.phase {
-            changed.for_each(|(place, whole)| waiting[place] = whole);
-            return;
+    /// Replaces only the virtual servers at the indices in `changed`, each of which keeps its identity.
+    pub(super) fn replace_some(
+        mut self,
+        old: Vec<Pool>,
+        changed: impl Iterator<Item = (usize, Whole)>,
+    ) -> Vec<Pool> {
+        let count = old.len();
+        let mut pools: Vec<Option<Pool>> = old.into_iter().map(Some).collect();
+        let mut rebuilt = Vec::new();
+        for (index, plan) in changed {
+            let previous = pools[index].take().inspect(|previous| previous.withdraw(self.table));
+            rebuilt.push((index, self.rebuild(index, plan, previous, Inherited::default())));
         }
-        let mut notifications = Notifications::default();
-        let count = self.pools.len();
-        let mut pools: Vec<Option<Pool>> = self.pools.drain(..).map(Some).collect();
-        let mut rebuilt = Vec::with_capacity(places.len());
-        for (place, whole) in changed {
-            let previous = pools[place].take();
-            if let Some(previous) = &previous {
-                previous.withdraw(&mut self.table);
-                self.forget_checks(previous);
-            }
-            rebuilt.push(self.rebuild(place, whole, previous, Inherited::default(), &mut notifications, out));
+        for (index, rebuilt) in rebuilt {
+            pools[index] = Some(self.activate(rebuilt, count));
         }
-        let mut turns = Vec::new();
-        for (place, rebuilt) in places.iter().zip(rebuilt) {
-            let pool = pools[*place].insert(rebuilt.evaluate(&mut notifications));
-            pool.ask_all(&mut self.table);
-            pool.look_back(now, 0..pool.reals.len(), Cause::Reload, count, &mut turns);
-        }
-        self.pools.extend(pools.into_iter().flatten());
-        settle(&mut self.table, out);
-        notifications.emit(out);
-        out.append(&mut turns);
-        places.iter().for_each(|place| self.index_pool(now, *place, out));
-        self.follow_sessions(now, out);
+        self.finish();
+        pools.into_iter().flatten().collect()
+    }
+
+    /// Evaluates a rebuilt virtual server and claims its entries in the IPVS table.
+    fn activate(&mut self, rebuilt: Rebuilt, pool_count: usize) -> Pool {
+        let mut pool = rebuilt.evaluate(&mut self.notifications);
+        pool.ask_all(self.table);
+        pool.record_transitions(
+            self.now,
+            0..pool.reals.len(),
+            Cause::Reload,
+            pool_count,
+            &mut self.transitions,
+        );
+        pool
+    }
+
+    fn finish(mut self) {
+        settle(self.table, self.out);
+        self.notifications.emit(self.out);
+        self.out.append(&mut self.transitions);
     }
 
     /// Builds a virtual server from its plan and its previous state, and reports the real servers that it has lost.
@@ -142,57 +136,49 @@ impl Balancer {
         (plan, real_plans): Whole,
         mut previous: Option<Pool>,
         mut inherited: Inherited,
-        notifications: &mut Notifications,
-        out: &mut Vec<Action>,
     ) -> Rebuilt {
         let mut old_reals: Vec<Option<Real>> = Vec::new();
-        let mut old_places = HashMap::new();
+        let mut old_indices = HashMap::new();
         let mut is_renamed = false;
         if let Some(previous) = &mut previous {
             is_renamed = previous.plan.name != plan.name || previous.plan.protocol != plan.protocol;
             if is_renamed {
-                notifications.record_old_names(previous);
+                self.notifications.record_old_names(previous);
             }
             for (index, real) in previous.reals.drain(..).enumerate() {
-                old_places.insert((real.plan.member.address, real.plan.member.port), index);
+                old_indices.insert((real.plan.member.address, real.plan.member.port), index);
                 old_reals.push(Some(real));
             }
         }
         let mut reals = Vec::with_capacity(real_plans.len());
         let mut added = Vec::with_capacity(real_plans.len());
         for (index, (plan, checks)) in real_plans.into_iter().enumerate() {
-            let old_place = old_places.get(&(plan.member.address, plan.member.port));
-            let kept = old_place.and_then(|place| old_reals[*place].take());
+            let old_index = old_indices.get(&(plan.member.address, plan.member.port));
+            let kept = old_index.and_then(|old_index| old_reals[*old_index].take());
             added.push(kept.is_none());
             reals.push(match kept {
-                Some(real) => self.kept_real(real, plan, checks, out),
-                None => self.added_real(plan, checks, inherited.reals.remove(&index), out),
+                Some(real) => self.kept_real(real, plan, checks),
+                None => self.added_real(plan, checks, inherited.reals.remove(&index)),
             });
         }
         let Some(mut pool) = previous else {
-            let pool = Pool::new(self.new_id(), place, plan, reals);
+            let pool = Pool::new(self.factory.new_id(), place, plan, reals);
             return Rebuilt { pool, origin: Origin::New { had_quorum: inherited.had_quorum }, added };
         };
         // Removed real servers are reported under the previous name.
         pool.reals = old_reals.into_iter().flatten().collect();
-        cancel(pool.reals.iter().flat_map(|real| &real.checks), out);
-        notifications.record_removed(&pool.reals);
+        cancel(pool.checks(), self.out);
+        self.notifications.record_removed(&pool.reals);
         for removed in 0..pool.reals.len() {
             info!("service {} no longer exist", pool.reals[removed].plan.member.name());
-            pool.end_real(removed, "Removing", true, notifications.of_state(false));
+            pool.end_real(removed, "Removing", true, self.notifications.of_state(false));
         }
         Rebuilt { pool: Pool { place, plan, reals, ..pool }, origin: Origin::Kept { is_renamed }, added }
     }
 
-    fn kept_real(
-        &mut self,
-        mut real: Real,
-        plan: RealPlan,
-        checks: Vec<CheckPlan>,
-        out: &mut Vec<Action>,
-    ) -> Real {
+    fn kept_real(&mut self, mut real: Real, plan: RealPlan, checks: Vec<CheckPlan>) -> Real {
         let birth = real.birth_of_more();
-        real.checks = self.carry_checks(real.checks, checks, birth, out);
+        real.checks = self.carry_checks(real.checks, checks, birth);
         real.plan = plan;
         real
     }
@@ -202,25 +188,18 @@ impl Balancer {
         plan: RealPlan,
         checks: Vec<CheckPlan>,
         inherited: Option<(Birth, Vec<Check>)>,
-        out: &mut Vec<Action>,
     ) -> Real {
         let (birth, mut copies) = inherited.unwrap_or((Birth::Added, Vec::new()));
         for copy in &mut copies {
             // The original may still exist, and a probe in progress belongs to it.
-            copy.id.0 = self.new_id();
+            copy.id.0 = self.factory.new_id();
             copy.rest();
         }
-        Real::new(plan, self.carry_checks(copies, checks, birth, out))
+        Real::new(plan, self.carry_checks(copies, checks, birth))
     }
 
     /// Creates the checks for `plans`. Those with the same subject as one in `previous` continue from its state.
-    fn carry_checks(
-        &mut self,
-        mut previous: Vec<Check>,
-        plans: Vec<CheckPlan>,
-        birth: Birth,
-        out: &mut Vec<Action>,
-    ) -> Vec<Check> {
+    fn carry_checks(&mut self, mut previous: Vec<Check>, plans: Vec<CheckPlan>, birth: Birth) -> Vec<Check> {
         let mut checks = Vec::with_capacity(plans.len());
         for plan in plans {
             let same = previous.iter().position(|check| check.plan.subject.is_same(&plan.subject));
@@ -231,12 +210,12 @@ impl Balancer {
                     check
                 }
                 None => {
-                    self.proven().inherit(&plan, &previous);
-                    self.new_check(plan, birth)
+                    self.factory.proven().inherit(&plan, &previous);
+                    self.factory.new_check(plan, birth)
                 }
             });
         }
-        cancel(previous.iter(), out);
+        cancel(previous.iter(), self.out);
         checks
     }
 }
@@ -245,20 +224,20 @@ impl Rebuilt {
     /// Evaluates the real servers and the quorum. All removals of the reload must already be in `notifications`.
     fn evaluate(self, notifications: &mut Notifications) -> Pool {
         let Self { mut pool, origin, added } = self;
-        for (place, is_added) in added.into_iter().enumerate() {
+        for (index, is_added) in added.into_iter().enumerate() {
             let mut has_changed = false;
             if is_added {
-                if notifications.replaces_removed(&pool.reals[place]) && !pool.reals[place].reports_arrival()
+                if notifications.replaces_removed(&pool.reals[index]) && !pool.reals[index].reports_arrival()
                 {
-                    pool.reals[place].is_known = false;
+                    pool.reals[index].is_known = false;
                 }
-                pool.tell_arrival(place, notifications.of_state(true));
+                pool.tell_arrival(index, notifications.of_state(true));
             } else {
-                pool.note_weight(place);
-                has_changed = pool.note_life(place);
+                pool.note_weight(index);
+                has_changed = pool.note_life(index);
             }
-            if has_changed || pool.reals[place].is_up_report_due() {
-                pool.tell(place, notifications.of_state(pool.reals[place].is_alive));
+            if has_changed || pool.reals[index].is_up_report_due() {
+                pool.tell(index, notifications.of_state(pool.reals[index].is_alive));
             }
         }
         let change = match origin {
@@ -306,10 +285,5 @@ fn inherit_from_others(old: &[Pool], plans: &[Whole], matches: &[Option<usize>])
 
 /// Copies the checks that send probes. The others get their state from the tracked file or the BFD session.
 fn copy_probed(real: &Real) -> Vec<Check> {
-    real.checks.iter().filter(|check| matches!(check.plan.subject, Subject::Looks { .. })).cloned().collect()
-}
-
-fn cancel<'c>(checks: impl Iterator<Item = &'c Check>, out: &mut Vec<Action>) {
-    let running = checks.filter(|check| check.is_running());
-    out.extend(running.map(|check| Action::Cancel(check.id)));
+    real.checks.iter().filter(|check| check.has_probes()).cloned().collect()
 }

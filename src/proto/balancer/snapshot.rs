@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 use super::check::Check;
 use super::check_plan::Subject;
 use super::pool::{Pool, Real};
-use super::{Balancer, Outcome, Target};
+use super::{Outcome, Target};
 
 /// The state of all virtual servers at one time, in configuration order.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +19,12 @@ pub struct Standing {
     /// The value of each tracked file that has been read, by path.
     //=> file_values
     pub numbers: HashMap<String, i32>,
+}
+
+impl Standing {
+    pub(super) fn new(pools: &[Pool], file_values: &HashMap<String, i32>) -> Self {
+        Self { servers: pools.iter().map(of_pool).collect(), numbers: file_values.clone() }
+    }
 }
 
 /// The state of a virtual server, for dump files.
@@ -83,13 +89,6 @@ pub struct CheckStanding {
     pub target: Option<Target>,
     /// The start time and result of the last run of a `MISC_CHECK`.
     pub last_run: Option<(Instant, Outcome)>,
-}
-
-impl Balancer {
-    /// What a reader may see.
-    pub fn standing(&self) -> Standing {
-        Standing { servers: self.pools.iter().map(of_pool).collect(), numbers: self.facts.files.clone() }
-    }
 }
 
 fn of_pool(pool: &Pool) -> ServerStanding {

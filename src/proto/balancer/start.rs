@@ -1,73 +1,154 @@
-//! The start of a balancer: every virtual server is put into the table first, and reported afterwards.
+//! The start of a balancer. Every virtual server is put into the IPVS table first, and reported afterwards.
+//! Where the table already has a virtual server, the state of its real servers is recovered from there.
 
 use vrrpd_model::units::Instant;
 
 use super::Action;
-use super::balancer::Balancer;
 use super::check::Birth;
+use super::check_plan::CheckPlan;
+use super::factory::CheckFactory;
 use super::history::Cause;
-use super::plan::Whole;
+use super::plan::{Member, Plan, RealPlan, Whole};
 use super::pool::{Pool, QuorumChange, Real, settle};
+use super::table::Table;
 
 /// The pending notifications of a start.
 #[derive(Debug)]
 pub(super) struct Start {
-    pub(super) since: Instant,
-    /// One for each virtual server.
+    since: Instant,
+    /// One report for each virtual server.
     reports: Vec<InitialReport>,
 }
 
 /// The pending notifications for one virtual server.
 #[derive(Debug)]
 struct InitialReport {
-    /// An earlier checker process of this daemon has already reported it.
+    /// An earlier checker process of this daemon has already reported the virtual server.
     is_resumed: bool,
     quorum: Option<QuorumChange>,
 }
 
-impl Balancer {
-    pub(super) fn start(&mut self, now: Instant, plans: Vec<Whole>, out: &mut Vec<Action>) {
+impl Start {
+    /// Creates the virtual servers and puts them into the table. `is_daemon_start` is false after a restart of
+    /// the checker process.
+    pub(super) fn begin(
+        now: Instant,
+        plans: Vec<Whole>,
+        is_daemon_start: bool,
+        factory: &mut CheckFactory,
+        table: &mut Table,
+        out: &mut Vec<Action>,
+    ) -> (Self, Vec<Pool>) {
         // Decided before the table changes: two virtual servers can share a kernel service.
-        let inherits: Vec<bool> = plans.iter().map(|whole| self.can_inherit(whole)).collect();
+        let inherits: Vec<bool> =
+            plans.iter().map(|plan| can_inherit(plan, table, is_daemon_start)).collect();
+        let mut pools = Vec::with_capacity(plans.len());
         let mut reports = Vec::with_capacity(plans.len());
-        for (place, (plan, reals)) in plans.into_iter().enumerate() {
-            let is_resumed = inherits[place] && !self.is_daemon_start;
-            let mut pool = Pool::new(self.new_id(), place, plan, Vec::new());
-            let quorum = if inherits[place] {
-                let has_sorry = self.inherit(&mut pool, reals);
+        for (index, (plan, reals)) in plans.into_iter().enumerate() {
+            let is_resumed = inherits[index] && !is_daemon_start;
+            let mut pool = Pool::new(factory.new_id(), index, plan, Vec::new());
+            let quorum = if inherits[index] {
+                let has_sorry = inherit(&mut pool, reals, factory, table);
                 if is_resumed { pool.resume(has_sorry) } else { pool.begin_over_table(has_sorry) }
             } else {
-                let new = |(plan, checks): (_, Vec<_>)| {
-                    let checks = checks.into_iter().map(|check| self.new_check(check, Birth::OnTrial));
-                    Real::new(plan, checks.collect())
-                };
+                let new = |(plan, checks)| new_real(plan, checks, Birth::OnTrial, factory);
                 pool.reals = reals.into_iter().map(new).collect();
                 pool.begin_quorum(false)
             };
-            pool.ask_all(&mut self.table);
-            settle(&mut self.table, out);
+            pool.ask_all(table);
+            settle(table, out);
             // This only records the initial state; it is not a transition.
-            pool.look_back(now, 0..pool.reals.len(), Cause::Check, 1, out);
+            pool.record_transitions(now, 0..pool.reals.len(), Cause::Check, 1, out);
             reports.push(InitialReport { is_resumed, quorum });
-            self.pools.push(pool);
+            pools.push(pool);
         }
-        self.to_tell = Some(Start { since: now, reports });
+        (Self { since: now, reports }, pools)
+    }
+
+    /// When the start began, and so since when [`Self::report`] is due.
+    pub(super) fn since(&self) -> Instant {
+        self.since
     }
 
     /// Logs the initial state and sends its notifications.
-    pub(super) fn tell_start(&mut self, start: &Start, out: &mut Vec<Action>) {
-        for (pool, report) in self.pools.iter().zip(&start.reports) {
+    pub(super) fn report(self, pools: &mut [Pool], out: &mut Vec<Action>) {
+        for (pool, report) in pools.iter().zip(&self.reports) {
             if let (false, Some(change)) = (report.is_resumed, report.quorum) {
                 pool.log_quorum(change);
             }
         }
-        for (pool, report) in self.pools.iter_mut().zip(&start.reports) {
+        for (pool, report) in pools.iter_mut().zip(&self.reports) {
             if !report.is_resumed {
-                (0..pool.reals.len()).for_each(|place| pool.tell_arrival(place, out));
+                (0..pool.reals.len()).for_each(|index| pool.tell_arrival(index, out));
             }
             if let Some(change) = report.quorum {
                 pool.tell_quorum(change, out);
             }
         }
     }
+}
+
+/// Whether the table shows the state of this virtual server.
+///
+/// At daemon start the table may be a restored, outdated one. It is used only if a configured server receives
+/// traffic.
+fn can_inherit((plan, reals): &Whole, table: &Table, is_daemon_start: bool) -> bool {
+    if !is_daemon_start {
+        return plan.services.iter().any(|service| table.has(service));
+    }
+    let mut members = reals.iter().map(|(real, _)| &real.member).chain(&plan.sorry);
+    members.any(|member| weight_in(table, plan, member).is_some_and(|weight| weight > 0))
+}
+
+/// Fills `pool` with its real servers in the state that the table shows. Returns whether the sorry server is
+/// active.
+fn inherit(
+    pool: &mut Pool,
+    reals: Vec<(RealPlan, Vec<CheckPlan>)>,
+    factory: &mut CheckFactory,
+    table: &Table,
+) -> bool {
+    let weights: Vec<Option<u32>> =
+        reals.iter().map(|(real, _)| weight_in(table, &pool.plan, &real.member)).collect();
+    let sorry_weight = pool.plan.sorry.as_ref().and_then(|sorry| weight_in(table, &pool.plan, sorry));
+    // A real server that is also the sorry server, and is alone in the table, counts as the sorry server.
+    let active_reals = weights.iter().flatten().filter(|weight| **weight > 0).count();
+    let is_sorry = sorry_weight.is_some_and(|weight| weight > 0) && active_reals <= 1;
+    for ((plan, checks), weight) in reals.into_iter().zip(weights) {
+        let weight = weight.filter(|_| !is_sorry || plan.is_drained());
+        pool.reals.push(inherited_real(plan, checks, weight, factory));
+    }
+    is_sorry
+}
+
+/// The highest weight of a server in the services of `plan`; `None` if it is in none of them.
+fn weight_in(table: &Table, plan: &Plan, member: &Member) -> Option<u32> {
+    plan.services.iter().filter_map(|service| table.weight(service, &member.within(service))).max()
+}
+
+/// Creates a real server from its `weight` in the table. If the previous process had removed or inhibited it,
+/// it must pass its checks first.
+fn inherited_real(
+    plan: RealPlan,
+    checks: Vec<CheckPlan>,
+    weight: Option<u32>,
+    factory: &mut CheckFactory,
+) -> Real {
+    let is_inhibited = plan.member.inhibit && weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
+    let weight = weight.filter(|_| !is_inhibited);
+    let initial = if weight.is_some() { Birth::Trusted } else { Birth::Fallen };
+    let mut real = new_real(plan, checks, initial, factory);
+    real.is_known = true;
+    if let Some(weight) = weight.filter(|weight| *weight != real.weight)
+        && let Some(check) = real.checks.iter_mut().find(|check| check.is_dynamic())
+    {
+        // The `misc_dynamic` script set this weight, so it holds until the script runs again.
+        check.assume_weight(weight);
+        real.weight = real.weighs();
+    }
+    real
+}
+
+fn new_real(plan: RealPlan, checks: Vec<CheckPlan>, initial: Birth, factory: &mut CheckFactory) -> Real {
+    Real::new(plan, checks.into_iter().map(|check| factory.new_check(check, initial)).collect())
 }

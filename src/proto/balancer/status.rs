@@ -5,11 +5,12 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::virtual_server::Forwarding;
 use vrrpd_model::units::Instant;
 
-use super::findings::CheckStatus;
+use super::check::Check;
+use super::check_status::CheckStatus;
 use super::history::{Serving, Turn};
 use super::pool::{Pool, Real};
-use super::reconcile::members;
-use super::{Balancer, Counted, DestinationId, ServerOrder, ServiceId, Traffic, names};
+use super::table::Table;
+use super::{Counted, DestinationId, ServerOrder, ServiceId, Traffic};
 
 const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
 const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
@@ -21,6 +22,7 @@ pub struct Place {
     /// The number of reloads so far. After another reload, reading restarts from the beginning.
     reloads: u32,
     server: usize,
+    //=> item
     piece: usize,
 }
 
@@ -29,14 +31,17 @@ pub struct Place {
 //=> StatusPage
 pub struct Part {
     /// The cursor that was requested.
+    //=> requested
     pub asked: Place,
     /// This is the first page, so the reader must discard any earlier ones.
     pub is_first: bool,
     /// Each virtual server is followed by its real servers and its transitions.
+    //=> items
     pub pieces: Vec<Piece>,
     /// The cursor of the next page; `None` on the last page.
     pub next: Option<Place>,
     /// Why the status is unavailable, if it is.
+    //=> error
     pub fault: Option<String>,
 }
 
@@ -48,6 +53,7 @@ pub enum Piece {
     /// A real server of the preceding virtual server.
     Real(RealStatus),
     /// A recent transition of the preceding virtual server; the oldest comes first.
+    //=> Transition
     Turn(Turn),
 }
 
@@ -68,6 +74,7 @@ pub struct ServerStatus {
     pub quorum: u64,
     pub hysteresis: u64,
     /// The health checks are suspended by `ha_suspend`.
+    //=> is_suspended
     pub rests: bool,
     /// The kernel's counters; `None` if they are not collected.
     pub traffic: Option<Traffic>,
@@ -107,14 +114,25 @@ pub struct RealStatus {
     pub checks: Vec<CheckStatus>,
 }
 
-impl Balancer {
-    /// At most so many pieces from a place on.
-    pub fn part(&self, from: Place, most: usize) -> Part {
-        let begin = Place { reloads: self.reloads, ..Place::default() };
-        let mut place = if from.reloads == self.reloads { from } else { begin };
+/// A read-only view of the balancer, from which status pages are built.
+pub(super) struct StatusView<'b> {
+    pools: &'b [Pool],
+    table: &'b Table,
+    counters: &'b Counted,
+}
+
+impl<'b> StatusView<'b> {
+    pub(super) fn new(pools: &'b [Pool], table: &'b Table, counters: &'b Counted) -> Self {
+        Self { pools, table, counters }
+    }
+
+    /// At most `limit` items, starting at `from`, or at the beginning if `reloads` has changed since.
+    pub(super) fn page(&self, from: Place, limit: usize, reloads: u32) -> Part {
+        let begin = Place { reloads, ..Place::default() };
+        let mut place = if from.reloads == reloads { from } else { begin };
         let mut part = Part { asked: from, is_first: place == begin, ..Part::default() };
         while let Some(pool) = self.pools.get(place.server) {
-            if part.pieces.len() == most {
+            if part.pieces.len() == limit {
                 part.next = Some(place);
                 break;
             }
@@ -138,11 +156,6 @@ impl Balancer {
         }
     }
 
-    /// What the kernel has counted since a while ago, for who asks from now on.
-    pub fn note_traffic(&mut self, counted: Counted) {
-        self.counted = counted;
-    }
-
     /// The sum of the counters over all services of a virtual server.
     fn traffic(
         &self,
@@ -150,7 +163,7 @@ impl Balancer {
         destination: impl Fn(&ServiceId) -> Option<DestinationId>,
     ) -> Option<Traffic> {
         let services = pool.plan.services.iter();
-        let counted = services.filter_map(|service| self.counted.get(&(*service, destination(service))));
+        let counted = services.filter_map(|service| self.counters.get(&(*service, destination(service))));
         counted.fold(None, |sum: Option<Traffic>, one| Some(sum.unwrap_or_default().and(one)))
     }
 
@@ -169,8 +182,7 @@ impl Balancer {
             hysteresis: plan.hysteresis,
             rests: pool.rests,
             traffic: self.traffic(pool, |_| None),
-            sorry: sorry
-                .map(|sorry| (names::title_of_member(&plan.key, sorry.address, sorry.port), pool.is_sorry())),
+            sorry: sorry.map(|sorry| (plan.title_of(sorry), pool.is_sorry())),
             sorry_traffic: sorry.and_then(|sorry| self.traffic(pool, |service| Some(sorry.within(service)))),
             is_missing: !plan.services.is_empty()
                 && !plan.services.iter().any(|service| self.table.has(service)),
@@ -191,7 +203,7 @@ impl Balancer {
         };
         rejection(None)
             .or_else(|| (!self.table.has(service)).then_some(SERVICE_MISSING))
-            .or_else(|| members(pool).find_map(|member| rejection(Some(member.within(service)))))
+            .or_else(|| pool.members().find_map(|member| rejection(Some(member.within(service)))))
             .or_else(|| lacks_sorry().then_some(SORRY_SERVER_MISSING))
     }
 
@@ -214,7 +226,7 @@ impl Balancer {
             configured: member.weight,
             forwarding: in_kernel.map_or(member.forwarding, |settings| settings.forwarding),
             order: real.plan.order.as_deref().cloned(),
-            checks: real.checks.iter().map(super::check::Check::status).collect(),
+            checks: real.checks.iter().map(Check::status).collect(),
         }
     }
 }

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::{Backoff, Instant};
 
+use super::claims::{Holder, Wanted};
 use super::rejections::{Entry, Rejections};
-use super::wanted::{Holder, Wanted};
 use super::{Change, DestinationId, DestinationSettings, ServiceId, ServiceSettings, TableEntry};
 
 /// Capacity that the list of dirty entries keeps between uses.

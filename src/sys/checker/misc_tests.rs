@@ -9,7 +9,7 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind};
 
 use super::*;
 use crate::checker::Means;
-use crate::checker::lab::{PASSED, LONG, SHORT, failed, target};
+use crate::checker::lab::{LONG, PASSED, SHORT, failed, target};
 use crate::checker::look as look_at;
 use crate::script::{own_account, write_executable};
 
@@ -68,8 +68,10 @@ async fn one_for_which_nobody_waits_any_more_is_killed() {
     let directory = TempDir::new().unwrap();
     let fifo = directory.path().join("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let command =
-        program(directory.path(), "#!/bin/sh\ntrap '' TERM\nexec >$1/fifo\necho here\nsleep 600\nsleep 600\n");
+    let command = program(
+        directory.path(),
+        "#!/bin/sh\ntrap '' TERM\nexec >$1/fifo\necho here\nsleep 600\nsleep 600\n",
+    );
     let task = tokio::spawn(run(command, LONG, false));
     let first_line = blocking::spawn_or_run(move || {
         let mut fifo = std::io::BufReader::new(fs::File::open(fifo).unwrap());

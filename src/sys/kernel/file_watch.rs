@@ -155,10 +155,11 @@ impl FileWatch {
         let parent = whole.parent().filter(|parent| !parent.as_os_str().is_empty());
         let parent = parent.unwrap_or(Path::new("."));
         let Some(name) = whole.file_name() else { return };
-        let directory = self.directories.iter().position(|directory| directory.path == parent).unwrap_or_else(|| {
-            self.directories.push(Directory { path: parent.to_owned(), watch: None });
-            self.directories.len() - 1
-        });
+        let directory =
+            self.directories.iter().position(|directory| directory.path == parent).unwrap_or_else(|| {
+                self.directories.push(Directory { path: parent.to_owned(), watch: None });
+                self.directories.len() - 1
+            });
         self.files.push(Known {
             path: path.to_owned(),
             directory,
@@ -187,7 +188,9 @@ impl FileWatch {
         let until = std::time::Instant::now() + RESPONSE_TIMEOUT;
         let next = || answers.recv_timeout(until.saturating_duration_since(std::time::Instant::now())).ok();
         let responsive: Vec<usize> = std::iter::from_fn(next).collect();
-        for (_, silent) in self.directories.iter().enumerate().filter(|(directory, _)| !responsive.contains(directory)) {
+        for (_, silent) in
+            self.directories.iter().enumerate().filter(|(directory, _)| !responsive.contains(directory))
+        {
             warn!("{} gives no answer; its files count as soon as they can be read", silent.path.display());
         }
         responsive
@@ -264,7 +267,10 @@ impl FileWatch {
         if mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
             return self.read_where(|_| true);
         }
-        let Some(directory) = self.directories.iter().position(|directory| directory.watch == Some(watch)) else { return };
+        let Some(directory) = self.directories.iter().position(|directory| directory.watch == Some(watch))
+        else {
+            return;
+        };
         let gone = AddWatchFlags::IN_IGNORED | AddWatchFlags::IN_DELETE_SELF | AddWatchFlags::IN_MOVE_SELF;
         if mask.intersects(gone) {
             warn!("{} is gone; looking for it each second", self.directories[directory].path.display());

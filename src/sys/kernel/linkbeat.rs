@@ -128,11 +128,7 @@ mod tests {
             let mut beats = Linkbeats::new(&[(name.clone(), method)]);
             assert!(up(&beats.seen(Fact::Link(link.clone()))), "{method:?}");
             assert_eq!(beats.poll(), [], "nothing new");
-            assert_eq!(
-                beats.set(&[]).iter().map(up).collect::<Vec<_>>(),
-                [false],
-                "polling is off"
-            );
+            assert_eq!(beats.set(&[]).iter().map(up).collect::<Vec<_>>(), [false], "polling is off");
         }
     }
 }

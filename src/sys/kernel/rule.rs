@@ -3,7 +3,8 @@
 use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL};
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::rule::{
-    RuleAction as NetlinkAction, RuleAttribute, RuleFlags, RuleHeader, RuleMessage, RulePortRange, RuleUidRange,
+    RuleAction as NetlinkAction, RuleAttribute, RuleFlags, RuleHeader, RuleMessage, RulePortRange,
+    RuleUidRange,
 };
 use vrrpd_model::config::{Prefix, Rule, RuleAction};
 use vrrpd_model::units::{Family, IfName};

@@ -154,7 +154,11 @@ impl Hooks {
             if let Some(instance) = self.queue.instance(id) {
                 self.not_ready_any_more(instance);
             }
-            self.queue.instance(id).filter(|instance| !self.wait(*instance)).into_iter().for_each(&mut on_last);
+            self.queue
+                .instance(id)
+                .filter(|instance| !self.wait(*instance))
+                .into_iter()
+                .for_each(&mut on_last);
             if !self.start(id, call) {
                 self.ended(now, HookEnded(News::Ended(id)));
             }

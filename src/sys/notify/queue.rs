@@ -173,7 +173,8 @@ impl<H> Queue<H> {
     fn advance(&mut self, now: Instant, instance: InstanceId, out: &mut Vec<Step<H>>) {
         self.unschedule(instance);
         let stopping = self.lanes.get(&instance).is_some_and(Lane::is_stopping);
-        while let Some((state, turn, hooks)) = self.lanes.get_mut(&instance).and_then(|queue| queue.next(now)) {
+        while let Some((state, turn, hooks)) = self.lanes.get_mut(&instance).and_then(|queue| queue.next(now))
+        {
             for hook in hooks {
                 let id = self.start(instance, state);
                 if stopping {

@@ -86,7 +86,8 @@ fn reading(file: &Path, level: Level) -> Reading {
 #[test]
 fn a_check_names_the_scripts_that_a_start_leaves_out() {
     let directory = files();
-    let (here, there) = (directory.path().display().to_string(), relative(directory.path()).display().to_string());
+    let (here, there) =
+        (directory.path().display().to_string(), relative(directory.path()).display().to_string());
     let file = directory.path().join("k.conf");
     let instance = "interface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.100\n}\n}\n";
     for (script, user, secure, runs) in CASES {

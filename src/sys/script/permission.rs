@@ -157,7 +157,8 @@ impl ScriptPermissions {
     pub fn runs_unchecked_as_root(&self) -> bool {
         let as_root = |(command, verdict): (&Command, &Result<ScriptPermission, BadProgram>)| {
             // A shell that only opens `/dev/tcp` or `/dev/udp` executes no script file.
-            let is_network = command.argv.last().and_then(|name| name.strip_prefix('<')).is_some_and(asks_network);
+            let is_network =
+                command.argv.last().and_then(|name| name.strip_prefix('<')).is_some_and(asks_network);
             !is_network && verdict.as_ref().is_ok_and(|permission| permission.identity.uid == 0)
         };
         !self.script_security && self.known.iter().any(as_root)

@@ -134,7 +134,11 @@ async fn answers_are_judged_however_they_are_cut() {
     ];
     for (url, response, want) in cases {
         for size in [1, 2, 3, 7, 1000] {
-            assert_eq!(verdict(url, response.as_bytes(), size).await, *want, "{response:?} in pieces of {size}");
+            assert_eq!(
+                verdict(url, response.as_bytes(), size).await,
+                *want,
+                "{response:?} in pieces of {size}"
+            );
         }
     }
     assert_eq!(
@@ -200,7 +204,11 @@ async fn a_pattern_is_searched_in_the_header_and_the_body() {
     ];
     for (url, want) in cases {
         let (endpoint, _task) = server(|stream| async {
-            read_request(stream).await.write_all(b"HTTP/1.0 200 OK\r\nServer: x\r\n\r\ngr\xfcn").await.unwrap();
+            read_request(stream)
+                .await
+                .write_all(b"HTTP/1.0 200 OK\r\nServer: x\r\n\r\ngr\xfcn")
+                .await
+                .unwrap();
         })
         .await;
         assert_eq!(check_url(&endpoint, url.clone()).await, want, "{url:?}");

@@ -105,7 +105,9 @@ fn tunnel(attributes: &[u8]) -> Option<Tunnel> {
     // Kernels before 5.3 omit the tunnel type, since they support only IPIP.
     match value(attributes, numbers::DEST_TUN_TYPE).map_or(numbers::TUNNEL_IPIP, u8::from_ne_bytes) {
         numbers::TUNNEL_IPIP => Some(Tunnel::Ipip),
-        numbers::TUNNEL_GUE => Some(Tunnel::Gue { port: port(attributes, numbers::DEST_TUN_PORT)?, checksum }),
+        numbers::TUNNEL_GUE => {
+            Some(Tunnel::Gue { port: port(attributes, numbers::DEST_TUN_PORT)?, checksum })
+        }
         numbers::TUNNEL_GRE => Some(Tunnel::Gre { checksum }),
         _ => None,
     }

@@ -80,7 +80,8 @@ pub(super) fn refused(operation: Order, about: &str, refusal: Refusal) -> IpvsEr
         }
     };
     let about = if about.is_empty() { String::new() } else { format!(" ({about})") };
-    let line = format!("IPVS cmd IP_VS_SO_SET_{}({}) error: {why}{about}", operation.name(), operation as u16);
+    let line =
+        format!("IPVS cmd IP_VS_SO_SET_{}({}) error: {why}{about}", operation.name(), operation as u16);
     IpvsError::Refused { refusal, line }
 }
 

@@ -226,7 +226,8 @@ fn answers_that_are_cut_off_are_left_out_and_nothing_panics() {
     let (_, _, _, service) = services().remove(0);
     let (_, _, destination) = destinations().remove(0);
     let whole = |reply: &str| bytes(&format!("{reply} {STATISTICS}"));
-    for (about, reply) in [(numbers::ABOUT_SERVICE, whole(service)), (numbers::ABOUT_DEST, whole(destination))]
+    for (about, reply) in
+        [(numbers::ABOUT_SERVICE, whole(service)), (numbers::ABOUT_DEST, whole(destination))]
     {
         for end in 0..reply.len() {
             assert_eq!(decode::service(&reply[..end]), None, "{end} bytes");

@@ -117,7 +117,8 @@ fn follow(
     sender: &mpsc::Sender<ProcessFact>,
     ended: &AtomicBool,
 ) {
-    let is_acknowledged = |connector: &Connector| connector.await_answer(ACK_TIMEOUT).inspect_err(count_instead).is_ok();
+    let is_acknowledged =
+        |connector: &Connector| connector.await_answer(ACK_TIMEOUT).inspect_err(count_instead).is_ok();
     let mut connector = connector.filter(is_acknowledged);
     // Events since the first scan may have been discarded while waiting for the acknowledgement.
     table.scan();

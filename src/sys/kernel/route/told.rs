@@ -82,7 +82,8 @@ pub(in super::super) fn to_remove_told(reported: &RouteMessage) -> RouteMessage 
 /// as a gateway, match anything.
 pub(in super::super) fn has_all_of(reported: &RouteMessage, asked: &RouteMessage) -> bool {
     let (reported, asked) = (to_remove_told(reported), to_remove_told(asked));
-    reported.header == asked.header && asked.attributes.iter().all(|named| reported.attributes.contains(named))
+    reported.header == asked.header
+        && asked.attributes.iter().all(|named| reported.attributes.contains(named))
 }
 
 /// The preferred source address of a route.
@@ -112,7 +113,9 @@ fn leads_there(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
         is_hop(*hop, gateway(&message.attributes), outgoing(&message.attributes))
     };
     let is_among = |hop: &(Option<IpAddr>, Option<IfIndex>)| {
-        reported.iter().any(|reported| is_hop(*hop, gateway(&reported.attributes), Some(reported.interface_index)))
+        reported
+            .iter()
+            .any(|reported| is_hop(*hop, gateway(&reported.attributes), Some(reported.interface_index)))
     };
     // The kernel merges routes only for IPv6.
     let may_be_part = placed.route.family() == Family::V6 || reported.len() == wanted.len();

@@ -185,9 +185,10 @@ fn is_about(message: &RouteNetlinkMessage, routing: &Routing) -> bool {
             RouteNetlinkMessage::NewRoute(message) | RouteNetlinkMessage::DelRoute(message),
             Routing::Route(placed),
         ) => route::is_about(message, placed),
-        (RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message), Routing::Rule(rule)) => {
-            rule::is_about(message, rule)
-        }
+        (
+            RouteNetlinkMessage::NewRule(message) | RouteNetlinkMessage::DelRule(message),
+            Routing::Rule(rule),
+        ) => rule::is_about(message, rule),
         _ => false,
     }
 }

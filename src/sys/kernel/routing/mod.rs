@@ -254,8 +254,7 @@ fn may_replace(new: &Routing, old: &Routing) -> bool {
 
 /// The routing table of `link`, if it is the VRF called `name`.
 fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
-    let is_name =
-        |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::IfName(found) if found == name.as_str());
+    let is_name = |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::IfName(found) if found == name.as_str());
     if !link.attributes.iter().any(is_name) {
         return None;
     }

@@ -122,7 +122,8 @@ impl RoutingTables {
         let Ok(found) = self.told_of(key, placed) else {
             return self.plain_removal(placed).into_iter().collect();
         };
-        let (ours, rest): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| route::is_about(found, placed));
+        let (ours, rest): (Vec<_>, Vec<_>) =
+            found.into_iter().partition(|found| route::is_about(found, placed));
         // A kernel route that also matches another entry is removed only if that entry has a route of its
         // own.
         let others = others.iter().filter_map(|other| match other {

@@ -87,13 +87,15 @@ impl Watch {
         while self.gone.is_empty() {
             match self.subscription.as_mut()?.receive() {
                 Ok(Notice::Datagram(datagram)) => {
-                    let relevant = raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
+                    let relevant =
+                        raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
                     for message in relevant.filter_map(parse) {
                         let by_the_kernel = message.header.port_number == 0;
                         if let NetlinkPayload::InnerMessage(payload) = message.payload
                             && !(by_the_kernel && went_along(&payload))
                         {
-                            self.gone.extend(installed.take(&payload).into_iter().filter(Routing::is_tracked));
+                            self.gone
+                                .extend(installed.take(&payload).into_iter().filter(Routing::is_tracked));
                         }
                     }
                 }

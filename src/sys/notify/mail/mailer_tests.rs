@@ -11,7 +11,8 @@ use super::*;
 /// The server's reply to each command prefix; any other command gets 250.
 type Replies = &'static [(&'static str, &'static str)];
 
-const DEFAULT_REPLIES: Replies = &[("greeting", "220-a\r\n220 b\r\n"), ("DATA", "354 go\r\n"), ("QUIT", "221 bye\r\n")];
+const DEFAULT_REPLIES: Replies =
+    &[("greeting", "220-a\r\n220 b\r\n"), ("DATA", "354 go\r\n"), ("QUIT", "221 bye\r\n")];
 
 /// Serves one connection, and returns what the client sent.
 async fn take(listener: &TcpListener, replies: Replies) -> String {
@@ -195,6 +196,10 @@ async fn what_is_too_much_is_left_out() {
         mailer.alert(&alert("more"));
     }
     let later = units::Instant::ZERO + Duration::from_secs(3_600);
-    assert_eq!(mailer.full.admit(later, &()), Some(units::LeftOut(2)), "the first of three was logged at once");
+    assert_eq!(
+        mailer.full.admit(later, &()),
+        Some(units::LeftOut(2)),
+        "the first of three was logged at once"
+    );
     mailer.task.abort();
 }

@@ -54,7 +54,11 @@ async fn connect(server: &MailServer) -> io::Result<TcpStream> {
 ///
 /// # Errors
 /// The mail was not accepted for all recipients that might still accept it.
-pub(super) async fn send(server: &MailServer, step_timeout: Duration, mail: &mut Mail) -> Result<(), SendError> {
+pub(super) async fn send(
+    server: &MailServer,
+    step_timeout: Duration,
+    mail: &mut Mail,
+) -> Result<(), SendError> {
     let stream = within(step_timeout, connect(server)).await?;
     debug!("Remote SMTP server [{}]:{} connected.", server.host, server.port);
     let mut stream = BufReader::new(stream);
@@ -85,7 +89,10 @@ pub(super) async fn send(server: &MailServer, step_timeout: Duration, mail: &mut
     outcome
 }
 
-async fn within<T>(step_timeout: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, SendError> {
+async fn within<T>(
+    step_timeout: Duration,
+    step: impl Future<Output = io::Result<T>>,
+) -> Result<T, SendError> {
     match timeout(step_timeout, step).await {
         Ok(done) => Ok(done?),
         Err(_) => Err(SendError::Timeout(step_timeout)),

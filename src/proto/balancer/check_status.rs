@@ -39,6 +39,7 @@ pub struct Finding {
     /// Whether the check passed; `None` if a local error prevented the probe.
     pub passed: Option<bool>,
     /// The reason for a failure; empty after a success.
+    //=> reason
     pub words: String,
 }
 

@@ -170,8 +170,24 @@ fn log_try(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
     }
 }
 
+/// The body of the email alert for this verdict; `None` if the state of the check has not changed.
+pub(super) fn alert(check: &Check, verdict: &News) -> Option<String> {
+    match verdict {
+        News::Passed { was_up: false, .. } => Some(mail(check, None)),
+        // keepalived reports a first success only for `MISC_CHECK`.
+        News::Passed { is_first: true, .. } if check.is_program() => Some(mail(check, None)),
+        News::Failed { why, was_up: true, .. } => Some(mail(check, Some(why))),
+        News::Half(_)
+        | News::Passed { .. }
+        | News::Forgiven(_)
+        | News::Ignored { .. }
+        | News::Failed { .. }
+        | News::Unknown { .. } => None,
+    }
+}
+
 /// The one-line email body for a check that has passed, or has failed for the reason `why`.
-pub(super) fn mail(check: &Check, why: Option<&str>) -> String {
+fn mail(check: &Check, why: Option<&str>) -> String {
     let probe = match &check.plan.subject {
         Subject::Looks { probes, .. } => &probes.first,
         Subject::File { path, .. } => return format!("=> FILE CHECK of {path} <="),

@@ -1,0 +1,100 @@
+//! Applies operator overrides to real servers. They take precedence over the configuration.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tracing::info;
+use vrrpd_model::units::Instant;
+
+use super::history::Cause;
+use super::plan::Whole;
+use super::pool::{Pool, settle};
+use super::table::Table;
+use super::{Action, ServerOrder};
+
+/// The overrides in effect, by the display names of the virtual and the real server.
+#[derive(Debug, Default)]
+pub(super) struct Overrides(HashMap<(String, String), Arc<ServerOrder>>);
+
+impl Overrides {
+    pub(super) fn new(overrides: Vec<ServerOrder>) -> Self {
+        let entry = |one: ServerOrder| ((one.server.clone(), one.real.clone()), Arc::new(one));
+        Self(overrides.into_iter().map(entry).collect())
+    }
+
+    /// When the next override expires.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.0.values().filter_map(|one| one.until).min()
+    }
+
+    /// Removes the expired overrides. Returns whether there were any.
+    pub(super) fn expire(&mut self, now: Instant) -> bool {
+        if self.deadline().is_none_or(|at| at > now) {
+            return false;
+        }
+        for ((server, real), one) in self.0.extract_if(|_, one| one.until.is_some_and(|until| until <= now)) {
+            info!("{real} of {server} is as the file says again: the time of an order is over ({one})");
+        }
+        true
+    }
+
+    /// Attaches the overrides to virtual servers that are not running yet.
+    pub(super) fn assign(&self, plans: &mut [Whole]) {
+        for (plan, reals) in plans {
+            for (real, _) in reals {
+                let key = || (plan.title(), plan.title_of(&real.member));
+                // Formatting the names is skipped in the common case: there may be tens of thousands.
+                real.order = if self.0.is_empty() { None } else { self.0.get(&key()).cloned() };
+            }
+        }
+    }
+
+    /// Updates the running real servers whose override has changed.
+    pub(super) fn apply(&self, now: Instant, pools: &mut [Pool], table: &mut Table, out: &mut Vec<Action>) {
+        let count = pools.len();
+        for pool in pools {
+            let title = pool.plan.title();
+            let mut changed = Vec::new();
+            for index in 0..pool.reals.len() {
+                let wanted = self.0.get(&(title.clone(), pool.name_of(index)));
+                let current = &mut pool.reals[index].plan.order;
+                if current.as_ref() != wanted {
+                    *current = wanted.cloned();
+                    changed.push(index);
+                }
+            }
+            if changed.is_empty() {
+                continue;
+            }
+            for index in &changed {
+                pool.note_weight(*index);
+                pool.ask(*index, table);
+            }
+            settle(table, out);
+            pool.keep_quorum(table, out);
+            pool.record_transitions(now, changed, Cause::Order, count, out);
+        }
+    }
+}
+
+/// Describes the state of real server `index` and the quorum, as the reply to an override.
+pub(super) fn describe(pool: &Pool, index: usize) -> String {
+    let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
+    let state = if real.plan.is_drained() {
+        format!("{name} gets no new connections of {server}; those that are there go on")
+    } else if real.is_alive {
+        format!("{name} is up with weight {} in {server}", real.weight)
+    } else {
+        format!("{name} is down, so it gets nothing of {server} ({})", real.why())
+    };
+    if pool.has_quorum {
+        return state;
+    }
+    let (weight, quorum) = (pool.alive(), pool.plan.quorum);
+    let consequence = match &pool.plan.sorry {
+        Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
+        None if weight == 0 => "no server gets new connections".to_owned(),
+        None => "those that are left get all new connections".to_owned(),
+    };
+    format!("{state}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {consequence}")
+}

@@ -1,0 +1,180 @@
+//! Decides when the probes of health checks run, and suspends them for `ha_suspend`.
+
+use std::collections::{BTreeSet, HashSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use tracing::info;
+use vrrpd_model::units::Instant;
+
+use super::check::{Check, News};
+use super::pool::Pool;
+use super::{Action, CheckId, Outcome};
+
+/// The delay from a start or reload to the beginning of a new check's warm-up period.
+const FIRST_RUN_DELAY: Duration = Duration::from_secs(1);
+
+/// The position of a health check: the indices of its virtual server, its real server and itself.
+pub(super) type Location = [usize; 3];
+
+/// The timer queue of all health checks.
+#[derive(Debug, Default)]
+pub(super) struct Scheduler {
+    locations: FxHashMap<CheckId, Location>,
+    /// The start time of each check's next probe.
+    due: BTreeSet<(Instant, CheckId)>,
+    /// The addresses that are configured on this host, for `ha_suspend`.
+    held: HashSet<IpAddr>,
+    /// The number of checks activated so far, which determines the next one's offset in its warm-up period.
+    activations: u32,
+}
+
+impl Scheduler {
+    /// When the next probe is due.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.due.first().map(|(at, _)| *at)
+    }
+
+    pub(super) fn locate(&self, id: CheckId) -> Option<Location> {
+        self.locations.get(&id).copied()
+    }
+
+    /// Replaces the registered checks by those of `pools`.
+    pub(super) fn register_all(&mut self, now: Instant, pools: &mut [Pool], out: &mut Vec<Action>) {
+        self.locations.clear();
+        self.due.clear();
+        self.locations.reserve(pools.iter().flat_map(|pool| &pool.reals).map(|real| real.checks.len()).sum());
+        for pool in pools {
+            self.register(now, pool, out);
+        }
+    }
+
+    /// Registers the checks of one virtual server, and schedules those that are idle.
+    pub(super) fn register(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
+        for (real_index, real) in pool.reals.iter().enumerate() {
+            for (check_index, check) in real.checks.iter().enumerate() {
+                self.locations.insert(check.id, [pool.place, real_index, check_index]);
+                self.due.extend(check.next.map(|at| (at, check.id)));
+            }
+        }
+        self.update_suspension(now, pool, out);
+        if !pool.rests {
+            self.activate(now + FIRST_RUN_DELAY, pool);
+        }
+    }
+
+    /// Reverts [`Self::register`].
+    pub(super) fn unregister(&mut self, pool: &Pool) {
+        for check in pool.checks() {
+            self.locations.remove(&check.id);
+            self.unschedule(check);
+        }
+    }
+
+    /// Starts the probes that are due.
+    pub(super) fn start_due(&mut self, now: Instant, pools: &mut [Pool], out: &mut Vec<Action>) {
+        while let Some((_, id)) = self.due.first().copied().filter(|(at, _)| *at <= now) {
+            self.due.pop_first();
+            let probe = self.locate(id).and_then(|location| check_at(pools, location)?.begin(now));
+            out.extend(probe.map(|probe| Action::Check(id, probe)));
+        }
+    }
+
+    /// Records the outcome of a probe and schedules the next one. Returns `None` for a cancelled probe.
+    pub(super) fn complete(
+        &mut self,
+        now: Instant,
+        id: CheckId,
+        outcome: Outcome,
+        pools: &mut [Pool],
+    ) -> Option<(Location, News)> {
+        let location = self.locate(id)?;
+        let check = check_at(pools, location)?;
+        let verdict = check.ended(now, outcome)?;
+        self.due.extend(check.next.map(|at| (at, id)));
+        Some((location, verdict))
+    }
+
+    /// Records whether this host has `address`, and suspends or resumes the checks that depend on it.
+    pub(super) fn set_address_held(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        is_held: bool,
+        pools: &mut [Pool],
+        out: &mut Vec<Action>,
+    ) {
+        let has_changed = if is_held { self.held.insert(address) } else { self.held.remove(&address) };
+        if !has_changed {
+            return;
+        }
+        for pool in pools {
+            if pool.plan.needs_one_of.as_ref().is_some_and(|ranges| covers(ranges, &address)) {
+                self.update_suspension(now, pool, out);
+            }
+        }
+    }
+
+    /// Suspends the checks of a virtual server with `ha_suspend` while this host has none of its addresses.
+    fn update_suspension(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
+        let holds_one = |ranges: &Vec<_>| self.held.iter().any(|held| covers(ranges, held));
+        let is_suspended = !pool.plan.needs_one_of.as_ref().is_none_or(holds_one);
+        match (std::mem::replace(&mut pool.rests, is_suspended), is_suspended) {
+            (false, true) => self.suspend(pool, out),
+            (true, false) => self.activate(now, pool),
+            (false, false) | (true, true) => {}
+        }
+    }
+
+    fn suspend(&mut self, pool: &mut Pool, out: &mut Vec<Action>) {
+        for real in &mut pool.reals {
+            for check in real.checks.iter_mut().filter(|check| check.has_probes()) {
+                let verb = if check.is_idle() { "Deactivating" } else { "Suspending" };
+                info!(
+                    "{verb} healthchecker for service {} for VS {}",
+                    real.plan.member.name(),
+                    pool.plan.name
+                );
+                self.unschedule(check);
+                if check.rest() {
+                    out.push(Action::Cancel(check.id));
+                }
+            }
+        }
+    }
+
+    /// Schedules the first probe of each idle check in the warm-up period that begins at `from`. The golden
+    /// ratio spreads any number of checks evenly over it.
+    fn activate(&mut self, from: Instant, pool: &mut Pool) {
+        const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
+        for real in &mut pool.reals {
+            for check in real.checks.iter_mut().filter(|check| check.has_probes() && check.is_idle()) {
+                info!(
+                    "Activating healthchecker for service {} for VS {}",
+                    real.plan.member.name(),
+                    pool.plan.name
+                );
+                let fraction = (f64::from(self.activations) * GOLDEN_RATIO).fract();
+                let at = from + check.plan.rhythm.warmup.mul_f64(fraction);
+                self.activations = self.activations.wrapping_add(1);
+                check.next = Some(at);
+                self.due.insert((at, check.id));
+            }
+        }
+    }
+
+    fn unschedule(&mut self, check: &Check) {
+        if let Some(at) = check.next {
+            self.due.remove(&(at, check.id));
+        }
+    }
+}
+
+fn check_at(pools: &mut [Pool], [pool, real, check]: Location) -> Option<&mut Check> {
+    pools.get_mut(pool)?.reals.get_mut(real)?.checks.get_mut(check)
+}
+
+fn covers(ranges: &[(IpAddr, IpAddr)], address: &IpAddr) -> bool {
+    ranges.iter().any(|(first, last)| (first..=last).contains(&address))
+}
