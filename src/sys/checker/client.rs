@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::TlsClient;
 
-use super::fault::Fault;
+use super::error::Fault;
 use super::libraries::TlsContext;
 
 /// A lazily loaded, shared TLS client context.
@@ -32,7 +32,7 @@ impl Client {
             return Ok(context.clone());
         }
         let read = move || {
-            let context = Arc::new(TlsContext::new(&shared.files).map_err(Fault::Host)?);
+            let context = Arc::new(TlsContext::new(&shared.files)?);
             *shared.context.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.clone());
             Ok(context)
         };

@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use vrrpd_proto::balancer::Target;
 
 use super::deadline::Deadline;
-use super::fault::{Fault, words_of};
+use super::error::{Fault, words_of};
 use super::socket::connect;
 
 /// A whole dialogue may take this many times `connect_timeout`. keepalived limits only each step, so a server that

@@ -12,7 +12,7 @@ use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::Target;
 
 use super::deadline::Deadline;
-use super::fault::{Fault, unreachable, words_of};
+use super::error::{Fault, unreachable, words_of};
 use super::socket::{open, peer};
 
 /// The largest UDP payload, rounded up.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use super::fault::Fault;
+use super::error::Fault;
 
 /// The time at which one step, or a whole check, times out.
 #[derive(Clone, Copy, Debug)]

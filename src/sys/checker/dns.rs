@@ -9,7 +9,7 @@ use vrrpd_proto::balancer::Target;
 
 use super::datagram::{ask, socket};
 use super::deadline::Deadline;
-use super::fault::Fault;
+use super::error::Fault;
 
 /// Length of a DNS header in bytes.
 const HEADER: usize = 12;

@@ -5,7 +5,7 @@ use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::ProbeKind;
 
 use super::*;
-use crate::checker::lab::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
+use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
 
 #[test]
 fn a_question_has_the_name_and_the_type() {

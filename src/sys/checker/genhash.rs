@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
-use super::fault::Fault;
+use super::error::Fault;
 use super::http;
 use super::socket::connect;
 

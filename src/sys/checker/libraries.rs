@@ -4,7 +4,8 @@
 
 #![allow(unsafe_code)]
 
-use std::ffi::{CStr, CString, c_char, c_int, c_long, c_void};
+use std::ffi::{CStr, CString, NulError, c_char, c_int, c_long, c_void};
+use std::io;
 use std::mem::transmute;
 use std::ptr::{NonNull, null_mut};
 use std::sync::OnceLock;
@@ -14,6 +15,44 @@ use std::time::Instant;
 use tracing::error;
 use vrrpd_model::config::TlsClient;
 use vrrpd_model::units::any_bytes::bytes_of;
+
+/// A shared library that cannot be loaded, with the Debian package that provides it.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("cannot load {file} (Debian: {package})")]
+pub struct MissingLibrary {
+    file: &'static str,
+    package: &'static str,
+}
+
+/// Why a TLS client could not be set up, or why its connection failed.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {
+    #[error(transparent)]
+    Library(#[from] MissingLibrary),
+    /// OpenSSL could not allocate a context or a session.
+    #[error("OpenSSL cannot begin")]
+    Allocation,
+    /// A path, password or server name contains a NUL byte.
+    #[error(transparent)]
+    Nul(#[from] NulError),
+    /// The CA, certificate or key file cannot be loaded.
+    #[error("cannot load the {kind} {path}: {reason}")]
+    File { kind: &'static str, path: String, reason: String },
+    /// OpenSSL does not accept this host name or address as the identity to verify.
+    #[error("OpenSSL cannot verify a certificate for {0}")]
+    ServerName(String),
+    /// The handshake or a record failed, for OpenSSL's reason.
+    #[error("TLS: {0}")]
+    Protocol(String),
+    /// The server's certificate failed verification, for OpenSSL's reason.
+    #[error("TLS: its certificate does not count: {0}")]
+    Certificate(String),
+    #[error("closed the connection before TLS began")]
+    ClosedInHandshake,
+    /// The underlying connection failed.
+    #[error(transparent)]
+    Transport(#[from] io::Error),
+}
 
 type Pointer = *mut c_void;
 /// The callback that PCRE2 calls between matching steps. A nonzero result aborts the search.
@@ -32,18 +71,18 @@ macro_rules! library {
         #[allow(non_snake_case)]
         impl $library {
             /// Loads the library. The error names the package to install, and is logged once.
-            fn loaded() -> Result<&'static Self, String> {
+            fn loaded() -> Result<&'static Self, MissingLibrary> {
                 static LOADED: OnceLock<$library> = OnceLock::new();
                 static IS_LOGGED: AtomicBool = AtomicBool::new(false);
                 if let Some(loaded) = LOADED.get() {
                     return Ok(loaded);
                 }
                 let missing = || {
-                    let why = concat!("cannot load ", $file, " (Debian: ", $package, ")");
+                    let why = MissingLibrary { file: $file, package: $package };
                     if !IS_LOGGED.swap(true, Ordering::Relaxed) {
                         error!("{}: {why}; {}", $keyword, UNJUDGED);
                     }
-                    why.to_owned()
+                    why
                 };
                 $(let $name = function($file, stringify!($name)).ok_or_else(missing)?;)*
                 // SAFETY: these are the signatures that the manual documents for this version of the library.
@@ -148,7 +187,7 @@ impl TlsContext {
 
     /// A context that accepts any server certificate, as keepalived does. Reads the configured files, which
     /// may block.
-    pub(super) fn new(client: &TlsClient) -> Result<Self, String> {
+    pub(super) fn new(client: &TlsClient) -> Result<Self, TlsError> {
         let made = Self::begin()?;
         let Self { library, context } = made;
         // SAFETY: the context is valid.
@@ -162,7 +201,7 @@ impl TlsContext {
     }
 
     /// A context that verifies the server against `ca`, or else against the host's trust store.
-    pub(super) fn verifying(client: &TlsClient) -> Result<Self, String> {
+    pub(super) fn verifying(client: &TlsClient) -> Result<Self, TlsError> {
         const TLS_1_2: c_long = 0x303;
         const VERIFY_PEER: c_int = 1;
         let made = Self::begin()?;
@@ -179,49 +218,46 @@ impl TlsContext {
         Ok(made)
     }
 
-    fn begin() -> Result<Self, String> {
+    fn begin() -> Result<Self, TlsError> {
         let library = OpenSsl::loaded()?;
         // SAFETY: the calls take no pointers of ours, and the result is checked for null before use.
         let context = unsafe { (library.SSL_CTX_new)((library.TLS_client_method)()) };
         if context.is_null() {
-            return Err("OpenSSL cannot begin".to_owned());
+            return Err(TlsError::Allocation);
         }
         Ok(Self { library, context })
     }
 
-    fn load(&self, client: &TlsClient) -> Result<(), String> {
+    fn load(&self, client: &TlsClient) -> Result<(), TlsError> {
         let Self { library, context } = *self;
-        let password = CString::new(&*bytes_of(client.password.as_deref().unwrap_or_default()));
-        let password = password.map_err(|error| error.to_string())?;
+        let password = CString::new(&*bytes_of(client.password.as_deref().unwrap_or_default()))?;
         // SAFETY: every string is NUL-terminated and outlives its use by the library. Without a password,
         // OpenSSL would prompt on the terminal.
         unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, password.as_ptr()) };
-        let step = |what: &str, path: &Option<String>, load: &dyn Fn(*const c_char) -> c_int| {
+        let step = |kind: &'static str, path: &Option<String>, load: &dyn Fn(*const c_char) -> c_int| {
             let Some(path) = path else { return Ok(()) };
-            let name = CString::new(&*bytes_of(path)).map_err(|error| error.to_string())?;
+            let name = CString::new(&*bytes_of(path))?;
             // SAFETY: the error queue is thread-local, and this thread does nothing else in between.
             unsafe { (library.ERR_clear_error)() };
             if load(name.as_ptr()) == 1 {
                 Ok(())
             } else {
-                Err(format!("{what} {path}: {}", last_error(library)))
+                Err(TlsError::File { kind, path: path.clone(), reason: last_error(library) })
             }
         };
         // SAFETY: as above.
         let loaded = unsafe {
-            step("cannot load the ca", &client.ca, &|name| {
-                (library.SSL_CTX_load_verify_locations)(context, name, null_mut())
-            })
-            .and_then(|()| {
-                step("cannot load the certificate", &client.certificate, &|name| {
-                    (library.SSL_CTX_use_certificate_chain_file)(context, name)
+            step("ca", &client.ca, &|name| (library.SSL_CTX_load_verify_locations)(context, name, null_mut()))
+                .and_then(|()| {
+                    step("certificate", &client.certificate, &|name| {
+                        (library.SSL_CTX_use_certificate_chain_file)(context, name)
+                    })
                 })
-            })
-            .and_then(|()| {
-                step("cannot load the key", &client.key, &|name| {
-                    (library.SSL_CTX_use_PrivateKey_file)(context, name, Self::PEM)
+                .and_then(|()| {
+                    step("key", &client.key, &|name| {
+                        (library.SSL_CTX_use_PrivateKey_file)(context, name, Self::PEM)
+                    })
                 })
-            })
         };
         // SAFETY: this clears the pointer to the password before the string is dropped.
         unsafe { (library.SSL_CTX_set_default_passwd_cb_userdata)(context, null_mut()) };
@@ -276,7 +312,7 @@ impl TlsSession {
     const ZERO_RETURN: c_int = 6;
 
     /// Creates a session that sends `name`, if given, as SNI.
-    pub(super) fn new(context: &TlsContext, name: Option<&CStr>) -> Result<Self, String> {
+    pub(super) fn new(context: &TlsContext, name: Option<&CStr>) -> Result<Self, TlsError> {
         let library = context.library;
         // SAFETY: every pointer comes from the library and is checked for null before use. The session holds
         // a reference to the context and takes ownership of both BIOs.
@@ -287,7 +323,7 @@ impl TlsSession {
                 (library.SSL_free)(ssl);
                 (library.BIO_free)(received);
                 (library.BIO_free)(outgoing);
-                return Err("OpenSSL cannot begin".to_owned());
+                return Err(TlsError::Allocation);
             }
             (library.SSL_set_bio)(ssl, received, outgoing);
             (library.SSL_set_connect_state)(ssl);
@@ -317,13 +353,13 @@ impl TlsSession {
 
     /// Why the server's certificate failed verification, if it did.
     //=> verify_error
-    pub(super) fn distrust(&self) -> Option<String> {
+    pub(super) fn distrust(&self) -> Option<TlsError> {
         // SAFETY: the session is valid, and the error string is static.
         let (result, reason) = unsafe {
             let result = (self.library.SSL_get_verify_result)(self.ssl);
             (result, CStr::from_ptr((self.library.X509_verify_cert_error_string)(result)))
         };
-        (result != 0).then(|| format!("its certificate does not count: {}", reason.to_string_lossy()))
+        (result != 0).then(|| TlsError::Certificate(reason.to_string_lossy().into_owned()))
     }
 
     /// Feeds bytes from the server into the session.
@@ -345,19 +381,19 @@ impl TlsSession {
         }
     }
 
-    pub(super) fn handshake(&mut self) -> Result<Progress, String> {
+    pub(super) fn handshake(&mut self) -> Result<Progress, TlsError> {
         // SAFETY: the session is valid.
         self.step(|library, ssl| unsafe { (library.SSL_do_handshake)(ssl) })
     }
 
     /// Reads decrypted application data.
-    pub(super) fn read(&mut self, into: &mut [u8]) -> Result<Progress, String> {
+    pub(super) fn read(&mut self, into: &mut [u8]) -> Result<Progress, TlsError> {
         // SAFETY: the session is valid, and writes at most the length of the slice.
         self.step(|library, ssl| unsafe { (library.SSL_read)(ssl, into.as_mut_ptr(), length(into)) })
     }
 
     /// Encrypts application data for the server.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<Progress, String> {
+    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<Progress, TlsError> {
         // SAFETY: the session is valid and copies the bytes.
         self.step(|library, ssl| unsafe { (library.SSL_write)(ssl, bytes.as_ptr(), length(bytes)) })
     }
@@ -368,7 +404,7 @@ impl TlsSession {
         unsafe { (self.library.SSL_shutdown)(self.ssl) };
     }
 
-    fn step(&mut self, step: impl FnOnce(&OpenSsl, Pointer) -> c_int) -> Result<Progress, String> {
+    fn step(&mut self, step: impl FnOnce(&OpenSsl, Pointer) -> c_int) -> Result<Progress, TlsError> {
         let library = self.library;
         // SAFETY: the error queue is thread-local, and this thread does nothing else in between.
         unsafe {
@@ -378,7 +414,7 @@ impl TlsSession {
                 0 => Ok(Progress::Done(usize::try_from(done).unwrap_or_default())),
                 Self::WANT_READ => Ok(Progress::Wait),
                 Self::ZERO_RETURN => Ok(Progress::End),
-                _ => Err(last_error(library)),
+                _ => Err(TlsError::Protocol(last_error(library))),
             }
         }
     }
@@ -464,7 +500,7 @@ fn search(request: &Search) -> Result<bool, NoResult> {
     const AUTO_CALLOUT: u32 = 0x4;
     const USE_OFFSET_LIMIT: u32 = 0x80_0000;
     const NO_MATCH: c_int = -1;
-    let library = Pcre2::loaded().map_err(NoResult::Pattern)?;
+    let library = Pcre2::loaded().map_err(|error| NoResult::Pattern(error.to_string()))?;
     let Search { pattern, text, until, .. } = request;
     let limited = if request.last.is_some() { USE_OFFSET_LIMIT } else { 0 };
     let options = request.options | limited;

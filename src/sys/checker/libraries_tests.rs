@@ -9,7 +9,7 @@ library!(Missing, "libmissing.so.1", "libmissing1", "MISSING_GET", { missing() -
 #[test]
 fn a_library_that_is_not_there_is_named_with_its_package() {
     let found = Missing::loaded().map(|library| library.missing);
-    assert_eq!(found.unwrap_err(), "cannot load libmissing.so.1 (Debian: libmissing1)");
+    assert_eq!(found.unwrap_err().to_string(), "cannot load libmissing.so.1 (Debian: libmissing1)");
 }
 
 fn search(pattern: &str, options: u32, text: &str) -> Search {

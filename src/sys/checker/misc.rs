@@ -12,7 +12,7 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Command;
 
 use super::deadline::Deadline;
-use super::fault::Fault;
+use super::error::Fault;
 use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a script may take to exit after SIGTERM.

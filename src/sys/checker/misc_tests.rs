@@ -9,8 +9,8 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind};
 
 use super::*;
 use crate::checker::Means;
-use crate::checker::lab::{LONG, PASSED, SHORT, failed, target};
 use crate::checker::look as look_at;
+use crate::checker::test_support::{LONG, PASSED, SHORT, failed, target};
 use crate::script::{own_account, write_executable};
 
 /// Writes a script, and returns a command that passes it `directory` as its argument.

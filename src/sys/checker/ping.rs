@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::Target;
 
 use super::datagram::{ask, socket};
 use super::deadline::Deadline;
-use super::fault::Fault;
+use super::error::Fault;
 
 /// Length of the echo payload, the same as keepalived's.
 const DATA: usize = 128;

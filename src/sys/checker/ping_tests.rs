@@ -3,7 +3,7 @@
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
 use super::*;
-use crate::checker::lab::{PASSED, look_at, target};
+use crate::checker::test_support::{PASSED, look_at, target};
 
 #[test]
 fn only_the_echo_of_the_request_is_its_reply() {

@@ -4,7 +4,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
 
 use super::conversation::{Dialogue, Turn, hold};
-use super::fault::{Fault, quoted};
+use super::error::{Fault, quoted};
 
 /// The `HELO` name used when `helo_name` is not configured.
 const HELO_NAME: &str = "smtpchecker.keepalived.org";

@@ -4,7 +4,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
 use super::*;
-use crate::checker::lab::{PASSED, SHORT, failed, look_at, server};
+use crate::checker::test_support::{PASSED, SHORT, failed, look_at, server};
 
 /// Feeds these replies to the dialogue. Returns what it sent, and the result.
 async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use vrrpd_proto::balancer::Target;
 
 use super::deadline::Deadline;
-use super::fault::{Fault, unreachable, words_of};
+use super::error::{Fault, unreachable, words_of};
 
 /// Starts a non-blocking TCP connect.
 pub(super) fn begin(target: &Target) -> Result<Socket, Fault> {

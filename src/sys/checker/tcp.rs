@@ -8,7 +8,7 @@ use vrrpd_proto::balancer::{Outcome, Target};
 
 use super::Means;
 use super::deadline::Deadline;
-use super::fault::{Fault, words_of};
+use super::error::{Fault, words_of};
 use super::socket::{begin, connect};
 
 /// Starts a `TCP_CHECK` for a caller that waits for many connections at once, and returns the connecting

@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
-use crate::checker::lab::{PASSED, SHORT, deaf, failed, look_at, server, target};
+use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, server, target};
 
 #[tokio::test]
 async fn a_server_that_listens_passes_and_one_that_does_not_refuses() {

@@ -5,8 +5,8 @@ use std::ffi::CString;
 use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::conversation::{Dialogue, Turn};
-use super::fault::Fault;
-use super::libraries::{Progress, TlsContext, TlsSession};
+use super::error::Fault;
+use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
 
 /// Wraps another dialogue in TLS. The inner dialogue begins after the handshake.
 #[derive(Debug)]
@@ -28,8 +28,8 @@ impl<'d, D: Dialogue> Tls<'d, D> {
         announces_end: bool,
     ) -> Result<Self, Fault> {
         let name = name.map(|name| CString::new(&*bytes_of(name))).transpose();
-        let name = name.map_err(|error| Fault::Host(error.to_string()))?;
-        let session = TlsSession::new(context, name.as_deref()).map_err(Fault::Host)?;
+        let name = name.map_err(TlsError::from)?;
+        let session = TlsSession::new(context, name.as_deref())?;
         Ok(Self { session, inner, has_begun: false, announces_end })
     }
 
@@ -38,7 +38,7 @@ impl<'d, D: Dialogue> Tls<'d, D> {
         let mut piece = vec![0; 16 * 1024];
         loop {
             match self.session.read(&mut piece) {
-                Err(why) => return self.aborted(fault(why)).await.map(|()| Turn::Over(Vec::new())),
+                Err(error) => return self.aborted(error.into()).await.map(|()| Turn::Over(Vec::new())),
                 Ok(Progress::Wait) => return Ok(Turn::Say(self.session.outgoing())),
                 Ok(Progress::End) => {
                     self.inner.closed().await?;
@@ -47,7 +47,7 @@ impl<'d, D: Dialogue> Tls<'d, D> {
                 Ok(Progress::Done(length)) => {
                     match self.inner.hear(piece.get(..length).unwrap_or_default()).await? {
                         Turn::Listen => {}
-                        Turn::Say(text) => drop(self.session.write(&text).map_err(fault)?),
+                        Turn::Say(text) => drop(self.session.write(&text)?),
                         Turn::Over(_) => return Ok(self.over()),
                     }
                 }
@@ -66,19 +66,19 @@ impl<'d, D: Dialogue> Tls<'d, D> {
 
 impl<D: Dialogue> Dialogue for Tls<'_, D> {
     fn begin(&mut self) -> Result<Vec<u8>, Fault> {
-        self.session.handshake().map_err(fault)?;
+        self.session.handshake()?;
         Ok(self.session.outgoing())
     }
 
     async fn hear(&mut self, bytes: &[u8]) -> Result<Turn, Fault> {
         self.session.receive(bytes);
         if !self.has_begun {
-            if self.session.handshake().map_err(fault)? == Progress::Wait {
+            if self.session.handshake()? == Progress::Wait {
                 return Ok(Turn::Say(self.session.outgoing()));
             }
             self.has_begun = true;
             let text = self.inner.begin()?;
-            self.session.write(&text).map_err(fault)?;
+            self.session.write(&text)?;
         }
         self.read().await
     }
@@ -88,7 +88,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
         if self.has_begun {
             return self.inner.closed().await;
         }
-        Err(Fault::server("closed the connection before TLS began"))
+        Err(TlsError::ClosedInHandshake.into())
     }
 
     /// As in keepalived, a reset or a TLS error ends the data like a close. Servers that close without reading the
@@ -103,11 +103,6 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
     fn missing(&self) -> &'static str {
         if self.has_begun { self.inner.missing() } else { "TLS" }
     }
-}
-
-//=> tls_error
-fn fault(text: String) -> Fault {
-    Fault::Server(format!("TLS: {text}"))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Outcome, ProbeKind, Target};
 
-use crate::checker::lab::{PASSED, SHORT, failed, look_at, look_showing, server, target};
+use crate::checker::test_support::{PASSED, SHORT, failed, look_at, look_showing, server, target};
 
 /// An `openssl s_server` whose page describes the TLS connection. Dropping it kills the process.
 struct Server {

@@ -5,7 +5,7 @@ use vrrpd_proto::balancer::Target;
 
 use super::datagram::{ask, socket};
 use super::deadline::Deadline;
-use super::fault::Fault;
+use super::error::Fault;
 
 /// The default payload. It is keepalived's, because `require_reply` may expect its echo.
 const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";

@@ -4,7 +4,7 @@ use socket2::Type;
 use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
-use crate::checker::lab::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
+use crate::checker::test_support::{PASSED, SHORT, deaf, failed, look_at, refuse, target};
 
 fn kind(reply: Option<&[(u8, u8)]>) -> ProbeKind {
     ProbeKind::Udp { payload: b"ping".to_vec(), reply: reply.map(<[_]>::to_vec), min_reply: 2, max_reply: 5 }

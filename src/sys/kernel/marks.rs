@@ -72,7 +72,9 @@ impl Marks {
         }
         let before = self.standing.take();
         let Some((name, wanted)) = self.wanted.clone() else {
-            before.iter().for_each(|(name, _)| self.remove_table(name));
+            if let Some((name, _)) = before {
+                self.remove_table(&name);
+            }
             return Ok(());
         };
         let before = before.and_then(|(old, contents)| {

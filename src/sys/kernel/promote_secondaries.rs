@@ -7,24 +7,21 @@ use nix::net::if_::if_indextoname;
 use tracing::{debug, warn};
 use vrrpd_model::units::{IfIndex, IfName};
 
-use super::OwnInterfaces;
-use super::sysctl::{self, SettingError};
+use super::sysctl::{self, SettingError, Settings};
 
-impl OwnInterfaces {
-    /// Enables `promote_secondaries` on the interface, if it exists, until [`Self::demote_secondaries`].
-    pub fn promote_secondaries(&mut self, of: &IfName) {
-        match self.settings().need(&path(of.as_str()), "1", &user(of)) {
-            Err(SettingError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
-            Err(error) => warn!("promote_secondaries: {error}"),
-            Ok(()) => {}
-        }
+/// Enables `promote_secondaries` on the interface, if it exists, until [`demote`].
+pub(super) fn promote(of: &IfName, settings: &mut Settings) {
+    match settings.need(&path(of.as_str()), "1", &user(of)) {
+        Err(SettingError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
+        Err(error) => warn!("promote_secondaries: {error}"),
+        Ok(()) => {}
     }
+}
 
-    /// Restores the previous value of `promote_secondaries`.
-    pub fn demote_secondaries(&mut self, of: &IfName) {
-        for error in self.settings().release(&user(of)) {
-            warn!("a setting stays changed: {error}");
-        }
+/// Restores the previous value of `promote_secondaries`.
+pub(super) fn demote(of: &IfName, settings: &mut Settings) {
+    for error in settings.release(&user(of)) {
+        warn!("a setting stays changed: {error}");
     }
 }
 

@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 
 use nix::poll::PollTimeout;
 
-use super::lossy::{Outlet, has_room};
+use super::sink::{Outlet, has_room};
 
 /// A log sink that writes to a descriptor only when that would not block.
 pub(super) struct Console<W> {

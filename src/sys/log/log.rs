@@ -23,13 +23,13 @@ use tracing_subscriber::registry::{LookupSpan, Registry};
 use vrrpd_host::resources::shortage;
 
 use super::Facility;
-use super::aside::Aside;
 use super::console::Console;
 use super::line::{InstanceField, Line};
 use super::log_file::LogFile;
-use super::lossy::{Lossy, Outlet};
+use super::sink::{Lossy, Outlet};
 use super::stamp::Stamp;
 use super::syslog::Syslog;
+use super::threaded::Aside;
 
 /// The destinations and verbosity of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,9 +195,15 @@ impl Outlets {
         let mut line = format!("{time}: {}", record.text);
         truncate(&mut line);
         line.push('\n');
-        self.console.iter_mut().for_each(|console| console.say(line.as_bytes(), notice));
-        self.file.iter_mut().for_each(|file| file.say(line.as_bytes(), notice));
-        self.aside.iter_mut().for_each(|file| file.say(line.as_bytes(), notice));
+        if let Some(console) = &mut self.console {
+            console.say(line.as_bytes(), notice);
+        }
+        if let Some(file) = &mut self.file {
+            file.say(line.as_bytes(), notice);
+        }
+        if let Some(file) = &mut self.aside {
+            file.say(line.as_bytes(), notice);
+        }
     }
 
     //=> write_to_caller
@@ -223,10 +229,18 @@ impl Outlets {
         }
         self.has_held.store(false, Ordering::Release);
         let lost = std::mem::take(&mut self.not_held);
-        self.syslog.iter_mut().for_each(|sink| sink.lose(lost));
-        self.console.iter_mut().for_each(|sink| sink.lose(lost));
-        self.file.iter_mut().for_each(|sink| sink.lose(lost));
-        self.aside.iter_mut().for_each(|sink| sink.lose(lost));
+        if let Some(sink) = &mut self.syslog {
+            sink.lose(lost);
+        }
+        if let Some(sink) = &mut self.console {
+            sink.lose(lost);
+        }
+        if let Some(sink) = &mut self.file {
+            sink.lose(lost);
+        }
+        if let Some(sink) = &mut self.aside {
+            sink.lose(lost);
+        }
         true
     }
 }
@@ -260,8 +274,12 @@ impl LogHandle {
     pub fn wait_for_room(&self, timeout: Duration) {
         let timeout = PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX);
         let outlets = self.outlets();
-        outlets.syslog.iter().for_each(|sink| sink.wait(timeout));
-        outlets.console.iter().for_each(|sink| sink.wait(timeout));
+        if let Some(sink) = &outlets.syslog {
+            sink.wait(timeout);
+        }
+        if let Some(sink) = &outlets.console {
+            sink.wait(timeout);
+        }
     }
 
     /// Writes the log file, if any, from a dedicated thread for as long as the guard lives. The thread keeps

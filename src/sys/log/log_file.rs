@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::poll::PollTimeout;
 
-use super::lossy::Outlet;
+use super::sink::Outlet;
 
 /// A log file that is reopened when another file takes its place, as after log rotation.
 pub(super) struct LogFile {

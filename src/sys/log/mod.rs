@@ -1,18 +1,15 @@
-//! What people and programs read of the daemon: its log.
-//!
-//! In: tracing events, levels, where to write; snapshots. Out: lines in syslog, on stderr and in a file, at once or
-//! counted as lost; dumps.
-//! Never here: waiting for a reader, decisions about what happened.
+//! The daemon's log. Tracing events become lines in syslog, on stderr and in a file. Logging never blocks:
+//! lines that cannot be written at once are dropped and counted.
 
-mod aside;
 mod console;
 mod facility;
 mod line;
 mod log;
 mod log_file;
-mod lossy;
+mod sink;
 mod stamp;
 mod syslog;
+mod threaded;
 
 pub use facility::Facility;
 pub use log::{HeldLog, LogAside, LogHandle, LogSettings, start_log};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use nix::poll::PollTimeout;
 
-use super::lossy::{Outlet, has_room};
+use super::sink::{Outlet, has_room};
 
 /// A non-blocking connection to syslog, which reconnects after the syslog daemon restarts.
 pub(super) struct Syslog {
@@ -44,9 +44,9 @@ impl Outlet for Syslog {
     }
 
     fn wait(&self, timeout: PollTimeout) {
-        self.connection.iter().for_each(|connection| {
+        if let Some(connection) = &self.connection {
             has_room(connection, timeout);
-        });
+        }
     }
 }
 

@@ -15,7 +15,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::notify::{Call, calls};
 use vrrpd_proto::vrrp::{Notice, NoticeKind};
 
-use super::lane::{Lane, Turn};
+use super::instance_queue::{Lane, Turn};
 use super::queue::{HookId, Queue, Step};
 use crate::script::{Group, ScriptPermissions, Starter};
 
@@ -154,11 +154,9 @@ impl Hooks {
             if let Some(instance) = self.queue.instance(id) {
                 self.not_ready_any_more(instance);
             }
-            self.queue
-                .instance(id)
-                .filter(|instance| !self.wait(*instance))
-                .into_iter()
-                .for_each(&mut on_last);
+            if let Some(instance) = self.queue.instance(id).filter(|instance| !self.wait(*instance)) {
+                on_last(instance);
+            }
             if !self.start(id, call) {
                 self.ended(now, HookEnded(News::Ended(id)));
             }
@@ -261,10 +259,9 @@ impl Hooks {
                             "Script {script} starts beside hooks that still run"
                         );
                     }
-                    self.queue
-                        .instance(id)
-                        .into_iter()
-                        .for_each(|of| *self.ready_of.entry(of).or_default() += 1);
+                    if let Some(instance) = self.queue.instance(id) {
+                        *self.ready_of.entry(instance).or_default() += 1;
+                    }
                     self.ready.push_back((now, id, call));
                 }
                 Step::Dropped(states) => warn!(

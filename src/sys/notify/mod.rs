@@ -3,7 +3,7 @@
 
 mod fifo;
 mod hooks;
-mod lane;
+mod instance_queue;
 mod mail;
 mod queue;
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
 
-use super::lane::{Batch, Lane, Turn};
+use super::instance_queue::{Batch, Lane, Turn};
 
 /// Identifies a started notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

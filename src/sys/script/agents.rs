@@ -18,12 +18,12 @@ use vrrpd_model::config::{Agent, VrrpService};
 use vrrpd_proto::takeover::services::{CallId, CallResult, How, Order, RunningCall, Task};
 use vrrpd_proto::track::Outcome;
 
-use super::complaint::Complaint;
 use super::exit_reason::ExitReason;
 use super::orphan::Orphan;
-use super::runner::{heard_out, outcome};
+use super::runner::outcome;
 use super::spawn::Group;
 use super::starter::Starter;
+use super::stderr::{Complaint, heard_out};
 use super::{ScriptPermission, systemd};
 
 /// `OCF_ROOT`, where agents find their shell library.

@@ -5,8 +5,9 @@
 //! huge pages are disabled because the kernel would clear 2 MB where a few hundred kB are used.
 
 use std::ffi::OsString;
-use std::io;
-use std::sync::OnceLock;
+use std::fmt::Display;
+use std::sync::{LazyLock, OnceLock};
+use std::{fs, io};
 
 use nix::sys::prctl::{get_thp_disable, set_thp_disable};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -88,5 +89,18 @@ impl Inherited {
         let Some(soft) = self.files else { return Ok(()) };
         let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
         Ok(setrlimit(Resource::RLIMIT_NOFILE, soft.min(hard), hard)?)
+    }
+}
+
+/// Resets the OOM score of a child, since the unit's `OOMScoreAdjust` is meant only for the daemon. `process`
+/// is a PID or `self`.
+//=> reset_oom_score
+pub(super) fn leave_to_the_oom_killer(process: &dyn Display) {
+    static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
+        fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.trim_start().starts_with('-'))
+    });
+    if *PROTECTED {
+        // The process may already have exited.
+        let _ = fs::write(format!("/proc/{process}/oom_score_adj"), "0");
     }
 }

@@ -6,9 +6,6 @@ mod agent_environment;
 mod agents;
 #[cfg(test)]
 mod check_and_start_tests;
-mod complaint;
-#[cfg(test)]
-mod executable;
 mod exit_reason;
 mod fence_agents;
 mod inherited;
@@ -18,12 +15,12 @@ mod role;
 mod runner;
 mod spawn;
 mod starter;
+mod stderr;
 mod systemd;
+#[cfg(test)]
+mod test_support;
 
 pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
-pub use complaint::STDERR_MODE;
-#[cfg(test)]
-pub(crate) use executable::{own_account, write_executable};
 pub use fence_agents::NODE_VARIABLE;
 pub use inherited::{do_without_huge_pages, open_as_many_as_allowed};
 pub use orphan::Orphan;
@@ -32,5 +29,8 @@ pub use role::{SCRIPT_ROLE, script_role};
 pub use runner::{Progress, Runner};
 pub use spawn::{Group, Leader};
 pub use starter::Starter;
+pub use stderr::STDERR_MODE;
 pub use systemd::{SYSTEMD_ROLE, release_units, systemd_role};
+#[cfg(test)]
+pub(crate) use test_support::{own_account, write_executable};
 pub use vrrpd_host::{AccountError, Identity};

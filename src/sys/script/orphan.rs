@@ -6,10 +6,10 @@ use std::process::ExitStatus;
 use futures_util::future::BoxFuture;
 use vrrpd_proto::takeover::services::CallResult;
 
-use super::complaint::Complaint;
 use super::exit_reason::ExitReason;
-use super::runner::{heard_out, outcome};
+use super::runner::outcome;
 use super::spawn::Group;
+use super::stderr::{Complaint, heard_out};
 
 /// A running agent of a previous worker.
 pub struct Orphan {

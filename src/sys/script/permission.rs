@@ -12,7 +12,8 @@ use vrrpd_model::config::{
     Account, Command, GlobalDefs, Model, NotifyScripts, Test, TimedCommand, VirtualServer,
 };
 
-use super::spawn::SHELL;
+/// The shell that runs scripts without a `#!` line.
+pub(super) const SHELL: &str = "/bin/sh";
 
 /// A command that may run: its resolved program and user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

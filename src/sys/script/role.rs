@@ -17,7 +17,8 @@ use nix::unistd::{Gid, Uid, dup2_stdout, setgid, setgroups, setuid};
 use vrrpd_host::init_script;
 use vrrpd_host::resources::shortage;
 
-use super::inherited::Inherited;
+use super::inherited::{Inherited, leave_to_the_oom_killer};
+use super::permission::SHELL;
 use super::{Identity, ScriptPermission, agent_environment};
 
 /// The first argument that selects the script role.
@@ -41,7 +42,7 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
         Ok(report) => report,
         Err(error) => return failed(&error, Some(io::stdout())),
     };
-    super::spawn::leave_to_the_oom_killer(&"self");
+    leave_to_the_oom_killer(&"self");
     // The script runs even if the original settings cannot be restored.
     let _ = inherited.take();
     // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
@@ -63,7 +64,7 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     };
     let mut error = exec(Command::new(program).arg0(name));
     if error.raw_os_error() == Some(libc::ENOEXEC) {
-        error = exec(Command::new(super::spawn::SHELL).arg(program));
+        error = exec(Command::new(SHELL).arg(program));
     }
     failed(&error, report)
 }

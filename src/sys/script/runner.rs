@@ -19,10 +19,10 @@ use vrrpd_model::units::any_bytes::path_of;
 use vrrpd_proto::engine::ScriptId;
 use vrrpd_proto::track::{Outcome, Signal};
 
-use super::complaint::{Complaint, Excerpt, FirstLine};
 use super::permission::executed;
 use super::spawn::Group;
 use super::starter::Starter;
+use super::stderr::{Complaint, FirstLine, heard_out};
 use super::{ScriptPermission, ScriptPermissions};
 
 /// The progress of one run of a track script.
@@ -248,18 +248,6 @@ impl Run {
 //=> report_start
 fn tell((id, runner): &(ScriptId, UnboundedSender<ScriptId>)) {
     let _ = runner.send(*id);
-}
-
-/// Waits for the exit of a process while reading its standard error, if there is a pipe. Returns the selected line too.
-//=> wait_capturing
-pub(super) async fn heard_out<T>(
-    exit: impl Future<Output = T>,
-    stderr: Option<Complaint<impl Excerpt>>,
-) -> (T, Option<String>) {
-    match stderr {
-        Some(stderr) => stderr.read_until(exit).await,
-        None => (exit.await, None),
-    }
 }
 
 pub(super) fn outcome(status: ExitStatus) -> Outcome {

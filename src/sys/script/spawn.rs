@@ -2,13 +2,12 @@
 
 use std::borrow::Cow;
 use std::ffi::{OsStr, OsString};
-use std::fmt::Display;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
-use std::sync::{Arc, LazyLock};
 
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
@@ -18,11 +17,10 @@ use tokio::time::sleep;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::units::any_bytes::word_of;
 
-use super::inherited::Inherited;
+use super::inherited::{Inherited, leave_to_the_oom_killer};
+use super::permission::SHELL;
 use super::{ScriptPermission, role};
 
-/// The shell that runs scripts without a `#!` line.
-pub(super) const SHELL: &str = "/bin/sh";
 /// The running binary, even after an upgrade has replaced its file.
 pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
 /// Environment variables that could subvert the shell or loader of another user's program.
@@ -110,19 +108,6 @@ impl Group {
 //=> blocks_signals
 fn holds_signals_back() -> bool {
     SigSet::thread_get_mask().is_ok_and(|mask| mask.iter().next().is_some())
-}
-
-/// Resets the OOM score of a child, since the unit's `OOMScoreAdjust` is meant only for the daemon. `process`
-/// is a PID or `self`.
-//=> reset_oom_score
-pub(super) fn leave_to_the_oom_killer(process: &dyn Display) {
-    static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
-        fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.trim_start().starts_with('-'))
-    });
-    if *PROTECTED {
-        // The process may already have exited.
-        let _ = fs::write(format!("/proc/{process}/oom_score_adj"), "0");
-    }
 }
 
 impl Leader {

@@ -64,7 +64,11 @@ pub(super) struct Watched {
 impl Secrets {
     /// Reads the files. Fails if one of the TLS files is unusable.
     pub(super) fn read(access: &StoreAccess) -> Result<Self, String> {
-        let tls = access.is_encrypted.then(|| Verified::new(&access.tls)).transpose()?;
+        let tls = access
+            .is_encrypted
+            .then(|| Verified::new(&access.tls))
+            .transpose()
+            .map_err(|error| error.to_string())?;
         let credentials = access.user.clone().map(|user| {
             let path = &user.password_file;
             let password = read(path)

@@ -287,7 +287,9 @@ impl Connection {
         let mut is_broken = false;
         let response =
             tls.ask(server, request, &mut |bytes| self.exchange(bytes).inspect_err(|_| is_broken = true));
-        response.map_err(|error| if is_broken { io::Error::other(error).into() } else { Failure::Tls(error) })
+        response.map_err(|error| {
+            if is_broken { io::Error::other(error).into() } else { Failure::Tls(error.to_string()) }
+        })
     }
 
     /// Sends `bytes` and returns the next bytes received, or none if the server has closed the connection.

@@ -3,7 +3,7 @@
 use memchr::memmem;
 use vrrpd_model::config::virtual_server::Url;
 
-use crate::checker::fault::{Fault, quoted};
+use crate::checker::error::{Fault, quoted};
 
 /// Accepted status codes when the configuration has no `status_code`.
 const SUCCESS: (u16, u16) = (200, 299);

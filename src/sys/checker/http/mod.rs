@@ -17,7 +17,7 @@ use vrrpd_proto::balancer::{HttpProbe, Target};
 use super::client::Client;
 use super::conversation::{Dialogue, Turn, hold, hold_on};
 use super::deadline::Deadline;
-use super::fault::{Fault, quoted};
+use super::error::{Fault, quoted};
 use super::tls::Tls;
 
 /// Limit for one header section, in bytes.

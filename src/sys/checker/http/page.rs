@@ -8,7 +8,7 @@ use super::body::Body;
 use super::digest::{Digest, KeepalivedDigest};
 use super::head::Framing;
 use super::pattern::Matcher;
-use crate::checker::fault::Fault;
+use crate::checker::error::Fault;
 
 /// A response whose status has been accepted.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use vrrpd_model::config::virtual_server::Url;
 use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::head::Framing;
-use crate::checker::fault::Fault;
+use crate::checker::error::Fault;
 use crate::checker::libraries::{NoResult, Search, are_patterns_known};
 
 /// Bytes that are buffered for one search. A longer response is searched in overlapping windows.

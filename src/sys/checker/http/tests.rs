@@ -15,7 +15,7 @@ use vrrpd_proto::balancer::{Outcome, ProbeKind};
 
 use super::*;
 use crate::checker::genhash;
-use crate::checker::lab::{PASSED, SHORT, failed, look_at, server, target};
+use crate::checker::test_support::{PASSED, SHORT, failed, look_at, server, target};
 
 /// The MD5 digest of "hello\n".
 const MD5: &str = "B1946AC92492D2347C6235B4D2611184";

@@ -9,8 +9,9 @@ use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-use super::{AddressError, Addresses, message};
+use super::message;
 use crate::kernel::holders::Holder;
+use crate::kernel::netlink::{Refusal, Requests};
 
 /// Safety margin for address lifetimes: the kernel has been measured to remove expired addresses up to 1.07 s
 /// late.
@@ -82,48 +83,39 @@ impl Expiries {
     pub(super) fn give_all_again(&mut self) {
         self.0.values_mut().for_each(|limit| limit.waiting = limit.placed.len());
     }
-}
 
-impl Addresses {
-    /// Makes the kernel remove the addresses of `holder` shortly before `ends`, unless a later call extends
-    /// the time. `None` cancels the expiry.
-    ///
-    /// It applies to addresses added since the first call for this holder. [`Self::renew_lifetimes`] updates
-    /// those that already exist.
-    pub fn expire(&mut self, holder: Holder, ends: Option<Instant>) {
-        let limit = self.expiries.0.entry(holder).or_default();
-        (limit.ends, limit.waiting) = (ends, limit.placed.len());
+    /// Sets when the addresses of `holder` expire, and marks them for renewal.
+    pub(super) fn set(&mut self, holder: Holder, ends: Option<Instant>) {
+        let limit = self.0.entry(holder).or_default();
+        limit.ends = ends;
+        limit.waiting = limit.placed.len();
         if ends.is_none() && limit.placed.is_empty() {
-            self.expiries.0.remove(&holder);
+            self.0.remove(&holder);
         }
     }
 
-    /// Whether [`Self::renew_lifetimes`] has work to do.
-    //=> has_pending_lifetimes
-    pub fn owes_time(&self) -> bool {
-        self.expiries.0.values().any(|limit| limit.waiting > 0)
+    pub(super) fn has_pending(&self) -> bool {
+        self.0.values().any(|limit| limit.waiting > 0)
     }
 
-    /// Updates the lifetime of the next few addresses. Returns the errors for addresses whose previous update
-    /// did not fail.
-    //=> renew_lifetimes
-    pub fn give_time(&mut self, now: Instant) -> Vec<AddressError> {
-        let next = self.expiries.0.iter_mut().find(|(_, limit)| limit.waiting > 0);
+    /// Sends the lifetime of the next few pending addresses to the kernel. Returns the new errors.
+    pub(super) fn renew(&mut self, now: Instant, requests: &mut Requests) -> Vec<Refusal> {
+        let next = self.0.iter_mut().find(|(_, limit)| limit.waiting > 0);
         let Some((holder, limit)) = next else { return Vec::new() };
         let (holder, left, count) = (*holder, limit.left(now), limit.waiting.min(SLICE));
         limit.waiting -= count;
         let mut batch: Vec<Placed> = limit.placed.drain(..count).collect();
         let messages = batch.iter().map(|placed| message::to_add_for(&placed.address, left));
         let messages = messages.map(RouteNetlinkMessage::NewAddress);
-        let results = self.requests.perform(messages, NLM_F_CREATE | NLM_F_REPLACE);
+        let results = requests.perform(messages, NLM_F_CREATE | NLM_F_REPLACE);
         let mut errors = Vec::new();
         for (placed, result) in batch.iter_mut().zip(results) {
             let was_refused = std::mem::replace(&mut placed.is_refused, result.is_err());
-            errors.extend(result.err().filter(|_| !was_refused).map(AddressError::Add));
+            errors.extend(result.err().filter(|_| !was_refused));
         }
         limit.placed.extend(batch);
         if limit.ends.is_none() && limit.waiting == 0 {
-            self.expiries.0.remove(&holder);
+            self.0.remove(&holder);
         }
         errors
     }

@@ -8,7 +8,7 @@ use vrrpd_model::config::Prefix;
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-use super::super::holders::{Holder, Holders};
+use crate::kernel::holders::{Holder, Holders};
 
 /// The addresses that vrrpd has added, with the holders of each.
 #[derive(Debug, Default)]

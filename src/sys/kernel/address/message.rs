@@ -40,7 +40,8 @@ pub(super) fn to_add_for(placed: &InterfaceAddress, seconds: Option<u32>) -> Add
         Family::V6 => valid.min(placed.address.preferred_lifetime),
     };
     let mut lifetime = CacheInfo::default();
-    (lifetime.ifa_preferred, lifetime.ifa_valid) = (preferred, valid);
+    lifetime.ifa_preferred = preferred;
+    lifetime.ifa_valid = valid;
     message.attributes.push(AddressAttribute::CacheInfo(lifetime));
     message
 }

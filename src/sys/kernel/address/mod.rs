@@ -1,23 +1,23 @@
 //! Adds and removes virtual IPs through synchronous netlink requests.
 
-mod departed;
 mod expiry;
 mod held;
 mod message;
 mod own_removals;
-mod spared;
+mod pending_removals;
+mod secondaries;
 
 use std::collections::HashSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
 
-use departed::Departed;
 use expiry::Expiries;
 use held::Held;
 use nix::errno::Errno;
 pub use own_removals::OwnRemovals;
 pub(super) use own_removals::{AddressKey, key_of};
+use pending_removals::Departed;
 use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use tracing::{debug, error, warn};
 use vrrpd_host::netlink::RouteNetlinkMessage;
@@ -30,7 +30,7 @@ use super::holders::Holder;
 use super::netlink::{Refusal, Requests, address_of, request_addresses};
 use super::network_manager::Remover;
 use super::promote_secondaries::Promotion;
-use super::refused::Refused;
+use super::retry_queue::Refused;
 
 /// Why an address could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -182,6 +182,28 @@ impl Addresses {
         waiting
     }
 
+    /// Makes the kernel remove the addresses of `holder` shortly before `ends`, unless a later call extends
+    /// the time. `None` cancels the expiry.
+    ///
+    /// It applies to addresses added since the first call for this holder. [`Self::renew_lifetimes`] updates
+    /// those that already exist.
+    pub fn expire(&mut self, holder: Holder, ends: Option<Instant>) {
+        self.expiries.set(holder, ends);
+    }
+
+    /// Whether [`Self::renew_lifetimes`] has work to do.
+    //=> has_pending_lifetimes
+    pub fn owes_time(&self) -> bool {
+        self.expiries.has_pending()
+    }
+
+    /// Updates the lifetime of the next few addresses. Returns the errors for addresses whose previous update
+    /// did not fail.
+    //=> renew_lifetimes
+    pub fn give_time(&mut self, now: Instant) -> Vec<AddressError> {
+        self.expiries.renew(now, &mut self.requests).into_iter().map(AddressError::Add).collect()
+    }
+
     /// Releases `addresses[part]` for `holder`, and removes those that have no other holder.
     //=> release
     pub fn give_up(
@@ -198,7 +220,7 @@ impl Addresses {
         if !refused.is_empty() {
             let own = addresses.iter().filter(|placed| !self.held.is_shared(holder, placed));
             let own: Vec<InterfaceAddress> = own.cloned().collect();
-            self.remove_sparing_others(&own, &refused);
+            secondaries::remove_sparing_others(&mut self.requests, &self.own, &own, &refused);
         }
         let release = |index| Some((index, self.held.release(holder, &addresses[index])?));
         let (indices, gone): (Vec<usize>, Vec<InterfaceAddress>) = part.filter_map(release).unzip();
@@ -220,7 +242,7 @@ impl Addresses {
     pub fn remove(&mut self, addresses: &[InterfaceAddress]) -> Vec<(usize, AddressError)> {
         let promotion = promotion(addresses);
         if !promotion.refused().is_empty() {
-            self.remove_sparing_others(addresses, promotion.refused());
+            secondaries::remove_sparing_others(&mut self.requests, &self.own, addresses, promotion.refused());
         }
         self.take_off(addresses)
     }

@@ -10,9 +10,9 @@ use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::LinkAddress;
 
 /// Identifies an address by interface, IP address and prefix length.
-pub(in super::super) type AddressKey = (IfIndex, IpAddr, u8);
+pub(crate) type AddressKey = (IfIndex, IpAddr, u8);
 
-pub(in super::super) fn key_of(address: &LinkAddress) -> AddressKey {
+pub(crate) fn key_of(address: &LinkAddress) -> AddressKey {
     (address.interface, address.address, address.prefix_len)
 }
 
@@ -47,18 +47,18 @@ impl OwnRemovals {
 
     /// Records that the notification for an added address has arrived.
     //=> confirm_addition
-    pub(in super::super) fn told(&self, added: &LinkAddress) {
+    pub(crate) fn told(&self, added: &LinkAddress) {
         self.0.borrow_mut().added.remove(&key_of(added));
     }
 
     /// Takes the added addresses whose notification has not arrived.
     //=> take_unconfirmed
-    pub(in super::super) fn take_untold(&self) -> HashSet<AddressKey> {
+    pub(crate) fn take_untold(&self) -> HashSet<AddressKey> {
         std::mem::take(&mut self.0.borrow_mut().added)
     }
 
     /// Whether a removal notification matches a removal by this process. A match consumes the record.
-    pub(in super::super) fn take(&self, gone: &LinkAddress) -> bool {
+    pub(crate) fn take(&self, gone: &LinkAddress) -> bool {
         let mut pending = self.0.borrow_mut();
         let key = key_of(gone);
         let Some(count) = pending.removed.get_mut(&key) else { return false };
@@ -72,7 +72,7 @@ impl OwnRemovals {
     /// Records the netlink port of another process that removed an address. For IPv6 the kernel reports port
     /// 0.
     //=> record_foreign_removal
-    pub(in super::super) fn note_other(&self, port: u32) {
+    pub(crate) fn note_other(&self, port: u32) {
         self.0.borrow_mut().other = (port != 0).then_some(port);
     }
 
@@ -83,7 +83,7 @@ impl OwnRemovals {
     }
 
     /// Forgets the pending removals, after their notifications were lost or discarded.
-    pub(in super::super) fn forget(&self) {
+    pub(crate) fn forget(&self) {
         self.0.borrow_mut().removed.clear();
     }
 }

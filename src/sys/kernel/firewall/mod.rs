@@ -5,9 +5,11 @@
 //! one transaction, and a flushed one is restored. Rejected changes are logged and retried.
 
 mod entry;
-mod keeper;
+mod error;
+mod matchers;
 mod ruleset;
 mod tables;
+mod thread;
 mod vmac;
 mod wanted;
 
@@ -16,7 +18,6 @@ use std::net::Ipv6Addr;
 use std::sync::Arc;
 use std::{io, mem};
 
-use nix::errno::Errno;
 use nix::ifaddrs::getifaddrs;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{FirewallTable, OwnInterface, OwnKind};
@@ -25,37 +26,10 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use self::entry::Entry;
-use self::keeper::{Change, Keeper};
 use self::tables::{FAMILIES, Tables};
-use super::netlink::Refusal;
+use self::thread::{Change, Keeper};
 use super::nftables::may_have_tables;
 use super::{now, rest_until};
-
-/// Why a firewall table could not be changed.
-#[derive(Debug, thiserror::Error)]
-enum FirewallError {
-    /// The netlink socket cannot be opened.
-    #[error("no netlink socket for nftables: {0}")]
-    Socket(#[source] io::Error),
-    /// The kernel rejected a transaction.
-    #[error("nftables table `{table}`: {why}")]
-    Refused {
-        table: String,
-        #[source]
-        why: Refusal,
-    },
-}
-
-impl FirewallError {
-    /// Whether the kernel lacks nftables, or a feature that the rules need.
-    //=> is_unsupported
-    fn is_for_want_of_support(&self) -> bool {
-        match self {
-            Self::Socket(_) => true,
-            Self::Refused { why, .. } => why.is(Errno::ENOENT) || why.is(Errno::EOPNOTSUPP),
-        }
-    }
-}
 
 /// Identifies a submitted firewall change, for waiting until it has been applied. Changes are applied in
 /// order, in batches.

@@ -9,6 +9,7 @@ use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
 use super::entry::{Entry, Part};
+use super::matchers::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
 use super::vmac;
 use crate::kernel::nftables::{Expressions, Header, Hook, Member, Message, Meta, SetOf, Table, Verdict};
 
@@ -22,14 +23,12 @@ const OUT: &str = "out";
 const IN_LINK_LOCAL: &str = "in_link_local";
 const OUT_LINK_LOCAL: &str = "out_link_local";
 
-/// The ICMPv6 types of neighbour solicitation and advertisement (RFC 4861 §4.3, §4.4).
+/// The ICMPv6 type of a neighbour solicitation (RFC 4861 §4.3).
 const SOLICITATION: u8 = 135;
-pub(super) const ADVERTISEMENT: u8 = 136;
 
 /// Key types of the sets, with the type IDs that `nft` uses to print them.
 const IPV4_ADDRESS: SetOf = SetOf { bytes: 4, printed_as: 7, native: false };
 const IPV6_ADDRESS: SetOf = SetOf { bytes: 16, printed_as: 8, native: false };
-pub(super) const ICMPV6_TYPE: SetOf = SetOf { bytes: 1, printed_as: 29, native: false };
 /// The concatenated key type `ipv6_addr . iface_index`.
 const IPV6_ADDRESS_AND_INTERFACE: SetOf = SetOf { bytes: 20, printed_as: 8 << 6 | 20, native: false };
 
@@ -157,17 +156,6 @@ fn ipv6(table: Table<'_>, settings: &FirewallTable, messages: &mut Vec<Message>)
 
 fn discovery() -> Expressions {
     icmpv6_type().looked_up_in(DISCOVERY)
-}
-
-/// Matches ICMPv6 packets and loads their type into the first register.
-pub(super) fn icmpv6_type() -> Expressions {
-    const ICMPV6: u8 = 58;
-    let icmp = Expressions::default().load_meta(Meta::Protocol).is(&[ICMPV6]);
-    icmp.load(Header::Transport, 0, 1)
-}
-
-pub(super) fn ending(settings: &FirewallTable, rule: Expressions, verdict: Verdict) -> Expressions {
-    if settings.counters { rule.counter().verdict(verdict) } else { rule.verdict(verdict) }
 }
 
 /// An IPv6 address with these two leading bytes, followed by zeros.

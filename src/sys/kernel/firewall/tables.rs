@@ -7,8 +7,8 @@ use tracing::{debug, info, warn};
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
-use super::FirewallError;
 use super::entry::{Entry, Part};
+use super::error::FirewallError;
 use super::ruleset;
 use super::wanted::{Changes, Wanted};
 use crate::kernel::nftables::{Message, Transactions};

@@ -13,7 +13,7 @@ use vrrpd_model::config::{FirewallTable, OwnInterface};
 use vrrpd_model::units::Family;
 
 use super::entry::Entry;
-use super::ruleset::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
+use super::matchers::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
 use crate::kernel::nftables::{Expressions, Header, Hook, Message, Meta, SetOf, Table, Verdict};
 
 /// The map from a VMAC's name to its parent's interface index.

@@ -9,38 +9,38 @@ use vrrpd_proto::balancer::{
     DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, Traffic,
 };
 
+use super::constants;
 use super::generic::attribute;
-use super::numbers;
 
 /// Decodes a service from the attributes of a reply.
 pub(super) fn service(reply: &[u8]) -> Option<(ServiceId, ServiceSettings)> {
-    let attributes = attribute(reply, numbers::ABOUT_SERVICE)?;
-    let family = family(attributes, numbers::SVC_AF)?;
-    let selector = match number(attributes, numbers::SVC_FWMARK) {
+    let attributes = attribute(reply, constants::ABOUT_SERVICE)?;
+    let family = family(attributes, constants::SVC_AF)?;
+    let selector = match number(attributes, constants::SVC_FWMARK) {
         Some(mark) => Selector::Fwmark(mark),
         None => Selector::Address {
-            protocol: protocol(short(attributes, numbers::SVC_PROTOCOL)?)?,
-            address: address(attributes, numbers::SVC_ADDR, family)?,
-            port: port(attributes, numbers::SVC_PORT)?,
+            protocol: protocol(short(attributes, constants::SVC_PROTOCOL)?)?,
+            address: address(attributes, constants::SVC_ADDR, family)?,
+            port: port(attributes, constants::SVC_PORT)?,
         },
     };
-    let flags = number(attributes, numbers::SVC_FLAGS)?;
-    let persistent = flags & numbers::FLAG_PERSISTENT != 0;
-    let timeout = Duration::from_secs(number(attributes, numbers::SVC_TIMEOUT)?.into());
+    let flags = number(attributes, constants::SVC_FLAGS)?;
+    let persistent = flags & constants::FLAG_PERSISTENT != 0;
+    let timeout = Duration::from_secs(number(attributes, constants::SVC_TIMEOUT)?.into());
     let settings = ServiceSettings {
-        scheduler: text(attributes, numbers::SVC_SCHED_NAME).unwrap_or_default(),
-        scheduler_flags: numbers::FLAG_SCHEDULER.map(|flag| flags & flag != 0),
-        one_packet: flags & numbers::FLAG_ONE_PACKET != 0,
+        scheduler: text(attributes, constants::SVC_SCHED_NAME).unwrap_or_default(),
+        scheduler_flags: constants::FLAG_SCHEDULER.map(|flag| flags & flag != 0),
+        one_packet: flags & constants::FLAG_ONE_PACKET != 0,
         persistence: persistent.then_some(timeout),
         granularity: granularity(attributes, family),
-        engine: text(attributes, numbers::SVC_PE_NAME),
+        engine: text(attributes, constants::SVC_PE_NAME),
     };
     Some((ServiceId { family, selector }, settings))
 }
 
 /// The persistence granularity; `None` for a full-length mask, which treats each client separately.
 fn granularity(attributes: &[u8], family: Family) -> Option<u32> {
-    let bytes = value(attributes, numbers::SVC_NETMASK)?;
+    let bytes = value(attributes, constants::SVC_NETMASK)?;
     let (granularity, whole) = match family {
         Family::V4 => (u32::from_be_bytes(bytes), u32::MAX),
         Family::V6 => (u32::from_ne_bytes(bytes), 128),
@@ -50,38 +50,38 @@ fn granularity(attributes: &[u8], family: Family) -> Option<u32> {
 
 /// Decodes a destination from the attributes of a reply. `service` is the address family of its service.
 pub(super) fn destination(reply: &[u8], service: Family) -> Option<(DestinationId, DestinationSettings)> {
-    let attributes = attribute(reply, numbers::ABOUT_DEST)?;
+    let attributes = attribute(reply, constants::ABOUT_DEST)?;
     // Kernels before 3.18 omit the family, since they support only that of the service.
-    let family = family(attributes, numbers::DEST_ADDR_FAMILY).unwrap_or(service);
+    let family = family(attributes, constants::DEST_ADDR_FAMILY).unwrap_or(service);
     let id = DestinationId {
-        address: address(attributes, numbers::DEST_ADDR, family)?,
-        port: port(attributes, numbers::DEST_PORT)?,
+        address: address(attributes, constants::DEST_ADDR, family)?,
+        port: port(attributes, constants::DEST_PORT)?,
     };
     let settings = DestinationSettings {
-        forwarding: match number(attributes, numbers::DEST_FWD_METHOD)? & numbers::METHOD_MASK {
-            numbers::METHOD_NAT => Forwarding::Nat,
-            numbers::METHOD_TUNNEL => Forwarding::Tunnel(tunnel(attributes)?),
+        forwarding: match number(attributes, constants::DEST_FWD_METHOD)? & constants::METHOD_MASK {
+            constants::METHOD_NAT => Forwarding::Nat,
+            constants::METHOD_TUNNEL => Forwarding::Tunnel(tunnel(attributes)?),
             _ => Forwarding::Direct,
         },
-        weight: number(attributes, numbers::DEST_WEIGHT)?,
-        upper_threshold: number(attributes, numbers::DEST_U_THRESH)?,
-        lower_threshold: number(attributes, numbers::DEST_L_THRESH)?,
+        weight: number(attributes, constants::DEST_WEIGHT)?,
+        upper_threshold: number(attributes, constants::DEST_U_THRESH)?,
+        lower_threshold: number(attributes, constants::DEST_L_THRESH)?,
     };
     Some((id, settings))
 }
 
 /// Decodes the counters of a service. They are zero on kernels before 4.1, which lack 64-bit statistics.
 pub(super) fn service_traffic(reply: &[u8]) -> Traffic {
-    let attributes = attribute(reply, numbers::ABOUT_SERVICE).unwrap_or_default();
-    Traffic { counts: counts(attributes, numbers::SVC_STATS64), connections: [0; 3] }
+    let attributes = attribute(reply, constants::ABOUT_SERVICE).unwrap_or_default();
+    Traffic { counts: counts(attributes, constants::SVC_STATS64), connections: [0; 3] }
 }
 
 /// Decodes the counters of a destination.
 pub(super) fn destination_traffic(reply: &[u8]) -> Traffic {
-    let attributes = attribute(reply, numbers::ABOUT_DEST).unwrap_or_default();
-    let kinds = [numbers::DEST_ACTIVE_CONNS, numbers::DEST_INACT_CONNS, numbers::DEST_PERSIST_CONNS];
+    let attributes = attribute(reply, constants::ABOUT_DEST).unwrap_or_default();
+    let kinds = [constants::DEST_ACTIVE_CONNS, constants::DEST_INACT_CONNS, constants::DEST_PERSIST_CONNS];
     let connections = kinds.map(|kind| number(attributes, kind).unwrap_or_default());
-    Traffic { counts: counts(attributes, numbers::DEST_STATS64), connections }
+    Traffic { counts: counts(attributes, constants::DEST_STATS64), connections }
 }
 
 /// Decodes the `IPVS_STATS_ATTR_*` attributes, which are numbered from 1 in the order of [`Traffic::counts`].
@@ -94,21 +94,21 @@ fn counts(attributes: &[u8], kind: u16) -> [u64; 10] {
 }
 
 fn tunnel(attributes: &[u8]) -> Option<Tunnel> {
-    let flags = short(attributes, numbers::DEST_TUN_FLAGS).unwrap_or_default();
-    let checksum = if flags & numbers::TUNNEL_REMOTE_CHECKSUM != 0 {
+    let flags = short(attributes, constants::DEST_TUN_FLAGS).unwrap_or_default();
+    let checksum = if flags & constants::TUNNEL_REMOTE_CHECKSUM != 0 {
         Checksum::Remote
-    } else if flags & numbers::TUNNEL_CHECKSUM != 0 {
+    } else if flags & constants::TUNNEL_CHECKSUM != 0 {
         Checksum::Full
     } else {
         Checksum::None
     };
     // Kernels before 5.3 omit the tunnel type, since they support only IPIP.
-    match value(attributes, numbers::DEST_TUN_TYPE).map_or(numbers::TUNNEL_IPIP, u8::from_ne_bytes) {
-        numbers::TUNNEL_IPIP => Some(Tunnel::Ipip),
-        numbers::TUNNEL_GUE => {
-            Some(Tunnel::Gue { port: port(attributes, numbers::DEST_TUN_PORT)?, checksum })
+    match value(attributes, constants::DEST_TUN_TYPE).map_or(constants::TUNNEL_IPIP, u8::from_ne_bytes) {
+        constants::TUNNEL_IPIP => Some(Tunnel::Ipip),
+        constants::TUNNEL_GUE => {
+            Some(Tunnel::Gue { port: port(attributes, constants::DEST_TUN_PORT)?, checksum })
         }
-        numbers::TUNNEL_GRE => Some(Tunnel::Gre { checksum }),
+        constants::TUNNEL_GRE => Some(Tunnel::Gre { checksum }),
         _ => None,
     }
 }

@@ -7,40 +7,43 @@ use vrrpd_model::config::virtual_server::{Checksum, Forwarding, Protocol, Tunnel
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::{DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings};
 
-use super::super::netlink::Attributes;
-use super::{Timeouts, numbers};
+use super::{Timeouts, constants};
+use crate::kernel::netlink::Attributes;
 
 /// Appends the attributes that identify a service.
 pub(super) fn service_id(list: Attributes, id: &ServiceId) -> Attributes {
-    let family = list.value(numbers::SVC_AF, address_family(id.family));
+    let family = list.value(constants::SVC_AF, address_family(id.family));
     match id.selector {
-        Selector::Fwmark(mark) => family.value(numbers::SVC_FWMARK, mark.to_ne_bytes()),
+        Selector::Fwmark(mark) => family.value(constants::SVC_FWMARK, mark.to_ne_bytes()),
         Selector::Address { protocol, address, port } => family
-            .value(numbers::SVC_PROTOCOL, protocol_number(protocol).to_ne_bytes())
-            .value(numbers::SVC_ADDR, address_bytes(address))
-            .value(numbers::SVC_PORT, port.to_be_bytes()),
+            .value(constants::SVC_PROTOCOL, protocol_number(protocol).to_ne_bytes())
+            .value(constants::SVC_ADDR, address_bytes(address))
+            .value(constants::SVC_PORT, port.to_be_bytes()),
     }
 }
 
 /// Appends the identity and the settings of a service.
 pub(super) fn whole_service(list: Attributes, id: &ServiceId, settings: &ServiceSettings) -> Attributes {
-    let scheduled = service_id(list, id).text(numbers::SVC_SCHED_NAME, &settings.scheduler);
+    let scheduled = service_id(list, id).text(constants::SVC_SCHED_NAME, &settings.scheduler);
     let with_engine = settings
         .engine
         .iter()
-        .fold(scheduled, |attributes, name| attributes.text(numbers::SVC_PE_NAME, name));
+        .fold(scheduled, |attributes, name| attributes.text(constants::SVC_PE_NAME, name));
     let every_flag_counts = u32::MAX;
     with_engine
-        .bytes(numbers::SVC_FLAGS, &[flags(settings).to_ne_bytes(), every_flag_counts.to_ne_bytes()].concat())
-        .value(numbers::SVC_TIMEOUT, seconds(settings.persistence.unwrap_or_default()))
-        .value(numbers::SVC_NETMASK, granularity(id.family, settings.granularity))
+        .bytes(
+            constants::SVC_FLAGS,
+            &[flags(settings).to_ne_bytes(), every_flag_counts.to_ne_bytes()].concat(),
+        )
+        .value(constants::SVC_TIMEOUT, seconds(settings.persistence.unwrap_or_default()))
+        .value(constants::SVC_NETMASK, granularity(id.family, settings.granularity))
 }
 
 fn flags(settings: &ServiceSettings) -> u32 {
-    let chosen = settings.scheduler_flags.iter().zip(numbers::FLAG_SCHEDULER).filter(|(set, _)| **set);
+    let chosen = settings.scheduler_flags.iter().zip(constants::FLAG_SCHEDULER).filter(|(set, _)| **set);
     let of_scheduler = chosen.fold(0, |flags, (_, flag)| flags | flag);
-    let persistent = if settings.persistence.is_some() { numbers::FLAG_PERSISTENT } else { 0 };
-    let one_packet = if settings.one_packet { numbers::FLAG_ONE_PACKET } else { 0 };
+    let persistent = if settings.persistence.is_some() { constants::FLAG_PERSISTENT } else { 0 };
+    let one_packet = if settings.one_packet { constants::FLAG_ONE_PACKET } else { 0 };
     of_scheduler | persistent | one_packet
 }
 
@@ -55,9 +58,9 @@ fn granularity(family: Family, granularity: Option<u32>) -> [u8; 4] {
 
 /// Appends the attributes that identify a destination.
 pub(super) fn destination_id(list: Attributes, id: &DestinationId) -> Attributes {
-    list.value(numbers::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
-        .value(numbers::DEST_ADDR, address_bytes(id.address))
-        .value(numbers::DEST_PORT, id.port.to_be_bytes())
+    list.value(constants::DEST_ADDR_FAMILY, address_family(Family::of(id.address)))
+        .value(constants::DEST_ADDR, address_bytes(id.address))
+        .value(constants::DEST_PORT, id.port.to_be_bytes())
 }
 
 /// Appends the identity and the settings of a destination.
@@ -67,34 +70,34 @@ pub(super) fn whole_destination(
     settings: &DestinationSettings,
 ) -> Attributes {
     let (method, tunnel) = match settings.forwarding {
-        Forwarding::Nat => (numbers::METHOD_NAT, None),
-        Forwarding::Direct => (numbers::METHOD_DIRECT, None),
-        Forwarding::Tunnel(tunnel) => (numbers::METHOD_TUNNEL, Some(tunnel)),
+        Forwarding::Nat => (constants::METHOD_NAT, None),
+        Forwarding::Direct => (constants::METHOD_DIRECT, None),
+        Forwarding::Tunnel(tunnel) => (constants::METHOD_TUNNEL, Some(tunnel)),
     };
     let shared = destination_id(list, id)
-        .value(numbers::DEST_FWD_METHOD, method.to_ne_bytes())
-        .value(numbers::DEST_WEIGHT, settings.weight.to_ne_bytes());
+        .value(constants::DEST_FWD_METHOD, method.to_ne_bytes())
+        .value(constants::DEST_WEIGHT, settings.weight.to_ne_bytes());
     let with_tunnel = match tunnel {
         None => shared,
-        Some(Tunnel::Ipip) => shared.value(numbers::DEST_TUN_TYPE, [numbers::TUNNEL_IPIP]),
+        Some(Tunnel::Ipip) => shared.value(constants::DEST_TUN_TYPE, [constants::TUNNEL_IPIP]),
         Some(Tunnel::Gue { port, checksum }) => shared
-            .value(numbers::DEST_TUN_TYPE, [numbers::TUNNEL_GUE])
-            .value(numbers::DEST_TUN_PORT, port.to_be_bytes())
-            .value(numbers::DEST_TUN_FLAGS, checksum_flag(checksum)),
+            .value(constants::DEST_TUN_TYPE, [constants::TUNNEL_GUE])
+            .value(constants::DEST_TUN_PORT, port.to_be_bytes())
+            .value(constants::DEST_TUN_FLAGS, checksum_flag(checksum)),
         Some(Tunnel::Gre { checksum }) => shared
-            .value(numbers::DEST_TUN_TYPE, [numbers::TUNNEL_GRE])
-            .value(numbers::DEST_TUN_FLAGS, checksum_flag(checksum)),
+            .value(constants::DEST_TUN_TYPE, [constants::TUNNEL_GRE])
+            .value(constants::DEST_TUN_FLAGS, checksum_flag(checksum)),
     };
     with_tunnel
-        .value(numbers::DEST_U_THRESH, settings.upper_threshold.to_ne_bytes())
-        .value(numbers::DEST_L_THRESH, settings.lower_threshold.to_ne_bytes())
+        .value(constants::DEST_U_THRESH, settings.upper_threshold.to_ne_bytes())
+        .value(constants::DEST_L_THRESH, settings.lower_threshold.to_ne_bytes())
 }
 
 fn checksum_flag(checksum: Checksum) -> [u8; 2] {
     let flag = match checksum {
         Checksum::None => 0,
-        Checksum::Full => numbers::TUNNEL_CHECKSUM,
-        Checksum::Remote => numbers::TUNNEL_REMOTE_CHECKSUM,
+        Checksum::Full => constants::TUNNEL_CHECKSUM,
+        Checksum::Remote => constants::TUNNEL_REMOTE_CHECKSUM,
     };
     flag.to_ne_bytes()
 }
@@ -130,20 +133,20 @@ fn address_bytes(address: IpAddr) -> [u8; 16] {
 
 /// The attributes of a service command; `fill` describes the service.
 pub(super) fn of_service(fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
-    Attributes::default().within(numbers::ABOUT_SERVICE, fill)
+    Attributes::default().within(constants::ABOUT_SERVICE, fill)
 }
 
 /// The attributes of a destination command; `fill` describes the destination.
 pub(super) fn of_destination(service: &ServiceId, fill: impl FnOnce(Attributes) -> Attributes) -> Attributes {
-    of_service(|list| service_id(list, service)).within(numbers::ABOUT_DEST, fill)
+    of_service(|list| service_id(list, service)).within(constants::ABOUT_DEST, fill)
 }
 
 /// Encodes the connection timeouts. Zero leaves a timeout unchanged.
 pub(super) fn timeouts(timeouts: &Timeouts) -> Attributes {
     Attributes::default()
-        .value(numbers::ABOUT_TIMEOUT_TCP, seconds(timeouts.tcp))
-        .value(numbers::ABOUT_TIMEOUT_TCP_FIN, seconds(timeouts.tcp_fin))
-        .value(numbers::ABOUT_TIMEOUT_UDP, seconds(timeouts.udp))
+        .value(constants::ABOUT_TIMEOUT_TCP, seconds(timeouts.tcp))
+        .value(constants::ABOUT_TIMEOUT_TCP_FIN, seconds(timeouts.tcp_fin))
+        .value(constants::ABOUT_TIMEOUT_UDP, seconds(timeouts.udp))
 }
 
 fn seconds(time: Duration) -> [u8; 4] {

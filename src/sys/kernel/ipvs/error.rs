@@ -4,7 +4,7 @@ use nix::errno::Errno;
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_proto::balancer::{Change, DestinationId, Selector, ServiceId};
 
-use super::super::netlink::Refusal;
+use crate::kernel::netlink::Refusal;
 
 /// Why IPVS is unavailable, or why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -7,7 +7,7 @@ use rtnetlink::packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerial
 use rtnetlink::sys::protocols::NETLINK_GENERIC;
 use vrrpd_host::netlink::Message;
 
-use super::super::netlink::{Attributes, Requests};
+use crate::kernel::netlink::{Attributes, Requests};
 
 /// The controller that resolves family names: `GENL_ID_CTRL`, `CTRL_CMD_GETFAMILY`, `CTRL_ATTR_FAMILY_ID` and
 /// `CTRL_ATTR_FAMILY_NAME`.

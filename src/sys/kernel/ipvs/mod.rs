@@ -1,12 +1,13 @@
 //! Reads and changes the kernel's IPVS table, connection timeouts and sync daemons over generic netlink.
 
+mod constants;
 mod decode;
 mod encode;
 mod error;
 mod generic;
 mod module;
-mod numbers;
 mod sync_daemon;
+mod timeouts;
 mod tunnel_support;
 #[cfg(test)]
 mod wire_tests;
@@ -15,7 +16,6 @@ use std::io;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 use vrrpd_model::config::ReceiveBuffer;
 use vrrpd_proto::balancer::{Change, Counted, DestinationId, DestinationSettings, ServiceId, TableEntry};
@@ -24,21 +24,12 @@ pub use self::error::IpvsError;
 use self::error::{Order, refused, refused_change};
 use self::generic::{GenericMessage, family_number};
 pub use self::sync_daemon::{SyncDaemon, SyncRole};
+pub use self::timeouts::Timeouts;
 use self::tunnel_support::TunnelSupport;
 use super::netlink::{Attributes, Refusal, Requests};
 
 /// The generic netlink family name of IPVS.
 const FAMILY: &str = "IPVS";
-
-/// The idle timeouts of IPVS connections (`lvs_timeouts`). When setting them, zero leaves a timeout
-/// unchanged.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Timeouts {
-    pub tcp: Duration,
-    /// The timeout for TCP connections after a FIN.
-    pub tcp_fin: Duration,
-    pub udp: Duration,
-}
 
 /// A handle to IPVS in the network namespace in which it was opened.
 pub struct Ipvs {
@@ -58,7 +49,7 @@ impl Ipvs {
         let mut requests = Requests::new().map_err(unavailable)?;
         let mut family = family_number(&mut requests, FAMILY);
         if family.as_ref().is_err_and(|error| error.raw_os_error() == Some(libc::ENOENT)) {
-            module::load().map_err(IpvsError::Unavailable)?;
+            module::load()?;
             family = family_number(&mut requests, FAMILY);
         }
         let mut ipvs =
@@ -98,7 +89,7 @@ impl Ipvs {
 
     /// Reads the whole table, including the entries of other programs.
     pub fn table(&mut self) -> io::Result<Vec<TableEntry>> {
-        let everything = self.message(numbers::CMD_GET_SERVICE, Attributes::default());
+        let everything = self.message(constants::CMD_GET_SERVICE, Attributes::default());
         let services = self.requests.dump(&everything)?;
         let services = services.iter().filter_map(|reply| decode::service(&reply.attributes));
         services
@@ -112,7 +103,7 @@ impl Ipvs {
     /// The query failed, for example because the module was unloaded.
     pub fn has(&mut self, service: &ServiceId) -> io::Result<bool> {
         let payload = encode::of_service(|list| encode::service_id(list, service));
-        let query = self.message(numbers::CMD_GET_SERVICE, payload);
+        let query = self.message(constants::CMD_GET_SERVICE, payload);
         match self.requests.get(query) {
             Ok(_) => Ok(true),
             Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(false),
@@ -122,13 +113,13 @@ impl Ipvs {
 
     /// Reads the counters of all services and destinations, including those of other programs.
     pub fn traffic(&mut self) -> io::Result<Counted> {
-        let everything = self.message(numbers::CMD_GET_SERVICE, Attributes::default());
+        let everything = self.message(constants::CMD_GET_SERVICE, Attributes::default());
         let mut counted = Counted::default();
         for reply in self.requests.dump(&everything)? {
             let Some((service, _)) = decode::service(&reply.attributes) else { continue };
             counted.insert((service, None), decode::service_traffic(&reply.attributes));
             let all = self.message(
-                numbers::CMD_GET_DEST,
+                constants::CMD_GET_DEST,
                 encode::of_service(|list| encode::service_id(list, &service)),
             );
             for reply in self.requests.dump(&all)? {
@@ -144,27 +135,27 @@ impl Ipvs {
     /// Reads the destinations of a service; empty if the service does not exist.
     pub fn destinations(&mut self, of: &ServiceId) -> io::Result<Vec<(DestinationId, DestinationSettings)>> {
         let all =
-            self.message(numbers::CMD_GET_DEST, encode::of_service(|list| encode::service_id(list, of)));
+            self.message(constants::CMD_GET_DEST, encode::of_service(|list| encode::service_id(list, of)));
         let replies = self.requests.dump(&all)?;
         Ok(replies.iter().filter_map(|reply| decode::destination(&reply.attributes, of.family)).collect())
     }
 
     /// Reads the connection timeouts.
     pub fn timeouts(&mut self) -> io::Result<Timeouts> {
-        let query = self.message(numbers::CMD_GET_CONFIG, Attributes::default());
+        let query = self.message(constants::CMD_GET_CONFIG, Attributes::default());
         let reply = self.requests.get(query)?;
         let seconds =
             |kind| Duration::from_secs(decode::number(&reply.attributes, kind).unwrap_or_default().into());
         Ok(Timeouts {
-            tcp: seconds(numbers::ABOUT_TIMEOUT_TCP),
-            tcp_fin: seconds(numbers::ABOUT_TIMEOUT_TCP_FIN),
-            udp: seconds(numbers::ABOUT_TIMEOUT_UDP),
+            tcp: seconds(constants::ABOUT_TIMEOUT_TCP),
+            tcp_fin: seconds(constants::ABOUT_TIMEOUT_TCP_FIN),
+            udp: seconds(constants::ABOUT_TIMEOUT_UDP),
         })
     }
 
     /// Sets the connection timeouts.
     pub fn set_timeouts(&mut self, timeouts: &Timeouts) -> Result<(), IpvsError> {
-        let reply = self.order(numbers::CMD_SET_CONFIG, encode::timeouts(timeouts));
+        let reply = self.order(constants::CMD_SET_CONFIG, encode::timeouts(timeouts));
         reply.map_err(|refusal| refused(Order::Timeout, "", refusal))
     }
 
@@ -173,15 +164,16 @@ impl Ipvs {
     /// # Errors
     /// EEXIST if a daemon with this role is already running.
     pub fn start_sync_daemon(&mut self, role: SyncRole, daemon: &SyncDaemon) -> Result<(), IpvsError> {
-        let payload = Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::whole(role, daemon));
-        let reply = self.order(numbers::CMD_NEW_DAEMON, payload);
+        let payload =
+            Attributes::default().nested(constants::ABOUT_DAEMON, &sync_daemon::whole(role, daemon));
+        let reply = self.order(constants::CMD_NEW_DAEMON, payload);
         reply.map_err(|refusal| refused(Order::StartDaemon, "", refusal))
     }
 
     /// Stops a connection sync daemon. It is not an error if none is running.
     pub fn stop_sync_daemon(&mut self, role: SyncRole) -> Result<(), IpvsError> {
-        let payload = Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::role(role));
-        match self.order(numbers::CMD_DEL_DAEMON, payload) {
+        let payload = Attributes::default().nested(constants::ABOUT_DAEMON, &sync_daemon::role(role));
+        match self.order(constants::CMD_DEL_DAEMON, payload) {
             Err(refusal) if !refusal.is(Errno::ESRCH) => Err(refused(Order::StopDaemon, "", refusal)),
             _ => Ok(()),
         }
@@ -189,7 +181,7 @@ impl Ipvs {
 
     /// The running sync daemons, including those started by other programs.
     pub fn sync_daemons(&mut self) -> io::Result<Vec<(SyncRole, SyncDaemon)>> {
-        let all = self.message(numbers::CMD_GET_DAEMON, Attributes::default());
+        let all = self.message(constants::CMD_GET_DAEMON, Attributes::default());
         let replies = self.requests.dump(&all)?;
         Ok(replies.iter().filter_map(|reply| sync_daemon::read(&reply.attributes)).collect())
     }
@@ -215,27 +207,27 @@ fn messages(change: &Change) -> impl Iterator<Item = (u8, Attributes)> {
     use encode::{destination_id, of_destination, of_service, service_id, whole_destination, whole_service};
     let (command, payload) = match change {
         Change::AddService(id, settings) => {
-            (numbers::CMD_NEW_SERVICE, of_service(|list| whole_service(list, id, settings)))
+            (constants::CMD_NEW_SERVICE, of_service(|list| whole_service(list, id, settings)))
         }
         Change::SetService(id, settings) => {
-            (numbers::CMD_SET_SERVICE, of_service(|list| whole_service(list, id, settings)))
+            (constants::CMD_SET_SERVICE, of_service(|list| whole_service(list, id, settings)))
         }
-        Change::RemoveService(id) => (numbers::CMD_DEL_SERVICE, of_service(|list| service_id(list, id))),
+        Change::RemoveService(id) => (constants::CMD_DEL_SERVICE, of_service(|list| service_id(list, id))),
         Change::AddDestination(service, id, settings) => {
-            (numbers::CMD_NEW_DEST, of_destination(service, |list| whole_destination(list, id, settings)))
+            (constants::CMD_NEW_DEST, of_destination(service, |list| whole_destination(list, id, settings)))
         }
         Change::SetDestination(service, id, settings) => {
-            (numbers::CMD_SET_DEST, of_destination(service, |list| whole_destination(list, id, settings)))
+            (constants::CMD_SET_DEST, of_destination(service, |list| whole_destination(list, id, settings)))
         }
         Change::RemoveDestination(service, id) => {
-            (numbers::CMD_DEL_DEST, of_destination(service, |list| destination_id(list, id)))
+            (constants::CMD_DEL_DEST, of_destination(service, |list| destination_id(list, id)))
         }
-        Change::Flush => (numbers::CMD_FLUSH, Attributes::default()),
+        Change::Flush => (constants::CMD_FLUSH, Attributes::default()),
     };
     // A set is followed by an add, which creates a missing destination and does nothing to an existing one.
     // Waiting for the first reply instead would reorder the add behind later changes.
     let changes = matches!(change, Change::SetDestination(..));
-    let second = changes.then(|| (numbers::CMD_NEW_DEST, payload.clone()));
+    let second = changes.then(|| (constants::CMD_NEW_DEST, payload.clone()));
     std::iter::once((command, payload)).chain(second)
 }
 

@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::{Family, IfName};
 
-use super::super::netlink::Attributes;
 use super::generic::attribute;
-use super::{decode, numbers};
+use super::{constants, decode};
+use crate::kernel::netlink::Attributes;
 
 /// The role of an IPVS sync daemon. A host may run both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,22 +58,22 @@ impl SyncDaemon {
 
 /// Decodes a running sync daemon from the attributes of a reply.
 pub(super) fn read(reply: &[u8]) -> Option<(SyncRole, SyncDaemon)> {
-    let about = attribute(reply, numbers::ABOUT_DAEMON)?;
-    let role = match decode::number(about, numbers::DAEMON_STATE)? {
+    let about = attribute(reply, constants::ABOUT_DAEMON)?;
+    let role = match decode::number(about, constants::DAEMON_STATE)? {
         1 => SyncRole::Master,
         2 => SyncRole::Backup,
         _ => return None,
     };
-    let group = decode::address(about, numbers::DAEMON_MCAST_GROUP, Family::V4);
+    let group = decode::address(about, constants::DAEMON_MCAST_GROUP, Family::V4);
     let daemon = SyncDaemon {
-        interface: IfName::new(&decode::text(about, numbers::DAEMON_MCAST_IFN)?)?,
-        id: u8::try_from(decode::number(about, numbers::DAEMON_SYNC_ID)?).ok()?,
-        max_length: decode::short(about, numbers::DAEMON_SYNC_MAXLEN).unwrap_or_default(),
-        port: decode::short(about, numbers::DAEMON_MCAST_PORT).unwrap_or_default(),
-        ttl: attribute(about, numbers::DAEMON_MCAST_TTL)
+        interface: IfName::new(&decode::text(about, constants::DAEMON_MCAST_IFN)?)?,
+        id: u8::try_from(decode::number(about, constants::DAEMON_SYNC_ID)?).ok()?,
+        max_length: decode::short(about, constants::DAEMON_SYNC_MAXLEN).unwrap_or_default(),
+        port: decode::short(about, constants::DAEMON_MCAST_PORT).unwrap_or_default(),
+        ttl: attribute(about, constants::DAEMON_MCAST_TTL)
             .and_then(|ttl| ttl.first().copied())
             .unwrap_or_default(),
-        group: group.or_else(|| decode::address(about, numbers::DAEMON_MCAST_GROUP6, Family::V6)),
+        group: group.or_else(|| decode::address(about, constants::DAEMON_MCAST_GROUP6, Family::V6)),
     };
     Some((role, daemon))
 }
@@ -84,26 +84,26 @@ pub(super) fn role(role: SyncRole) -> Attributes {
         SyncRole::Master => 1,
         SyncRole::Backup => 2,
     };
-    Attributes::default().value(numbers::DAEMON_STATE, state.to_ne_bytes())
+    Attributes::default().value(constants::DAEMON_STATE, state.to_ne_bytes())
 }
 
 /// The attributes with the identity and the settings of a sync daemon.
 pub(super) fn whole(which: SyncRole, daemon: &SyncDaemon) -> Attributes {
     let mut attributes = role(which)
-        .text(numbers::DAEMON_MCAST_IFN, daemon.interface.as_str())
-        .value(numbers::DAEMON_SYNC_ID, u32::from(daemon.id).to_ne_bytes());
+        .text(constants::DAEMON_MCAST_IFN, daemon.interface.as_str())
+        .value(constants::DAEMON_SYNC_ID, u32::from(daemon.id).to_ne_bytes());
     if daemon.max_length != 0 {
-        attributes = attributes.value(numbers::DAEMON_SYNC_MAXLEN, daemon.max_length.to_ne_bytes());
+        attributes = attributes.value(constants::DAEMON_SYNC_MAXLEN, daemon.max_length.to_ne_bytes());
     }
     if daemon.port != 0 {
-        attributes = attributes.value(numbers::DAEMON_MCAST_PORT, daemon.port.to_ne_bytes());
+        attributes = attributes.value(constants::DAEMON_MCAST_PORT, daemon.port.to_ne_bytes());
     }
     if daemon.ttl != 0 {
-        attributes = attributes.value(numbers::DAEMON_MCAST_TTL, [daemon.ttl]);
+        attributes = attributes.value(constants::DAEMON_MCAST_TTL, [daemon.ttl]);
     }
     match daemon.group {
         None => attributes,
-        Some(IpAddr::V4(group)) => attributes.value(numbers::DAEMON_MCAST_GROUP, group.octets()),
-        Some(IpAddr::V6(group)) => attributes.value(numbers::DAEMON_MCAST_GROUP6, group.octets()),
+        Some(IpAddr::V4(group)) => attributes.value(constants::DAEMON_MCAST_GROUP, group.octets()),
+        Some(IpAddr::V6(group)) => attributes.value(constants::DAEMON_MCAST_GROUP6, group.octets()),
     }
 }

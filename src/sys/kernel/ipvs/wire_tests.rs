@@ -110,7 +110,7 @@ fn services_are_sent_as_keepalived_does_and_read_as_the_kernel_tells_them() {
         let change = Change::AddService(id, settings.clone());
         let messages: Vec<_> = messages(&change).collect();
         assert_eq!(messages.len(), 1);
-        assert_eq!((messages[0].0, messages[0].1.as_bytes()), (numbers::CMD_NEW_SERVICE, &bytes(sent)[..]));
+        assert_eq!((messages[0].0, messages[0].1.as_bytes()), (constants::CMD_NEW_SERVICE, &bytes(sent)[..]));
         let reply = bytes(&format!("{reply} {STATISTICS}"));
         assert_eq!(decode::service(&reply), Some((id, settings)));
     }
@@ -186,7 +186,7 @@ fn real_servers_are_sent_as_keepalived_does_and_read_as_the_kernel_tells_them() 
         let messages: Vec<_> = messages(&Change::AddDestination(of, id, settings)).collect();
         assert_eq!(messages.len(), 1);
         let expected = [&named[..], &bytes(sent)].concat();
-        assert_eq!((messages[0].0, messages[0].1.as_bytes()), (numbers::CMD_NEW_DEST, &expected[..]));
+        assert_eq!((messages[0].0, messages[0].1.as_bytes()), (constants::CMD_NEW_DEST, &expected[..]));
         let reply = bytes(&format!("{reply} {STATISTICS}"));
         assert_eq!(decode::destination(&reply, Family::V4), Some((id, settings)));
     }
@@ -203,7 +203,7 @@ fn a_synchronisation_daemon_is_started_as_keepalived_does() {
         group: Some([224, 0, 0, 99].into()),
     };
     let about =
-        |role| Attributes::default().nested(numbers::ABOUT_DAEMON, &sync_daemon::whole(role, &daemon));
+        |role| Attributes::default().nested(constants::ABOUT_DAEMON, &sync_daemon::whole(role, &daemon));
     for (role, state) in [(SyncRole::Master, 1), (SyncRole::Backup, 2)] {
         let sent = bytes(&format!(
             "3c000380 080001000{state}000000 0800020072733100 0800030007000000 0600040014050000 0600070028230000
@@ -227,7 +227,7 @@ fn answers_that_are_cut_off_are_left_out_and_nothing_panics() {
     let (_, _, destination) = destinations().remove(0);
     let whole = |reply: &str| bytes(&format!("{reply} {STATISTICS}"));
     for (about, reply) in
-        [(numbers::ABOUT_SERVICE, whole(service)), (numbers::ABOUT_DEST, whole(destination))]
+        [(constants::ABOUT_SERVICE, whole(service)), (constants::ABOUT_DEST, whole(destination))]
     {
         for end in 0..reply.len() {
             assert_eq!(decode::service(&reply[..end]), None, "{end} bytes");

@@ -1,12 +1,14 @@
 //! Monitors interfaces and their addresses through netlink notifications. It reports only real changes, and
 //! never vrrpd's own address removals.
 
+mod change;
 mod sweep;
 mod table;
 
 use std::collections::VecDeque;
 use std::io;
 
+pub use change::Fact;
 use sweep::Removed;
 use table::Table;
 use vrrpd_host::netlink::RouteNetlinkMessage;
@@ -26,22 +28,6 @@ const GROUPS: i32 = libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_
 /// Maximum number of notifications read in one go, so that a flood cannot delay timers.
 //=> MAX_NOTIFICATIONS
 const NOTICES_AT_ONCE: usize = 1024;
-
-/// A change of an interface or an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
-//=> LinkChange
-pub enum Fact {
-    /// An interface was discovered or has changed.
-    Link(Link),
-    /// An interface was deleted.
-    LinkGone(IfIndex),
-    /// An address was discovered or has changed.
-    Address(LinkAddress),
-    /// An address was removed, and not by [`super::Addresses`].
-    AddressGone(LinkAddress),
-    /// The kernel removed a secondary address together with the primary address of its subnet.
-    AddressSwept(LinkAddress),
-}
 
 /// Tracks the host's interfaces and addresses, and reports their changes.
 //=> LinkMonitor

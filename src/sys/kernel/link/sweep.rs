@@ -9,9 +9,9 @@ use vrrpd_model::config::Prefix;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::LinkAddress;
 
-use super::super::address::{AddressKey, key_of};
-use super::super::netlink::address_of;
 use super::Fact;
+use crate::kernel::address::{AddressKey, key_of};
+use crate::kernel::netlink::address_of;
 
 /// The port and sequence number of a netlink request, which appear in every notification that it causes.
 type Request = (u32, u32);

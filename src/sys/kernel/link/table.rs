@@ -7,9 +7,9 @@ use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::{Link, LinkAddress};
 
-use super::super::address::{AddressKey, OwnRemovals, key_of};
-use super::super::netlink::{address_of, link_of};
 use super::Fact;
+use crate::kernel::address::{AddressKey, OwnRemovals, key_of};
+use crate::kernel::netlink::{address_of, link_of};
 
 /// The last reported state of all interfaces and addresses.
 #[derive(Default)]

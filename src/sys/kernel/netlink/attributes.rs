@@ -16,11 +16,11 @@ const MOST_BYTES: usize = 16;
 
 /// A builder for a sequence of netlink attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in super::super) struct Attributes(Vec<u8>);
+pub(crate) struct Attributes(Vec<u8>);
 
 impl Attributes {
     /// Appends an attribute with this value, which must be shorter than 64 KiB.
-    pub(in super::super) fn bytes(mut self, kind: u16, value: &[u8]) -> Self {
+    pub(crate) fn bytes(mut self, kind: u16, value: &[u8]) -> Self {
         let whole = HEAD + value.len();
         let length = u16::try_from(whole).unwrap_or(u16::MAX);
         let padded = whole.next_multiple_of(HEAD);
@@ -35,7 +35,7 @@ impl Attributes {
 
     /// Appends an attribute of at most 16 bytes. A large IPVS table needs hundreds of thousands, and a
     /// fixed-size copy is several times faster.
-    pub(in super::super) fn value<const BYTES: usize>(mut self, kind: u16, value: [u8; BYTES]) -> Self {
+    pub(crate) fn value<const BYTES: usize>(mut self, kind: u16, value: [u8; BYTES]) -> Self {
         let mut whole = [0; HEAD + MOST_BYTES];
         whole[..HEAD].copy_from_slice(&head((HEAD + BYTES) as u16, kind));
         whole[HEAD..HEAD + BYTES].copy_from_slice(&value);
@@ -44,22 +44,22 @@ impl Attributes {
     }
 
     /// Appends a NUL-terminated string.
-    pub(in super::super) fn text(self, kind: u16, value: &str) -> Self {
+    pub(crate) fn text(self, kind: u16, value: &str) -> Self {
         self.bytes(kind, &[value.as_bytes(), &[0]].concat())
     }
 
     /// Appends a 32-bit number in network byte order, as nftables requires.
-    pub(in super::super) fn number(self, kind: u16, value: u32) -> Self {
+    pub(crate) fn number(self, kind: u16, value: u32) -> Self {
         self.value(kind, value.to_be_bytes())
     }
 
     /// Appends a nested attribute.
-    pub(in super::super) fn nested(self, kind: u16, inner: &Self) -> Self {
+    pub(crate) fn nested(self, kind: u16, inner: &Self) -> Self {
         self.bytes(kind | NESTED, &inner.0)
     }
 
     /// Appends a nested attribute, shorter than 64 KiB, whose contents `fill` writes in place.
-    pub(in super::super) fn within(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
+    pub(crate) fn within(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
         let start = self.0.len();
         let mut filled = fill(self.bytes(kind | NESTED, &[]));
         let length = u16::try_from(filled.0.len() - start).unwrap_or(u16::MAX);
@@ -67,11 +67,11 @@ impl Attributes {
         filled
     }
 
-    pub(in super::super) fn into_bytes(self) -> Vec<u8> {
+    pub(crate) fn into_bytes(self) -> Vec<u8> {
         self.0
     }
 
-    pub(in super::super) fn as_bytes(&self) -> &[u8] {
+    pub(crate) fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 }

@@ -2,18 +2,18 @@
 //! message conversion.
 
 mod attributes;
-mod facts;
+mod buffer;
+mod convert;
 mod requests;
-mod rereading;
-mod room;
+mod resync;
 mod subscription;
 
 pub(super) use attributes::Attributes;
-pub(super) use facts::{address_of, link_of, request_link};
+pub(super) use buffer::set_receive_buffer;
+pub(super) use convert::{address_of, link_of, request_link};
 pub use requests::Refusal;
 pub(super) use requests::{Requests, outcome, refusal};
-pub(super) use rereading::Rereading;
-pub(super) use room::set_receive_buffer;
+pub(super) use resync::Rereading;
 pub(super) use subscription::{Notice, Subscription};
 pub(super) use vrrpd_host::netlink::{
     HEADER, messages, parse, raw_messages, request_addresses, request_links,

@@ -11,7 +11,7 @@ use super::{HEADER, set_receive_buffer};
 
 /// Maximum number of messages per datagram. Larger batches are no faster, and the replies must fit the
 /// receive buffer.
-pub(in super::super) const BATCH: usize = 100;
+pub(crate) const BATCH: usize = 100;
 
 /// `NLMSGERR_ATTR_MSG`: the attribute with the kernel's error text.
 const ERROR_TEXT: u16 = 1;
@@ -35,47 +35,47 @@ pub enum Refusal {
 
 impl Refusal {
     /// Whether the kernel rejected the request with this errno.
-    pub(in super::super) fn is(&self, expected: Errno) -> bool {
+    pub(crate) fn is(&self, expected: Errno) -> bool {
         matches!(self, Self::Errno { errno, .. } if *errno == expected as i32)
     }
 }
 
 /// A netlink socket for synchronous requests.
-pub(in super::super) struct Requests<M = RouteNetlinkMessage>(RequestSocket<M>);
+pub(crate) struct Requests<M = RouteNetlinkMessage>(RequestSocket<M>);
 
 impl<M: Message> Requests<M> {
-    pub(in super::super) fn new() -> io::Result<Self> {
+    pub(crate) fn new() -> io::Result<Self> {
         RequestSocket::open().map(Self)
     }
 
     /// A socket on which every request fails.
     #[cfg(test)]
-    pub(in super::super) fn refused() -> io::Result<Self> {
+    pub(crate) fn refused() -> io::Result<Self> {
         RequestSocket::refused().map(Self)
     }
 
     /// The netlink port ID of this socket.
-    pub(in super::super) fn port(&self) -> u32 {
+    pub(crate) fn port(&self) -> u32 {
         self.0.port()
     }
 
     /// Sets the receive buffer size of the socket.
-    pub(in super::super) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
+    pub(crate) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(&self.0, wanted);
     }
 
     /// Makes the kernel filter dumps by the fields of the request; see [`RequestSocket::filter_dumps`].
-    pub(in super::super) fn filter_dumps(&mut self) {
+    pub(crate) fn filter_dumps(&mut self) {
         self.0.filter_dumps();
     }
 
     /// Dumps a whole kernel table.
-    pub(in super::super) fn dump(&mut self, request: &M) -> io::Result<Vec<M>> {
+    pub(crate) fn dump(&mut self, request: &M) -> io::Result<Vec<M>> {
         self.0.dump(request)
     }
 
     /// Sends the requests in batches, and returns their results in the same order.
-    pub(in super::super) fn perform(
+    pub(crate) fn perform(
         &mut self,
         requests: impl Iterator<Item = M>,
         flags: u16,
@@ -84,7 +84,7 @@ impl<M: Message> Requests<M> {
     }
 
     /// Like [`Self::perform`], with separate flags for each request.
-    pub(in super::super) fn perform_each(
+    pub(crate) fn perform_each(
         &mut self,
         requests: impl Iterator<Item = (M, u16)>,
     ) -> Vec<Result<(), Refusal>> {
@@ -109,7 +109,7 @@ impl<M: Message> Requests<M> {
     ///
     /// # Errors
     /// The kernel's error, such as ENODEV for an interface that does not exist.
-    pub(in super::super) fn get(&mut self, request: M) -> io::Result<M> {
+    pub(crate) fn get(&mut self, request: M) -> io::Result<M> {
         let sequence = self.0.append(request, 0);
         self.0.send()?;
         loop {
@@ -149,13 +149,13 @@ impl<M: Message> Requests<M> {
 
 /// Converts the error of a failed send.
 //=> send_error
-pub(in super::super) fn refusal(error: &io::Error) -> Refusal {
+pub(crate) fn refusal(error: &io::Error) -> Refusal {
     error.raw_os_error().map_or(Refusal::NoAnswer, |errno| Refusal::Errno { errno, text: None })
 }
 
 /// Converts a netlink acknowledgement to a result.
 //=> ack_result
-pub(in super::super) fn outcome(message: &ErrorMessage) -> Result<(), Refusal> {
+pub(crate) fn outcome(message: &ErrorMessage) -> Result<(), Refusal> {
     match message.raw_code() {
         0 => Ok(()),
         code => Err(Refusal::Errno { errno: code.saturating_abs(), text: error_text(&message.header) }),

@@ -9,8 +9,8 @@ use nix::sys::socket::{
 };
 use vrrpd_model::config::ReceiveBuffer;
 
-use super::super::sys::Watched;
 use super::set_receive_buffer;
+use crate::kernel::sys::Watched;
 
 /// Receive buffer size, enough for thousands of addresses that change at once. The kernel doubles it.
 const RECEIVE_BUFFER: usize = 4 << 20;
@@ -22,7 +22,7 @@ const DISCARD_MOST: usize = 100_000;
 
 /// The result of one read from a subscription.
 //=> Notification
-pub(in super::super) enum Notice<'a> {
+pub(crate) enum Notice<'a> {
     /// A datagram with messages from the kernel.
     Datagram(&'a [u8]),
     /// The socket buffer overflowed, and notifications were lost.
@@ -32,19 +32,19 @@ pub(in super::super) enum Notice<'a> {
 }
 
 /// A netlink socket that is used only for notifications, so that no replies can fill its buffer.
-pub(in super::super) struct Subscription {
+pub(crate) struct Subscription {
     socket: Watched<OwnedFd>,
     buffer: Box<[u8]>,
 }
 
 impl Subscription {
     /// Subscribes to these rtnetlink multicast groups (`RTMGRP_*`).
-    pub(in super::super) fn new(groups: u32) -> io::Result<Self> {
+    pub(crate) fn new(groups: u32) -> io::Result<Self> {
         Self::of(SockProtocol::NetlinkRoute, groups)
     }
 
     /// Subscribes to these netfilter multicast groups (`1 << (NFNLGRP_* - 1)`).
-    pub(in super::super) fn of_netfilter(groups: u32) -> io::Result<Self> {
+    pub(crate) fn of_netfilter(groups: u32) -> io::Result<Self> {
         Self::of(SockProtocol::NetlinkNetFilter, groups)
     }
 
@@ -60,16 +60,16 @@ impl Subscription {
     }
 
     /// Sets the receive buffer size of the socket.
-    pub(in super::super) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
+    pub(crate) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(self.socket.get(), wanted);
     }
 
-    pub(in super::super) async fn readable(&self) -> io::Result<()> {
+    pub(crate) async fn readable(&self) -> io::Result<()> {
         self.socket.readable().await
     }
 
     /// Reads one datagram without blocking.
-    pub(in super::super) fn receive(&mut self) -> io::Result<Notice<'_>> {
+    pub(crate) fn receive(&mut self) -> io::Result<Notice<'_>> {
         loop {
             match recvfrom::<NetlinkAddr>(self.socket.get().as_raw_fd(), &mut self.buffer) {
                 // Accept only messages from the kernel, which has port 0.
@@ -92,7 +92,7 @@ impl Subscription {
     }
 
     /// Discards all queued notifications.
-    pub(in super::super) fn discard(&mut self) -> io::Result<()> {
+    pub(crate) fn discard(&mut self) -> io::Result<()> {
         for _ in 0..DISCARD_MOST {
             if let Notice::Nothing = self.receive()? {
                 break;

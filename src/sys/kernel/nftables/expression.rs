@@ -1,12 +1,12 @@
 //! Builds the expressions of an nftables rule: register loads, comparisons, lookups and a verdict.
 
-use super::super::netlink::Attributes;
 use super::nfta;
+use crate::kernel::netlink::Attributes;
 
 /// `NFTA_LIST_ELEM`: an element of a list.
-pub(in super::super) const MEMBER: u16 = 1;
+pub(crate) const MEMBER: u16 = 1;
 /// `NFTA_DATA_VALUE`: a constant value.
-pub(in super::super) const VALUE: u16 = 1;
+pub(crate) const VALUE: u16 = 1;
 /// `NFTA_DATA_VERDICT`: a verdict value.
 const VERDICT: u16 = 2;
 /// The verdict register, and the first two 16-byte data registers.
@@ -18,14 +18,14 @@ const SMALL: u32 = 8;
 
 /// The packet header that a payload offset refers to (`NFT_PAYLOAD_*_HEADER`).
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) enum Header {
+pub(crate) enum Header {
     Network = 1,
     Transport = 2,
 }
 
 /// A key for packet metadata (`NFT_META_*`).
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) enum Meta {
+pub(crate) enum Meta {
     Mark = 3,
     InInterface = 4,
     OutInterface = 5,
@@ -36,7 +36,7 @@ pub(in super::super) enum Meta {
 
 /// The verdict of an nftables rule.
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) enum Verdict {
+pub(crate) enum Verdict {
     Drop,
     Accept,
     /// Continue in the named chain, without returning.
@@ -47,7 +47,7 @@ pub(in super::super) enum Verdict {
 
 /// A builder for the expression list of one nftables rule.
 #[derive(Clone, Debug, Default)]
-pub(in super::super) struct Expressions(Attributes);
+pub(crate) struct Expressions(Attributes);
 
 impl Expressions {
     fn expression(self, name: &str, data: &Attributes) -> Self {
@@ -56,12 +56,12 @@ impl Expressions {
     }
 
     /// Loads `length` bytes at `offset` in a packet header into the first register.
-    pub(in super::super) fn load(self, header: Header, offset: u32, length: u32) -> Self {
+    pub(crate) fn load(self, header: Header, offset: u32, length: u32) -> Self {
         self.load_into(FIRST, header, offset, length)
     }
 
     /// Like [`Self::load`], but stores after the first `behind` bytes of the registers, a multiple of four.
-    pub(in super::super) fn append(self, behind: u32, header: Header, offset: u32, length: u32) -> Self {
+    pub(crate) fn append(self, behind: u32, header: Header, offset: u32, length: u32) -> Self {
         self.load_into(SMALL + behind / 4, header, offset, length)
     }
 
@@ -75,7 +75,7 @@ impl Expressions {
     }
 
     /// Loads packet metadata into the first register.
-    pub(in super::super) fn load_meta(self, meta: Meta) -> Self {
+    pub(crate) fn load_meta(self, meta: Meta) -> Self {
         self.expression(
             "meta",
             &Attributes::default().number(nfta::META_KEY, meta as u32).number(nfta::META_DREG, FIRST),
@@ -83,7 +83,7 @@ impl Expressions {
     }
 
     /// Loads packet metadata into the second register, which follows the 16 bytes of the first.
-    pub(in super::super) fn append_meta(self, meta: Meta) -> Self {
+    pub(crate) fn append_meta(self, meta: Meta) -> Self {
         self.expression(
             "meta",
             &Attributes::default().number(nfta::META_KEY, meta as u32).number(nfta::META_DREG, SECOND),
@@ -91,7 +91,7 @@ impl Expressions {
     }
 
     /// ANDs the first register with `mask`.
-    pub(in super::super) fn mask(self, mask: &[u8]) -> Self {
+    pub(crate) fn mask(self, mask: &[u8]) -> Self {
         let length = u32::try_from(mask.len()).unwrap_or(u32::MAX);
         let value = |bytes: &[u8]| Attributes::default().bytes(VALUE, bytes);
         let data = Attributes::default()
@@ -104,12 +104,12 @@ impl Expressions {
     }
 
     /// Matches if the first register equals `value`.
-    pub(in super::super) fn is(self, value: &[u8]) -> Self {
+    pub(crate) fn is(self, value: &[u8]) -> Self {
         self.compare(FIRST, value)
     }
 
     /// Matches if the second register equals `value`.
-    pub(in super::super) fn second_is(self, value: &[u8]) -> Self {
+    pub(crate) fn second_is(self, value: &[u8]) -> Self {
         self.compare(SECOND, value)
     }
 
@@ -124,7 +124,7 @@ impl Expressions {
     }
 
     /// Matches if `set` contains the key that starts in the first register.
-    pub(in super::super) fn looked_up_in(self, set: &str) -> Self {
+    pub(crate) fn looked_up_in(self, set: &str) -> Self {
         self.expression(
             "lookup",
             &Attributes::default().number(nfta::LOOKUP_SREG, FIRST).text(nfta::LOOKUP_SET, set),
@@ -132,7 +132,7 @@ impl Expressions {
     }
 
     /// Matches if `map` contains the key in the second register, and replaces it by the mapped value.
-    pub(in super::super) fn second_mapped_by(self, map: &str) -> Self {
+    pub(crate) fn second_mapped_by(self, map: &str) -> Self {
         self.expression(
             "lookup",
             &Attributes::default()
@@ -144,7 +144,7 @@ impl Expressions {
 
     /// Matches if `map` contains the key that starts in the first register, and stores the mapped value
     /// there.
-    pub(in super::super) fn mapped_by(self, map: &str) -> Self {
+    pub(crate) fn mapped_by(self, map: &str) -> Self {
         self.expression(
             "lookup",
             &Attributes::default()
@@ -155,7 +155,7 @@ impl Expressions {
     }
 
     /// Sets the packet's firewall mark to the first register.
-    pub(in super::super) fn set_mark(self) -> Self {
+    pub(crate) fn set_mark(self) -> Self {
         self.expression(
             "meta",
             &Attributes::default().number(nfta::META_KEY, Meta::Mark as u32).number(nfta::META_SREG, FIRST),
@@ -163,7 +163,7 @@ impl Expressions {
     }
 
     /// Sends a copy of the packet to the address in the first register, through the interface in the second.
-    pub(in super::super) fn duplicate(self) -> Self {
+    pub(crate) fn duplicate(self) -> Self {
         self.expression(
             "dup",
             &Attributes::default().number(nfta::DUP_SREG_ADDR, FIRST).number(nfta::DUP_SREG_DEV, SECOND),
@@ -171,12 +171,12 @@ impl Expressions {
     }
 
     /// Counts the packets that reach this point.
-    pub(in super::super) fn counter(self) -> Self {
+    pub(crate) fn counter(self) -> Self {
         self.expression("counter", &Attributes::default())
     }
 
     /// Ends the rule with a verdict.
-    pub(in super::super) fn verdict(self, verdict: Verdict) -> Self {
+    pub(crate) fn verdict(self, verdict: Verdict) -> Self {
         let verdict = match verdict {
             Verdict::Drop => code(0),
             Verdict::Accept => code(1),
@@ -192,7 +192,7 @@ impl Expressions {
     }
 
     /// The encoded expression list.
-    pub(in super::super) fn attributes(&self) -> &Attributes {
+    pub(crate) fn attributes(&self) -> &Attributes {
         &self.0
     }
 }

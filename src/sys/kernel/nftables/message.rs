@@ -3,9 +3,9 @@
 use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE};
 use vrrpd_model::units::Family;
 
-use super::super::netlink::Attributes;
 use super::expression::{Expressions, MEMBER, VALUE};
 use super::nfta;
+use crate::kernel::netlink::Attributes;
 
 /// Message types (`NFT_MSG_*`).
 const NEW_TABLE: u16 = 0;
@@ -32,17 +32,17 @@ const ELEMENTS: usize = 800;
 
 /// An nftables message, without the netlink header that it gets in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in super::super) struct Message {
-    pub(in super::super) kind: u16,
-    pub(in super::super) flags: u16,
+pub(crate) struct Message {
+    pub(crate) kind: u16,
+    pub(crate) flags: u16,
     /// `AF_INET` or `AF_INET6`.
-    pub(in super::super) family: u8,
-    pub(in super::super) attributes: Attributes,
+    pub(crate) family: u8,
+    pub(crate) attributes: Attributes,
 }
 
 /// The netfilter hook of a base chain (`NF_INET_*`).
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) enum Hook {
+pub(crate) enum Hook {
     /// Packets addressed to this host.
     Input = 1,
     /// Packets sent by this host.
@@ -53,20 +53,20 @@ pub(in super::super) enum Hook {
 /// whether it is in host byte order.
 #[derive(Clone, Copy, Debug)]
 //=> DataType
-pub(in super::super) struct SetOf {
-    pub(in super::super) bytes: u32,
+pub(crate) struct SetOf {
+    pub(crate) bytes: u32,
     //=> type_id
-    pub(in super::super) printed_as: u32,
-    pub(in super::super) native: bool,
+    pub(crate) printed_as: u32,
+    pub(crate) native: bool,
 }
 
 /// An element of a set, or of a map with its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in super::super) struct Member {
-    pub(in super::super) key: Vec<u8>,
+pub(crate) struct Member {
+    pub(crate) key: Vec<u8>,
     /// The last key of a range that begins with `key`.
-    pub(in super::super) last: Option<Vec<u8>>,
-    pub(in super::super) value: Option<Vec<u8>>,
+    pub(crate) last: Option<Vec<u8>>,
+    pub(crate) value: Option<Vec<u8>>,
 }
 
 impl From<Vec<u8>> for Member {
@@ -77,9 +77,9 @@ impl From<Vec<u8>> for Member {
 
 /// Builds the messages for one nftables table.
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Table<'a> {
-    pub(in super::super) family: Family,
-    pub(in super::super) name: &'a str,
+pub(crate) struct Table<'a> {
+    pub(crate) family: Family,
+    pub(crate) name: &'a str,
 }
 
 impl Table<'_> {
@@ -97,28 +97,28 @@ impl Table<'_> {
     }
 
     /// Creates the table, unless it exists.
-    pub(in super::super) fn create(self) -> Message {
+    pub(crate) fn create(self) -> Message {
         self.message(NEW_TABLE, NLM_F_CREATE, self.named())
     }
 
     /// Queries whether the table exists.
-    pub(in super::super) fn get(self) -> Message {
+    pub(crate) fn get(self) -> Message {
         self.message(GET_TABLE, 0, self.named())
     }
 
     /// Deletes the table with all its contents.
-    pub(in super::super) fn delete(self) -> Message {
+    pub(crate) fn delete(self) -> Message {
         self.message(DELETE_TABLE, 0, self.named())
     }
 
     /// Creates a regular chain, which is the target of a `goto`.
-    pub(in super::super) fn chain(self, name: &str) -> Message {
+    pub(crate) fn chain(self, name: &str) -> Message {
         self.message(NEW_CHAIN, NLM_F_CREATE, self.named().text(nfta::CHAIN_NAME, name))
     }
 
     /// Creates a base chain, which is attached to a netfilter hook.
     //=> base_chain
-    pub(in super::super) fn hooked_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
+    pub(crate) fn hooked_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
         let hook = Attributes::default()
             .number(nfta::HOOK_HOOKNUM, hook as u32)
             .number(nfta::HOOK_PRIORITY, priority.cast_unsigned());
@@ -132,13 +132,13 @@ impl Table<'_> {
     }
 
     /// Creates an empty set. `id` must be unique within the transaction.
-    pub(in super::super) fn set(self, id: u32, name: &str, of: SetOf) -> Message {
+    pub(crate) fn set(self, id: u32, name: &str, of: SetOf) -> Message {
         let attributes = self.set_attributes(id, name, of, 0).bytes(nfta::SET_USERDATA, &byte_order(0, of));
         self.message(NEW_SET, NLM_F_CREATE, attributes)
     }
 
     /// Creates an empty map with values of type `to`.
-    pub(in super::super) fn map(self, id: u32, name: &str, of: SetOf, to: SetOf) -> Message {
+    pub(crate) fn map(self, id: u32, name: &str, of: SetOf, to: SetOf) -> Message {
         let attributes = self
             .set_attributes(id, name, of, MAP)
             .number(nfta::SET_DATA_TYPE, to.printed_as)
@@ -148,7 +148,7 @@ impl Table<'_> {
     }
 
     /// Creates an empty map from ranges of the concatenated `parts` to values of type `to`.
-    pub(in super::super) fn interval_map(self, id: u32, name: &str, parts: [SetOf; 2], to: SetOf) -> Message {
+    pub(crate) fn interval_map(self, id: u32, name: &str, parts: [SetOf; 2], to: SetOf) -> Message {
         // Type IDs have six bits, and each field is padded to a 4-byte register.
         let of = parts.iter().fold(SetOf { bytes: 0, printed_as: 0, native: false }, |whole, part| SetOf {
             bytes: whole.bytes + part.bytes.next_multiple_of(4),
@@ -168,7 +168,7 @@ impl Table<'_> {
     }
 
     /// Creates an immutable set, whose elements must be added in the same transaction.
-    pub(in super::super) fn constant_set(self, id: u32, name: &str, of: SetOf) -> Message {
+    pub(crate) fn constant_set(self, id: u32, name: &str, of: SetOf) -> Message {
         self.message(NEW_SET, NLM_F_CREATE, self.set_attributes(id, name, of, CONSTANT))
     }
 
@@ -181,7 +181,7 @@ impl Table<'_> {
     }
 
     /// Adds elements to a set. An existing element is not an error.
-    pub(in super::super) fn add(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
+    pub(crate) fn add(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
         members
             .chunks(ELEMENTS)
             .map(move |members| self.message(NEW_ELEMENTS, NLM_F_CREATE, self.members(set, members)))
@@ -193,14 +193,14 @@ impl Table<'_> {
     }
 
     /// Removes elements from a set. A missing element is an error.
-    pub(in super::super) fn remove(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
+    pub(crate) fn remove(self, set: &str, members: &[Member]) -> impl Iterator<Item = Message> {
         members
             .chunks(ELEMENTS)
             .map(move |members| self.message(DELETE_ELEMENTS, 0, self.members(set, members)))
     }
 
     /// Appends a rule to a chain.
-    pub(in super::super) fn rule(self, chain: &str, expressions: &Expressions) -> Message {
+    pub(crate) fn rule(self, chain: &str, expressions: &Expressions) -> Message {
         let attributes = self
             .named()
             .text(nfta::RULE_CHAIN, chain)

@@ -7,7 +7,7 @@ const MODULE: &str = "nf_tables";
 
 /// Whether nftables tables may exist. Querying the kernel for a table would load the module, which takes 0.1
 /// s and is unwanted on hosts that do not use nftables.
-pub(in super::super) fn may_have_tables() -> bool {
+pub(crate) fn may_have_tables() -> bool {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let built_in = Path::new("/lib/modules").join(release.trim()).join("modules.builtin");
     let lists = [fs::read_to_string("/proc/modules"), fs::read_to_string(built_in)];

@@ -8,23 +8,23 @@ use rtnetlink::sys::Socket;
 use rtnetlink::sys::protocols::NETLINK_NETFILTER;
 use tracing::debug;
 
-use super::super::netlink::{HEADER, Refusal, messages, outcome, refusal};
 use super::message::Message;
+use crate::kernel::netlink::{HEADER, Refusal, messages, outcome, refusal};
 
 /// `NFNL_SUBSYS_NFTABLES`: the netfilter subsystem ID of nftables.
-pub(in super::super) const NFTABLES: u16 = 10;
+pub(crate) const NFTABLES: u16 = 10;
 /// `NFNL_MSG_BATCH_BEGIN` and `NFNL_MSG_BATCH_END`.
 const BEGIN: u16 = 16;
 const END: u16 = 17;
 /// Length of `struct nfgenmsg`, which follows the netlink header.
-pub(in super::super) const FAMILY_HEADER: usize = 4;
+pub(crate) const FAMILY_HEADER: usize = 4;
 /// Send buffer size. A transaction is one datagram, which takes 400 kB for 10,000 addresses.
 const SEND_BUFFER: usize = 8 << 20;
 /// Size of the read buffer. A reply has only a header, an errno and an error text.
 const BUFFER: usize = 64 * 1024;
 
 /// A netlink socket for nftables transactions.
-pub(in super::super) struct Transactions {
+pub(crate) struct Transactions {
     socket: Socket,
     /// The netlink port ID of the socket.
     port: u32,
@@ -35,7 +35,7 @@ pub(in super::super) struct Transactions {
 
 impl Transactions {
     /// Opens the socket. Fails if the kernel has no netfilter.
-    pub(in super::super) fn new() -> io::Result<Self> {
+    pub(crate) fn new() -> io::Result<Self> {
         let mut socket = Socket::new(NETLINK_NETFILTER)?;
         let port = socket.bind_auto()?.port_number();
         if let Err(error) = socket.set_cap_ack(true).and_then(|()| socket.set_ext_ack(true)) {
@@ -48,7 +48,7 @@ impl Transactions {
     }
 
     /// The netlink port ID, which appears in the notifications of this socket's changes.
-    pub(in super::super) fn port(&self) -> u32 {
+    pub(crate) fn port(&self) -> u32 {
         self.port
     }
 
@@ -56,7 +56,7 @@ impl Transactions {
     ///
     /// # Errors
     /// The first error that the kernel reports.
-    pub(in super::super) fn commit(&mut self, changes: &[Message]) -> Result<(), Refusal> {
+    pub(crate) fn commit(&mut self, changes: &[Message]) -> Result<(), Refusal> {
         let Some((last, others)) = changes.split_last() else { return Ok(()) };
         self.outgoing.clear();
         self.append(BEGIN, 0, 0, NFTABLES, &[]);
@@ -74,7 +74,7 @@ impl Transactions {
     /// # Errors
     /// The queried object does not exist.
     //=> query
-    pub(in super::super) fn ask(&mut self, request: &Message) -> Result<(), Refusal> {
+    pub(crate) fn ask(&mut self, request: &Message) -> Result<(), Refusal> {
         self.outgoing.clear();
         self.change(request, NLM_F_ACK);
         self.socket.send(&self.outgoing, 0).map_err(|error| refusal(&error))?;

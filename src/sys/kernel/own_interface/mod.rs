@@ -17,13 +17,14 @@ use rtnetlink::packet_route::link::{LinkAttribute, LinkMessage};
 use tracing::{debug, info};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{OwnInterface, OwnKind, Prefix, ReceiveBuffer, VirtualAddress};
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::engine::Make;
 use vrrpd_proto::track::{Link, Over, OverKind};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::address::{AddressError, Addresses};
 use super::netlink::{Refusal, Requests, link_of, request_links};
+use super::promote_secondaries;
 use super::sysctl::{ChangedSetting, FilterNotices, Settings};
 
 /// Why a VMAC or ipvlan could not be set up or deleted.
@@ -113,9 +114,14 @@ impl OwnInterfaces {
         settings::look_again(now, &mut self.settings);
     }
 
-    /// The sysctls that have been changed for interfaces.
-    pub(super) fn settings(&mut self) -> &mut Settings {
-        &mut self.settings
+    /// Enables `promote_secondaries` on the interface, if it exists, until [`Self::demote_secondaries`].
+    pub fn promote_secondaries(&mut self, of: &IfName) {
+        promote_secondaries::promote(of, &mut self.settings);
+    }
+
+    /// Restores the previous value of `promote_secondaries`.
+    pub fn demote_secondaries(&mut self, of: &IfName) {
+        promote_secondaries::demote(of, &mut self.settings);
     }
 
     /// Creates the interface or repairs an existing one. An interface with the same parent and MAC address is

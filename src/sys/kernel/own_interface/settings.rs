@@ -99,7 +99,9 @@ pub(super) fn look_again(now: Instant, settings: &mut Settings) {
     let put_back = settings.look_again(now);
     if let Some((_, all)) = put_back.iter().find(|(path, _)| path == FILTER_OF_ALL) {
         let users: Vec<String> = settings.users_of(FILTER_OF_ALL).map(str::to_owned).collect();
-        users.first().into_iter().for_each(|user| spread_reverse_path_filter(all, user, settings));
+        if let Some(user) = users.first() {
+            spread_reverse_path_filter(all, user, settings);
+        }
         users.iter().for_each(|user| settings.share(user, is_filter_of_others));
     }
 }

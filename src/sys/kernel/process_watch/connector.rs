@@ -10,7 +10,7 @@ use nix::sys::socket::{MsgFlags, NetlinkAddr, bind, recv, send, setsockopt, sock
 use socket2::{Domain, Protocol, Socket, Type};
 use vrrpd_model::config::ReceiveBuffer;
 
-use super::super::{clock, netlink::set_receive_buffer};
+use crate::kernel::{clock, netlink::set_receive_buffer};
 
 /// The netlink protocol `NETLINK_CONNECTOR`.
 const CONNECTOR: i32 = 11;

@@ -13,6 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 use connector::{Connector, Notice};
+pub use table::ProcessFact;
 use table::Table;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
@@ -33,15 +34,6 @@ const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 const WAITING: usize = 256;
 /// Stack size of the thread, which only reads small files.
 const STACK: usize = 256 * 1024;
-
-/// The number of running processes that match a `vrrp_track_process` block.
-#[derive(Clone, Debug, PartialEq, Eq)]
-//=> ProcessCount
-pub struct ProcessFact {
-    //=> block
-    pub of: Arc<TrackProcess>,
-    pub count: u32,
-}
 
 /// Tracks the process counts for one configuration. Dropping it ends the thread.
 pub struct ProcessWatch {

@@ -9,7 +9,14 @@ use vrrpd_host::resources::shortage;
 use vrrpd_model::config::TrackProcess;
 use vrrpd_proto::track::{is_process, looks_at_command_line};
 
-use super::ProcessFact;
+/// The number of running processes that match a `vrrp_track_process` block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+//=> ProcessCount
+pub struct ProcessFact {
+    //=> block
+    pub of: Arc<TrackProcess>,
+    pub count: u32,
+}
 
 /// The `vrrp_track_process` blocks with their counts, and the processes that match them.
 #[derive(Debug)]

@@ -2,18 +2,18 @@
 //! against configured routes.
 
 mod encap;
+mod matching;
 mod metrics;
-mod told;
 
 use std::net::IpAddr;
 
+pub(super) use matching::{has_all_of, is_about, one_by_one, source, to_remove_told, told_key};
 use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::route::{
     RouteAttribute, RouteFlags, RouteHeader, RouteMessage, RouteNextHop, RouteNextHopFlags, RouteProtocol,
     RouteRealm, RouteScope, RouteType,
 };
-pub(super) use told::{has_all_of, is_about, one_by_one, source, to_remove_told, told_key};
 use vrrpd_model::config::{NextHop, Placing, Prefix, Realms, Route, RouteKind};
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceRoute;

@@ -7,9 +7,9 @@ use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::Route;
 use vrrpd_proto::vrrp::Routing;
 
-use super::super::holders::{Holder, Holders};
-use super::super::route::{self, RouteKey};
-use super::super::rule::{self, RuleKey};
+use crate::kernel::holders::{Holder, Holders};
+use crate::kernel::route::{self, RouteKey};
+use crate::kernel::rule::{self, RuleKey};
 
 /// The fields by which the kernel looks up a route or rule. Several may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

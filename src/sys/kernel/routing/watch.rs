@@ -7,12 +7,12 @@ use rtnetlink::packet_core::NetlinkPayload;
 use rtnetlink::packet_route::AddressFamily;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{ReceiveBuffer, Route};
+use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::Routing;
 
-use super::super::netlink::{HEADER, Notice, Requests, Rereading, Subscription, parse, raw_messages};
-use super::super::{route, rule};
-use super::FAMILIES;
 use super::installed::Installed;
+use crate::kernel::netlink::{HEADER, Notice, Requests, Rereading, Subscription, parse, raw_messages};
+use crate::kernel::{route, rule};
 
 /// The netlink multicast groups for IPv4 and IPv6 routes and rules. libc has no `RTMGRP_*` constant for IPv6
 /// rules.
@@ -64,7 +64,9 @@ impl Watch {
     /// Sets the receive buffer size of the current and any later subscription.
     pub(super) fn set_receive_buffer(&mut self, wanted: ReceiveBuffer) {
         self.room = wanted;
-        self.subscription.iter().for_each(|subscription| subscription.set_receive_buffer(wanted));
+        if let Some(subscription) = &self.subscription {
+            subscription.set_receive_buffer(wanted);
+        }
     }
 
     /// Waits until there may be something to read.
@@ -146,7 +148,7 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
     }
     // Finish all dumps first, so that a failed one leaves no partial marks.
     let mut found = Vec::new();
-    for family in FAMILIES {
+    for family in [Family::V4, Family::V6] {
         // Only routes with keepalived's protocol are tracked.
         let routes = RouteNetlinkMessage::GetRoute(route::request(family, Route::KEEPALIVED));
         let rules = RouteNetlinkMessage::GetRule(rule::request(family));

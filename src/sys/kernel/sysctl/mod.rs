@@ -1,7 +1,7 @@
 //! Changes sysctls, enforces their values while they are needed, and restores the original values afterwards.
 
-mod notices;
-mod upkeep;
+mod notifications;
+mod schedule;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,10 +9,10 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(super) use notices::FilterNotices;
+pub(super) use notifications::FilterNotices;
+use schedule::Upkeep;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
-use upkeep::Upkeep;
 use vrrpd_model::units::{Instant, LogLimit};
 
 use crate::kernel::now;

@@ -4,6 +4,7 @@
 //! recovery, as for any other agent.
 
 mod drop_in;
+mod error;
 mod systemctl;
 
 use std::ffi::OsString;
@@ -16,6 +17,7 @@ use std::time::Duration;
 use vrrpd_model::config::{Agent, VrrpTakeover};
 use vrrpd_proto::takeover::services::Task;
 
+use self::error::Error;
 use self::systemctl::{Job, State};
 use super::ScriptPermission;
 use super::spawn::{Group, OWN_EXECUTABLE};
@@ -32,29 +34,6 @@ const OCF_NOT_RUNNING: u8 = 7;
 
 /// Time between queries while a unit changes state.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-
-/// Why an action did not succeed.
-#[derive(Debug, thiserror::Error)]
-enum Error {
-    #[error("usage: {SYSTEMD_ROLE} start|stop|monitor|release UNIT")]
-    Usage,
-    #[error("cannot run systemctl: {0}")]
-    Spawn(#[from] io::Error),
-    #[error("systemctl {command} failed: {message}")]
-    Systemctl { command: &'static str, message: String },
-    #[error("cannot update {}: {source}", path.display())]
-    DropIn { path: PathBuf, source: io::Error },
-    #[error("unit is not installed or is masked ({0})")]
-    NotInstalled(String),
-    #[error("unit is not running ({0})")]
-    NotRunning(String),
-    #[error("unit has failed and waits for its automatic restart ({0})")]
-    Restarting(String),
-    #[error("unit did not start ({state}): {message}")]
-    NotStarted { state: String, message: String },
-    #[error("unit did not stop: {0}")]
-    NotStopped(String),
-}
 
 /// The program and arguments that perform `task` on `unit`.
 pub(super) fn command(unit: &str, task: Task) -> (PathBuf, Vec<String>) {
@@ -99,12 +78,12 @@ pub fn systemd_role(args: impl IntoIterator<Item = OsString>) -> u8 {
         Some(["stop", unit]) => stop(unit),
         Some(["monitor", unit]) => monitor(unit),
         Some(["release", unit]) => drop_in::remove(unit),
-        _ => Err(Error::Usage),
+        _ => Err(Error::Usage(SYSTEMD_ROLE)),
     };
     let Err(error) = result else { return OCF_SUCCESS };
     set_exit_reason(&error);
     match error {
-        Error::Usage => OCF_ERR_ARGS,
+        Error::Usage(_) => OCF_ERR_ARGS,
         Error::NotInstalled(_) => OCF_ERR_INSTALLED,
         Error::NotRunning(_) => OCF_NOT_RUNNING,
         _ => OCF_ERR_GENERIC,

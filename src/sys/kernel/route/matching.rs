@@ -11,7 +11,7 @@ use super::{RouteKey, known_metric};
 
 /// The key of a route in a message from the kernel.
 //=> key_of
-pub(in super::super) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
+pub(crate) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
     let family = family(message)?;
     let mut key = RouteKey {
         destination: (family.unspecified(), message.header.destination_prefix_length),
@@ -33,7 +33,7 @@ pub(in super::super) fn told_key(message: &RouteMessage) -> Option<RouteKey> {
 
 /// Whether a kernel message with the same key describes this configured route.
 //=> describes
-pub(in super::super) fn is_about(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
+pub(crate) fn is_about(message: &RouteMessage, placed: &InterfaceRoute) -> bool {
     let route = &placed.route;
     let protocol = u8::from(message.header.protocol) == route.protocol;
     let kind = u8::from(message.header.kind) == route.kind.0;
@@ -42,7 +42,7 @@ pub(in super::super) fn is_about(message: &RouteMessage, placed: &InterfaceRoute
 
 /// Splits a message into single routes. The kernel merges IPv6 routes that differ only in their next hop.
 //=> split_multipath
-pub(in super::super) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> {
+pub(crate) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> {
     let hops = next_hops(message);
     if hops.is_empty() || family(message) != Some(Family::V6) {
         return vec![message.clone()];
@@ -59,7 +59,7 @@ pub(in super::super) fn one_by_one(message: &RouteMessage) -> Vec<RouteMessage> 
 
 /// The message that removes exactly the route that the kernel reported.
 //=> to_remove_exact
-pub(in super::super) fn to_remove_told(reported: &RouteMessage) -> RouteMessage {
+pub(crate) fn to_remove_told(reported: &RouteMessage) -> RouteMessage {
     let mut message = reported.clone();
     message.header.flags = Default::default();
     message.attributes.retain(|attribute| {
@@ -80,14 +80,14 @@ pub(in super::super) fn to_remove_told(reported: &RouteMessage) -> RouteMessage 
 
 /// Whether a request to remove `asked` would also match `reported`. Attributes that the request omits, such
 /// as a gateway, match anything.
-pub(in super::super) fn has_all_of(reported: &RouteMessage, asked: &RouteMessage) -> bool {
+pub(crate) fn has_all_of(reported: &RouteMessage, asked: &RouteMessage) -> bool {
     let (reported, asked) = (to_remove_told(reported), to_remove_told(asked));
     reported.header == asked.header
         && asked.attributes.iter().all(|named| reported.attributes.contains(named))
 }
 
 /// The preferred source address of a route.
-pub(in super::super) fn source(message: &RouteMessage) -> Option<IpAddr> {
+pub(crate) fn source(message: &RouteMessage) -> Option<IpAddr> {
     message.attributes.iter().find_map(|attribute| match attribute {
         RouteAttribute::PrefSource(source) => ip(source),
         _ => None,

@@ -113,6 +113,18 @@ impl<E: Excerpt> Complaint<E> {
     }
 }
 
+/// Waits for the exit of a process while reading its standard error, if there is a pipe. Returns the selected line too.
+//=> wait_capturing
+pub(super) async fn heard_out<T>(
+    exit: impl Future<Output = T>,
+    stderr: Option<Complaint<impl Excerpt>>,
+) -> (T, Option<String>) {
+    match stderr {
+        Some(stderr) => stderr.read_until(exit).await,
+        None => (exit.await, None),
+    }
+}
+
 /// Reads at most the capacity of a pipe. Returns whether there may be more.
 fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> bool {
     let mut buffer = [0; 4096];

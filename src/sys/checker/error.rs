@@ -6,6 +6,8 @@ use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
 use vrrpd_proto::balancer::Outcome;
 
+use super::libraries::TlsError;
+
 /// Why a health check probe did not pass, with a message for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 //=> ProbeError
@@ -40,6 +42,22 @@ impl From<Fault> for Outcome {
         match fault {
             Fault::Server(message) | Fault::NoSource(message) => Self::Failed(message),
             Fault::Host(message) => Self::Unknown(message),
+        }
+    }
+}
+
+impl From<TlsError> for Fault {
+    fn from(error: TlsError) -> Self {
+        match error {
+            TlsError::Protocol(_)
+            | TlsError::Certificate(_)
+            | TlsError::ClosedInHandshake
+            | TlsError::Transport(_) => Self::Server(error.to_string()),
+            TlsError::Library(_)
+            | TlsError::Allocation
+            | TlsError::Nul(_)
+            | TlsError::File { .. }
+            | TlsError::ServerName(_) => Self::Host(error.to_string()),
         }
     }
 }

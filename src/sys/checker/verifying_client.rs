@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::TlsClient;
 
-use super::libraries::{Progress, TlsContext, TlsSession};
+use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
 
 /// A TLS client with its trusted authorities and its own certificate. All files are read at construction.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ impl Verified {
     ///
     /// # Errors
     /// A file cannot be loaded, or OpenSSL is missing.
-    pub fn new(files: &TlsClient) -> Result<Self, String> {
+    pub fn new(files: &TlsClient) -> Result<Self, TlsError> {
         TlsContext::verifying(files).map(Self)
     }
 
@@ -35,30 +35,29 @@ impl Verified {
         server: &str,
         request: &[u8],
         exchange: &mut dyn FnMut(&[u8]) -> io::Result<Vec<u8>>,
-    ) -> Result<Vec<u8>, String> {
+    ) -> Result<Vec<u8>, TlsError> {
         let is_name = server.parse::<IpAddr>().is_err();
-        let identity = CString::new(server).map_err(|error| error.to_string())?;
+        let identity = CString::new(server)?;
         let mut session = TlsSession::new(&self.0, is_name.then_some(&*identity))?;
         let is_set = if is_name { session.expect_host(&identity) } else { session.expect(&identity) };
         if !is_set {
-            return Err(format!("OpenSSL cannot verify a certificate for {server}"));
+            return Err(TlsError::ServerName(server.to_owned()));
         }
-        let tls = |why: String| format!("TLS: {why}");
-        while session.handshake().map_err(|why| tls(session.distrust().unwrap_or(why)))? == Progress::Wait {
-            let received = exchange(&session.outgoing()).map_err(|error| error.to_string())?;
+        while session.handshake().map_err(|error| session.distrust().unwrap_or(error))? == Progress::Wait {
+            let received = exchange(&session.outgoing())?;
             if received.is_empty() {
-                return Err("closed the connection before TLS began".to_owned());
+                return Err(TlsError::ClosedInHandshake);
             }
             session.receive(&received);
         }
-        session.write(request).map_err(tls)?;
+        session.write(request)?;
         let (mut response, mut piece) = (Vec::new(), vec![0; 16 * 1024]);
         loop {
-            match session.read(&mut piece).map_err(tls)? {
+            match session.read(&mut piece)? {
                 Progress::Done(length) => response.extend(piece.get(..length).unwrap_or_default()),
                 Progress::End => return Ok(response),
                 Progress::Wait => {
-                    let received = exchange(&session.outgoing()).map_err(|error| error.to_string())?;
+                    let received = exchange(&session.outgoing())?;
                     if received.is_empty() {
                         return Ok(response);
                     }
@@ -123,7 +122,7 @@ mod tests {
                 Ok(part)
             });
             server.kill().and_then(|()| server.wait()).unwrap();
-            match (received, why) {
+            match (received.map_err(|error| error.to_string()), why) {
                 (Ok(page), None) => assert!(String::from_utf8_lossy(&page).contains("Cipher")),
                 (Err(message), Some(why)) => {
                     assert!(message.starts_with("TLS: its certificate does not count: "), "{message}");

@@ -10,14 +10,14 @@ use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 use vrrpd_proto::track::{Link, LinkAddress, Over, OverKind};
 
 /// The request for one link.
-pub(in super::super) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
+pub(crate) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
     let mut message = LinkMessage::default();
     message.header.index = index.get();
     RouteNetlinkMessage::GetLink(message)
 }
 
 /// Converts a link message. Returns `None` for messages of another family, such as those about bridge ports.
-pub(in super::super) fn link_of(message: &LinkMessage) -> Option<Link> {
+pub(crate) fn link_of(message: &LinkMessage) -> Option<Link> {
     if message.header.interface_family != AddressFamily::Unspec {
         return None;
     }
@@ -48,7 +48,7 @@ pub(in super::super) fn link_of(message: &LinkMessage) -> Option<Link> {
 }
 
 /// Converts an address message. Returns `None` if it is neither IPv4 nor IPv6, or has no interface.
-pub(in super::super) fn address_of(message: &AddressMessage) -> Option<LinkAddress> {
+pub(crate) fn address_of(message: &AddressMessage) -> Option<LinkAddress> {
     let all = message.attributes.iter().find_map(|attribute| match attribute {
         AddressAttribute::Flags(all) => Some(*all),
         _ => None,

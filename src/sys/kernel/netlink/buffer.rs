@@ -13,7 +13,7 @@ const MOST: u32 = i32::MAX.cast_unsigned() / 2;
 /// Sets the receive buffer of `socket`, unless the `wanted` size is 0.
 ///
 /// Exceeding `net.core.rmem_max` requires `force` and CAP_NET_ADMIN in the initial user namespace.
-pub(in super::super) fn set_receive_buffer(socket: &impl AsFd, wanted: ReceiveBuffer) {
+pub(crate) fn set_receive_buffer(socket: &impl AsFd, wanted: ReceiveBuffer) {
     if wanted.bytes == 0 {
         return;
     }

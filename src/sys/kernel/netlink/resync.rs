@@ -15,7 +15,7 @@ const SAID_EVERY: Duration = Duration::from_secs(60);
 
 /// Tracks whether and when a kernel table must be dumped again.
 //=> Resync
-pub(in super::super) struct Rereading {
+pub(crate) struct Rereading {
     /// The name of the table in log messages.
     what: &'static str,
     at: Option<Instant>,
@@ -26,12 +26,12 @@ pub(in super::super) struct Rereading {
 }
 
 impl Rereading {
-    pub(in super::super) fn of(what: &'static str) -> Self {
+    pub(crate) fn of(what: &'static str) -> Self {
         Self { what, at: None, pauses: Backoff::RETRY, said: LogLimit::new(SAID_EVERY) }
     }
 
     /// Records that the socket buffer overflowed and notifications were lost.
-    pub(in super::super) fn lost(&mut self) {
+    pub(crate) fn lost(&mut self) {
         let (now, what) = (now(), self.what);
         self.at = Some(self.at.unwrap_or(now));
         if let Some(left_out) = self.said.admit(now, &()) {
@@ -40,7 +40,7 @@ impl Rereading {
     }
 
     /// Records the result of a dump, and schedules a retry if it failed.
-    pub(in super::super) fn done(&mut self, outcome: io::Result<()>) {
+    pub(crate) fn done(&mut self, outcome: io::Result<()>) {
         let Err(error) = outcome else {
             self.at = None;
             if !self.pauses.is_fresh() {
@@ -55,12 +55,12 @@ impl Rereading {
     }
 
     /// Whether the dump is due now.
-    pub(in super::super) fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         self.at.is_some_and(|at| at <= now())
     }
 
     /// Waits until a dump is due; forever if none is needed. Cancel-safe.
-    pub(in super::super) async fn due(&self) {
+    pub(crate) async fn due(&self) {
         match self.at {
             Some(at) => rest_until(at).await,
             None => std::future::pending().await,

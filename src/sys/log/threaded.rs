@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use vrrpd_host::resources::blocking;
 
-use super::lossy::Outlet;
+use super::sink::Outlet;
 
 /// Capacity of the queue in lines, at most 4 MB. Further lines are dropped.
 //=> QUEUE_CAPACITY
@@ -75,7 +75,7 @@ impl<O> Outlet for Aside<O> {
 mod tests {
     use std::sync::{Mutex, PoisonError};
 
-    use super::super::lossy::Lossy;
+    use super::super::sink::Lossy;
     use super::*;
 
     /// A sink that blocks while the mutex is locked, and rejects the line `no`.

@@ -14,6 +14,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::entry::Entry;
+use super::error::FirewallError;
 use super::tables::Tables;
 use super::wanted::Owner;
 use crate::kernel::nftables::{Notices, Removal};
@@ -168,7 +169,7 @@ impl Thread {
 
     /// Logs the first failure of a series and the recovery, and schedules a retry after a failure.
     //=> record_result
-    fn note(&mut self, done: Result<(), super::FirewallError>) {
+    fn note(&mut self, done: Result<(), FirewallError>) {
         match done {
             Ok(()) if self.failed => info!("the firewall stands now"),
             Ok(()) => {}

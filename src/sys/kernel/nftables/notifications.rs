@@ -3,8 +3,8 @@
 
 use std::io;
 
-use super::super::netlink::{HEADER, Notice, Subscription, raw_messages};
 use super::transaction::{FAMILY_HEADER, NFTABLES};
+use crate::kernel::netlink::{HEADER, Notice, Subscription, raw_messages};
 
 /// The bit of the multicast group `NFNLGRP_NFTABLES`.
 const GROUPS: u32 = 1 << (7 - 1);
@@ -18,7 +18,7 @@ const PROCESS: u16 = 3;
 
 /// A removal, or possible removal, of nftables rules by another process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in super::super) enum Removal {
+pub(crate) enum Removal {
     /// Rules were removed, by the process with this name if it is known.
     By(Option<String>),
     /// Notifications were lost, so rules may have been removed.
@@ -27,7 +27,7 @@ pub(in super::super) enum Removal {
 
 /// Watches for removals from one nftables table.
 //=> RemovalWatch
-pub(in super::super) struct Notices {
+pub(crate) struct Notices {
     subscription: Subscription,
     /// The current transaction has removed something, and its end has not been notified yet.
     removed: bool,
@@ -35,16 +35,12 @@ pub(in super::super) struct Notices {
 
 impl Notices {
     /// Subscribes to nftables notifications. Must be called within a tokio runtime.
-    pub(in super::super) fn new() -> io::Result<Self> {
+    pub(crate) fn new() -> io::Result<Self> {
         Ok(Self { subscription: Subscription::of_netfilter(GROUPS)?, removed: false })
     }
 
     /// Waits until a socket other than `own_port` removes something from a table named `table`. Cancel-safe.
-    pub(in super::super) async fn removal(
-        &mut self,
-        table: &str,
-        own_port: Option<u32>,
-    ) -> io::Result<Removal> {
+    pub(crate) async fn removal(&mut self, table: &str, own_port: Option<u32>) -> io::Result<Removal> {
         loop {
             match self.subscription.receive()? {
                 Notice::Datagram(datagram) => {
@@ -89,8 +85,8 @@ fn text(message: &[u8], wanted: u16) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::netlink::Attributes;
     use super::*;
+    use crate::kernel::netlink::Attributes;
 
     #[test]
     //=> string_attribute_is_found_and_malformed_messages_have_none

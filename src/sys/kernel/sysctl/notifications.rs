@@ -17,12 +17,12 @@ const RP_FILTER: u16 = 3;
 /// event loop waits on it in every iteration.
 #[derive(Default)]
 //=> RpFilterWatch
-pub(in super::super) struct FilterNotices(Option<io::Result<Subscription>>);
+pub(crate) struct FilterNotices(Option<io::Result<Subscription>>);
 
 impl FilterNotices {
     /// Waits until `rp_filter` may have been enabled on some interface; forever if notifications are
     /// unavailable. Needs a tokio runtime. Cancel-safe.
-    pub(in super::super) async fn next(&mut self) -> io::Result<()> {
+    pub(crate) async fn next(&mut self) -> io::Result<()> {
         let Ok(subscription) = self.0.get_or_insert_with(|| Subscription::new(GROUP)) else {
             return std::future::pending().await;
         };

@@ -1,0 +1,50 @@
+//! The resources that all probes share.
+
+use vrrpd_model::config::TlsClient;
+use vrrpd_proto::balancer::{Outcome, Target};
+
+use super::client::Client;
+use super::error::Fault;
+use super::misc::Programs;
+use super::vips::Vips;
+use crate::script::ScriptPermissions;
+
+/// The shared resources that probes need: script permissions, the TLS context and the list of VIPs.
+#[derive(Clone, Debug)]
+//=> ProbeContext
+pub struct Means {
+    programs: Programs,
+    client: Client,
+    vips: Vips,
+}
+
+impl Means {
+    /// Creates the context from the script permissions and the `SSL` block.
+    pub fn new(permissions: ScriptPermissions, tls: TlsClient) -> Self {
+        Self { programs: Programs::new(permissions), client: Client::new(tls), vips: Vips::default() }
+    }
+
+    /// Sets the addresses that a check may use as `bindto` although another node holds them.
+    #[must_use]
+    pub fn with_vips(self, vips: Vips) -> Self {
+        Self { vips, ..self }
+    }
+
+    pub(super) fn programs(&self) -> &Programs {
+        &self.programs
+    }
+
+    pub(super) fn tls_client(&self) -> &Client {
+        &self.client
+    }
+
+    /// A check that is bound to a VIP has no result while this node does not hold the VIP.
+    pub(super) fn outcome_of(&self, fault: Fault, target: &Target) -> Outcome {
+        match fault {
+            Fault::NoSource(message) if target.source.is_some_and(|source| self.vips.contains(source)) => {
+                Outcome::Unknown(message)
+            }
+            fault => fault.into(),
+        }
+    }
+}

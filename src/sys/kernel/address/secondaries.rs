@@ -1,0 +1,114 @@
+//! Preserves secondary addresses when the primary address of their subnet is removed and
+//! `promote_secondaries` cannot be enabled, because `/proc/sys` is read-only as in many containers.
+
+use std::collections::HashSet;
+
+use rtnetlink::packet_core::NLM_F_CREATE;
+use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
+use tracing::{debug, warn};
+use vrrpd_host::netlink::RouteNetlinkMessage;
+use vrrpd_model::config::Prefix;
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::track::LinkAddress;
+use vrrpd_proto::vrrp::InterfaceAddress;
+
+use super::own_removals::{AddressKey, OwnRemovals, key_of};
+use crate::kernel::netlink::{Requests, address_of, request_addresses};
+
+/// The prefix length of an IPv4 host address.
+const HOST: u8 = 32;
+
+/// An address together with the kernel's full message about it.
+type Dumped = (LinkAddress, AddressMessage);
+
+/// Removes those addresses in `gone` that are primary on one of `interfaces` and have secondaries that
+/// must stay.
+//=> remove_preserving_secondaries
+pub(super) fn remove_sparing_others(
+    requests: &mut Requests,
+    own: &OwnRemovals,
+    gone: &[InterfaceAddress],
+    interfaces: &[IfIndex],
+) {
+    let entries = match requests.dump(&request_addresses()) {
+        Ok(entries) => entries,
+        Err(error) => return warn!("other addresses of the same subnets may go as well: {error}"),
+    };
+    let is_there = |one: &Dumped| interfaces.contains(&one.0.interface);
+    let dumped: Vec<Dumped> = entries.into_iter().filter_map(dumped).filter(is_there).collect();
+    let present: HashSet<AddressKey> = dumped.iter().map(key).collect();
+    let of = |placed: &InterfaceAddress| {
+        let prefix = placed.address.prefix;
+        (placed.interface, prefix.address(), prefix.length())
+    };
+    let gone: HashSet<AddressKey> = gone.iter().map(of).collect();
+    for first in dumped.iter().filter(|one| !one.0.secondary && gone.contains(&key(one))) {
+        let secondaries = dumped.iter().filter(|one| one.0.secondary && subnet(one) == subnet(first));
+        let (going, staying): (Vec<&Dumped>, Vec<&Dumped>) =
+            secondaries.partition(|one| gone.contains(&key(one)));
+        if !staying.is_empty() {
+            debug!(first = %first.0.address, others = staying.len(), "others of its subnet are added again");
+            exchange_first(requests, own, first, &going, &staying, &present);
+        }
+    }
+}
+
+/// Removes a primary address and re-adds its secondaries, in one netlink batch. Meanwhile each secondary
+/// exists as a /32, so that routes that depend on it survive.
+//=> replace_primary
+fn exchange_first(
+    requests: &mut Requests,
+    own: &OwnRemovals,
+    first: &Dumped,
+    going: &[&Dumped],
+    staying: &[&Dumped],
+    present: &HashSet<AddressKey>,
+) {
+    let is_missing = |one: &&Dumped| !present.contains(&(one.0.interface, one.0.address, HOST));
+    let placeholders: Vec<&Dumped> = staying.iter().copied().filter(is_missing).collect();
+    let add = |message: AddressMessage| (RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE);
+    let remove = |message: AddressMessage| (RouteNetlinkMessage::DelAddress(message), 0);
+    let batch = placeholders
+        .iter()
+        .map(|one| add(as_host(one)))
+        .chain([remove(first.1.clone())])
+        .chain(staying.iter().map(|one| add(one.1.clone())))
+        .chain(placeholders.iter().map(|one| remove(as_host(one))));
+    let results = requests.perform_each(batch);
+    // The kernel notifies every removal, including those of the addresses that were re-added.
+    for one in [first].iter().chain(going).chain(staying) {
+        own.note(one.0.interface, prefix(one));
+    }
+    for one in &placeholders {
+        own.note(one.0.interface, Prefix::host(one.0.address));
+    }
+    for refusal in results.into_iter().filter_map(Result::err) {
+        warn!("an address may have gone with {}: {refusal}", first.0.address);
+    }
+}
+
+fn dumped(entry: RouteNetlinkMessage) -> Option<Dumped> {
+    let RouteNetlinkMessage::NewAddress(message) = entry else { return None };
+    let one = address_of(&message).filter(|one| one.address.is_ipv4())?;
+    Some((one, message))
+}
+
+/// A copy of the address as a /32.
+fn as_host((one, message): &Dumped) -> AddressMessage {
+    let mut host = message.clone();
+    host.header.prefix_len = HOST;
+    host.attributes = vec![AddressAttribute::Local(one.address), AddressAttribute::Address(one.address)];
+    host
+}
+
+fn key((one, _): &Dumped) -> AddressKey {
+    key_of(one)
+}
+
+fn prefix((one, _): &Dumped) -> Prefix {
+    Prefix::new(one.address, one.prefix_len).unwrap_or(Prefix::host(one.address))
+}
+
+fn subnet(one: &Dumped) -> (IfIndex, Prefix) {
+    (one.0.interface, prefix(one).subnet())
+}

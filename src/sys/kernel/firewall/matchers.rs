@@ -1,0 +1,22 @@
+//! Rule fragments that the address rules and the VMAC rules share.
+
+use vrrpd_model::config::FirewallTable;
+
+use crate::kernel::nftables::{Expressions, Header, Meta, SetOf, Verdict};
+
+/// The ICMPv6 type of a neighbour advertisement (RFC 4861 §4.4).
+pub(super) const ADVERTISEMENT: u8 = 136;
+/// The key type of a set of ICMPv6 types.
+pub(super) const ICMPV6_TYPE: SetOf = SetOf { bytes: 1, printed_as: 29, native: false };
+
+/// Matches ICMPv6 packets and loads their type into the first register.
+pub(super) fn icmpv6_type() -> Expressions {
+    const ICMPV6: u8 = 58;
+    let icmp = Expressions::default().load_meta(Meta::Protocol).is(&[ICMPV6]);
+    icmp.load(Header::Transport, 0, 1)
+}
+
+/// Ends a rule with `verdict`, preceded by a counter if `nftables_counters` is set.
+pub(super) fn ending(settings: &FirewallTable, rule: Expressions, verdict: Verdict) -> Expressions {
+    if settings.counters { rule.counter().verdict(verdict) } else { rule.verdict(verdict) }
+}

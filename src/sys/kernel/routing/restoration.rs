@@ -1,0 +1,123 @@
+//! Schedules the restoration of routes that the kernel drops, mostly without a notification, when an address is removed: routes
+//! with that source address, and routes through an interface that has no address left.
+
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::units::{Backoff, Instant, LogLimit};
+use vrrpd_proto::vrrp::Routing;
+
+use crate::kernel::holders::Holder;
+
+/// Number of routes restored in one step, at about 0.2 ms each, so that adverts can be sent between steps.
+const SLICE: usize = 16;
+/// Minimum interval between log lines about restored routes.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A change of this host's addresses that may affect routes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddressChange {
+    /// An address was removed, and the kernel may have dropped routes with it.
+    //=> Removed
+    Gone,
+    /// An address was added, so a gateway may have become reachable.
+    //=> Added
+    Came,
+}
+
+/// A route or rule that should be installed but is not.
+#[derive(Debug)]
+pub(super) struct Missing {
+    pub(super) holder: Holder,
+    pub(super) routing: Routing,
+    /// The route was installed until an address was removed.
+    pub(super) was_installed: bool,
+}
+
+/// The pending work of restoring routes after address changes.
+#[derive(Debug)]
+//=> Restoration
+pub(super) struct Upkeep {
+    /// When to check the routes next.
+    at: Option<Instant>,
+    /// An address was removed, so routes may be missing.
+    may_have_lost_routes: bool,
+    /// Backoff between checks while the route dump fails.
+    backoff: Backoff,
+    /// Routes and rules that are missing, or were rejected and may succeed now.
+    missing: VecDeque<Missing>,
+    log: LogLimit<()>,
+}
+
+impl Default for Upkeep {
+    fn default() -> Self {
+        let log = LogLimit::new(LOG_INTERVAL);
+        Self { at: None, may_have_lost_routes: false, backoff: Backoff::RETRY, missing: VecDeque::new(), log }
+    }
+}
+
+impl Upkeep {
+    /// Delay before routes are checked after address changes by other processes, so that a series of changes
+    /// causes one check.
+    pub(super) const CHECK_DELAY: Duration = Duration::from_millis(20);
+
+    /// Schedules a check of the routes no later than `at`.
+    pub(super) fn schedule(&mut self, at: Instant, change: AddressChange) {
+        self.may_have_lost_routes |= change == AddressChange::Gone;
+        self.at = Some(self.at.map_or(at, |earlier| earlier.min(at)));
+    }
+
+    /// When routes must next be checked or restored.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        if self.missing.is_empty() { self.at } else { Some(Instant::ZERO) }
+    }
+
+    /// Takes the check if it is due. The result is a removal if any of the changes since the last check was.
+    pub(super) fn take_due(&mut self, now: Instant) -> Option<AddressChange> {
+        self.at.take_if(|at| *at <= now)?;
+        let has_removal = std::mem::take(&mut self.may_have_lost_routes);
+        Some(if has_removal { AddressChange::Gone } else { AddressChange::Came })
+    }
+
+    /// Logs and queues the routes that a check has found to be missing.
+    pub(super) fn record_check(&mut self, now: Instant, missing: Vec<(Holder, Routing)>) {
+        self.backoff.reset();
+        if let Some(((_, first), others)) = missing.split_first()
+            && let Some(left_out) = self.log.admit(now, &())
+        {
+            let others =
+                if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            info!("{first}{others} went with an address; putting back what can be reached{left_out}");
+        }
+        self.enqueue(missing, true);
+    }
+
+    /// Schedules another check after the kernel's routes could not be read.
+    pub(super) fn record_failed_check(&mut self, now: Instant, error: &io::Error) {
+        if self.backoff.is_fresh() {
+            warn!("cannot look for routes that went with an address, trying again: {error}");
+        }
+        let later = now + self.backoff.next_pause();
+        self.schedule(later, AddressChange::Gone);
+    }
+
+    pub(super) fn enqueue(&mut self, routes: Vec<(Holder, Routing)>, was_installed: bool) {
+        self.missing.extend(routes.into_iter().map(|(holder, routing)| Missing {
+            holder,
+            routing,
+            was_installed,
+        }));
+    }
+
+    pub(super) fn forget(&mut self, holder: Holder, routing: &Routing) {
+        self.missing.retain(|missing| missing.holder != holder || missing.routing != *routing);
+    }
+
+    /// Takes the next few queued routes and rules, without those that are no longer wanted.
+    pub(super) fn next_batch(&mut self, is_wanted: impl Fn(&Routing) -> bool) -> Vec<Missing> {
+        let count = self.missing.len().min(SLICE);
+        self.missing.drain(..count).filter(|missing| is_wanted(&missing.routing)).collect()
+    }
+}

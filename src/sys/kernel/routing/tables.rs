@@ -1,0 +1,561 @@
+//! Adds and removes routes and rules for their holders.
+//!
+//! Removal needs care. Two configuration lines may mean one kernel object (`default via G` and
+//! `0.0.0.0/0 via G dev eth0`), and a removal request may match another object that has all the requested
+//! attributes.
+
+use std::collections::{HashMap, HashSet};
+use std::io;
+use std::net::IpAddr;
+
+use nix::errno::Errno;
+use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_REPLACE};
+use rtnetlink::packet_route::link::{InfoData, InfoVrf, LinkAttribute, LinkInfo, LinkMessage};
+use rtnetlink::packet_route::route::RouteMessage;
+use tracing::{debug, info, trace, warn};
+use vrrpd_host::netlink::RouteNetlinkMessage;
+use vrrpd_model::config::{NetlinkBuffers, Placing, RouteTable, Rule};
+use vrrpd_model::units::{Family, IfName, Instant};
+use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
+
+use super::installed::{Installed, Key, Released};
+use super::restoration::{AddressChange, Missing, Upkeep};
+use super::watch::Watch;
+use crate::kernel::holders::Holder;
+use crate::kernel::netlink::{Refusal, Requests, request_links};
+use crate::kernel::retry_queue::Refused;
+use crate::kernel::{route, rule};
+
+/// A netlink request with its flags.
+type Request = (RouteNetlinkMessage, u16);
+
+/// Why a route or rule could not be added or removed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RoutingError {
+    /// The kernel rejected adding the route or rule.
+    #[error("adding: {0}")]
+    Add(#[source] Refusal),
+    /// The kernel rejected removing the route or rule.
+    #[error("removing: {0}")]
+    Remove(#[source] Refusal),
+    /// The interface named by `vrf` is not a VRF.
+    #[error("{0} is no VRF")]
+    NoVrf(IfName),
+}
+
+/// Adds and removes routes and rules, and detects when another process removes one.
+pub struct RoutingTables {
+    requests: Requests,
+    watch: Watch,
+    installed: Installed,
+    //=> retries
+    refused: Refused<(Holder, Routing)>,
+    upkeep: Upkeep,
+    /// Released routes that stay in the kernel until a new route to the same destination replaces them.
+    //=> to_replace
+    giving_way: HashMap<Key, Routing>,
+}
+
+impl RoutingTables {
+    /// Opens the netlink socket.
+    pub fn new() -> io::Result<Self> {
+        let mut requests = Requests::new()?;
+        requests.filter_dumps();
+        Ok(Self {
+            watch: Watch::new(requests.port()),
+            requests,
+            installed: Installed::default(),
+            refused: Refused::default(),
+            upkeep: Upkeep::default(),
+            giving_way: HashMap::new(),
+        })
+    }
+
+    /// Sets the receive buffer sizes of the netlink sockets.
+    pub fn set_receive_buffer(&mut self, buffers: &NetlinkBuffers) {
+        self.requests.set_receive_buffer(buffers.requests);
+        self.watch.set_receive_buffer(buffers.notices);
+    }
+
+    /// Starts or stops watching for removals by other processes. Must be called within a tokio runtime.
+    pub fn watch(&mut self, on: bool) -> io::Result<()> {
+        self.watch.switch(on)
+    }
+
+    /// Installs routes and rules for `holder`, in order. Existing ones are adopted.
+    ///
+    /// Returns the index and error of each that the kernel rejected. Those are retried at [`Self::deadline`]
+    /// until they are removed.
+    pub fn add(&mut self, now: Instant, holder: Holder, wanted: &[Routing]) -> Vec<(usize, RoutingError)> {
+        let failed = self.try_add(wanted, |_| holder);
+        for (index, _) in &failed {
+            self.refused.push(now, (holder, wanted[*index].clone()));
+        }
+        failed
+    }
+
+    /// Releases routes and rules for `holder`, in reverse order, and removes those that no other holder
+    /// needs. A missing one is not an error.
+    ///
+    /// Returns the index and error of each installed one that the kernel refused to remove.
+    pub fn remove(&mut self, holder: Holder, unwanted: &[Routing]) -> Vec<(usize, RoutingError)> {
+        let (mut sent, mut requests, mut stale) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, routing) in unwanted.iter().enumerate().rev() {
+            self.forget_missing(holder, routing);
+            let Some(key) = self.key(routing) else { continue };
+            let released = self.installed.release(key, routing, holder);
+            if released == Released::Unknown {
+                // The route was released before it could replace its predecessor.
+                stale.extend(self.giving_way.remove(&key));
+            }
+            if released != Released::Stays {
+                let removal = self.removal(key, routing);
+                sent.extend(removal.iter().map(|_| (index, released == Released::Free)));
+                requests.extend(removal);
+            }
+        }
+        let results = self.requests.perform_each(requests.into_iter());
+        self.remove_stale(&stale);
+        let mut failed = Vec::new();
+        for ((index, was_there), result) in sent.into_iter().zip(results) {
+            match result {
+                Err(refusal) if was_there && !is_absence(&refusal) => {
+                    failed.push((index, RoutingError::Remove(refusal)));
+                }
+                Err(refusal) => trace!(routing = %unwanted[index], %refusal, "nothing to remove"),
+                Ok(()) => {}
+            }
+        }
+        failed
+    }
+
+    /// Like [`Self::remove`], but a route with a successor in `to_come` stays until [`Self::add`] replaces it
+    /// atomically, so that no packet is lost.
+    //=> remove_or_replace
+    pub fn give_way<'a>(
+        &mut self,
+        holder: Holder,
+        unwanted: &[Routing],
+        to_come: impl Iterator<Item = &'a Routing>,
+    ) -> Vec<(usize, RoutingError)> {
+        let mut successors: HashMap<Key, Vec<&Routing>> = HashMap::new();
+        for routing in to_come {
+            if let Some(key) = self.key(routing) {
+                successors.entry(key).or_default().push(routing);
+            }
+        }
+        let (mut indices, mut removed) = (Vec::new(), Vec::new());
+        for (index, routing) in unwanted.iter().enumerate() {
+            match self.key(routing) {
+                // If several routes share a key, the kernel might replace the wrong one.
+                Some(key)
+                    if matches!(successors.get(&key).map(Vec::as_slice), Some([new]) if may_replace(new, routing))
+                        && self.installed.is_alone(key, routing, holder) =>
+                {
+                    self.installed.release(key, routing, holder);
+                    self.giving_way.insert(key, routing.clone());
+                }
+                _ => {
+                    indices.push(index);
+                    removed.push(routing.clone());
+                }
+            }
+        }
+        let failed = self.remove(holder, &removed);
+        failed.into_iter().map(|(index, error)| (indices[index], error)).collect()
+    }
+
+    /// Records an address change by this process. Routes are checked at the next [`Self::retry`].
+    //=> record_own_address_change
+    pub fn changed_addresses(&mut self, change: AddressChange) {
+        self.upkeep.schedule(Instant::ZERO, change);
+    }
+
+    /// Records an address or interface change by another process. Routes are checked after a short delay.
+    //=> record_foreign_address_change
+    pub fn addresses_changed(&mut self, now: Instant, change: AddressChange) {
+        self.upkeep.schedule(now + Upkeep::CHECK_DELAY, change);
+    }
+
+    /// When to call [`Self::retry`].
+    pub fn deadline(&self) -> Option<Instant> {
+        [self.refused.deadline(), self.upkeep.deadline()].into_iter().flatten().min()
+    }
+
+    /// Retries rejected routes and rules that are still wanted, since a gateway may have become reachable.
+    /// Also restores routes that the kernel dropped with an address.
+    pub fn retry(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
+        self.restore_missing(now, &is_wanted);
+        if self.refused.deadline().is_none_or(|at| now < at) {
+            return;
+        }
+        let waiting = self.refused.take(now, |(_, routing)| is_wanted(routing));
+        let (holders, waiting): (Vec<Holder>, Vec<Routing>) = waiting.into_iter().unzip();
+        let failed = self.try_add(&waiting, |index| holders[index]);
+        for (index, (holder, routing)) in holders.into_iter().zip(waiting).enumerate() {
+            match failed.iter().find(|(of, _)| *of == index) {
+                Some((_, error)) => {
+                    debug!(%routing, %error, "still refused");
+                    self.refused.keep((holder, routing));
+                }
+                None => info!("{routing} is in place now"),
+            }
+        }
+    }
+
+    /// Waits until another process removes a tracked route or rule. Cancel-safe.
+    ///
+    /// # Errors
+    /// The runtime is shutting down.
+    pub async fn next(&mut self) -> io::Result<Routing> {
+        loop {
+            if let Some(gone) = self.watch.known() {
+                return Ok(gone);
+            }
+            // Read the socket only when it is ready, since the event loop calls this on every iteration.
+            self.watch.readable().await?;
+            if let Some(gone) = self.watch.next(&mut self.requests, &mut self.installed) {
+                return Ok(gone);
+            }
+        }
+    }
+
+    fn try_add(
+        &mut self,
+        wanted: &[Routing],
+        holder: impl Fn(usize) -> Holder,
+    ) -> Vec<(usize, RoutingError)> {
+        let replaced: Vec<_> = wanted.iter().map(|routing| self.take_giving_way(routing)).collect();
+        let messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
+        let messages: Vec<_> = messages
+            .into_iter()
+            .zip(&replaced)
+            .map(|(message, replaced)| match replaced {
+                Some(_) => message.map(|(message, _)| (message, NLM_F_CREATE | NLM_F_REPLACE)),
+                None => message,
+            })
+            .collect();
+        let sent = messages.iter().flatten().cloned();
+        let mut results = self.requests.perform_each(sent).into_iter();
+        let mut failed = Vec::new();
+        for (index, (routing, message)) in wanted.iter().zip(messages).enumerate() {
+            if let Err(error) = message {
+                failed.push((index, error));
+                continue;
+            }
+            match results.next() {
+                Some(Err(refusal)) if !self.is_adopted(routing, &refusal) => {
+                    failed.push((index, RoutingError::Add(refusal)));
+                }
+                _ => self.note(routing, holder(index)),
+            }
+        }
+        // An old route must go even if its replacement was rejected.
+        let stale: Vec<_> = failed.iter().filter_map(|(index, _)| replaced[*index].clone()).collect();
+        self.remove_stale(&stale);
+        failed
+    }
+
+    //=> take_replaced
+    fn take_giving_way(&mut self, routing: &Routing) -> Option<Routing> {
+        if self.giving_way.is_empty() {
+            return None;
+        }
+        let key = self.key(routing)?;
+        self.giving_way.remove(&key)
+    }
+
+    //=> record_installed
+    fn note(&mut self, routing: &Routing, holder: Holder) {
+        if let Some(key) = self.key(routing) {
+            self.installed.insert(key, routing, holder);
+        }
+    }
+
+    /// Whether a rejection means that the route or rule already exists. With `add`, any other route to the
+    /// same destination also causes EEXIST.
+    fn is_adopted(&mut self, routing: &Routing, refusal: &Refusal) -> bool {
+        if !refusal.is(Errno::EEXIST) {
+            return false;
+        }
+        match routing {
+            Routing::Route(placed) if placed.route.placing == Placing::Add && !self.exists(placed) => false,
+            Routing::Route(placed) => {
+                self.complete_source(placed);
+                true
+            }
+            Routing::Rule(_) => true,
+        }
+    }
+
+    fn exists(&mut self, placed: &InterfaceRoute) -> bool {
+        let Ok(table) = self.table(placed) else { return false };
+        let found = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
+        found.unwrap_or_default().iter().any(|found| route::is_about(found, placed))
+    }
+
+    fn addition(&mut self, routing: &Routing) -> Result<(RouteNetlinkMessage, u16), RoutingError> {
+        match routing {
+            Routing::Route(placed) => {
+                let message = route::to_add(placed, self.table(placed)?);
+                Ok((RouteNetlinkMessage::NewRoute(message), route::add_flags(&placed.route)))
+            }
+            Routing::Rule(rule) => Ok((RouteNetlinkMessage::NewRule(rule::message(rule)), rule::ADD_FLAGS)),
+        }
+    }
+
+    fn key(&mut self, routing: &Routing) -> Option<Key> {
+        Some(match routing {
+            Routing::Route(placed) => Key::Route(route::key(&placed.route, self.table(placed).ok()?)),
+            Routing::Rule(rule) => Key::Rule(rule::key(rule)),
+        })
+    }
+
+    fn table(&mut self, placed: &InterfaceRoute) -> Result<u32, RoutingError> {
+        match &placed.route.table {
+            RouteTable::Number(number) => Ok(*number),
+            RouteTable::Vrf(name) => {
+                let links = self.requests.dump(&request_links()).unwrap_or_default();
+                let table = links.iter().find_map(|entry| match entry {
+                    RouteNetlinkMessage::NewLink(link) => vrf_table(link, name),
+                    _ => None,
+                });
+                table.ok_or_else(|| RoutingError::NoVrf(name.clone()))
+            }
+        }
+    }
+
+    /// Removes old routes whose replacement was not installed.
+    fn remove_stale(&mut self, stale: &[Routing]) {
+        let mut requests = Vec::new();
+        for routing in stale {
+            requests.extend(self.key(routing).map(|key| self.removal(key, routing)).unwrap_or_default());
+        }
+        for refusal in self.requests.perform_each(requests.into_iter()).into_iter().filter_map(Result::err) {
+            debug!(%refusal, "a route stays behind");
+        }
+    }
+
+    /// The requests that remove a released route or rule, and preserve or restore others with the same key.
+    fn removal(&mut self, key: Key, routing: &Routing) -> Vec<Request> {
+        let others: Vec<Routing> = self.installed.by_key(key).cloned().collect();
+        match routing {
+            Routing::Rule(rule) => removal_of_rule(rule, &others),
+            Routing::Route(placed) if !others.is_empty() => self.removal_beside(key, placed, &others),
+            Routing::Route(placed) => self.plain_removal(placed).into_iter().collect(),
+        }
+    }
+
+    /// The request that removes a route; `None` if its VRF does not exist, so that the route cannot exist
+    /// either.
+    fn plain_removal(&mut self, placed: &InterfaceRoute) -> Option<Request> {
+        Some((RouteNetlinkMessage::DelRoute(route::to_remove(placed, self.table(placed).ok()?)), 0))
+    }
+
+    /// The requests that remove the kernel routes matching `placed`, except those that `others` also need.
+    fn removal_beside(&mut self, key: Key, placed: &InterfaceRoute, others: &[Routing]) -> Vec<Request> {
+        let Ok(found) = self.told_of(key, placed) else {
+            return self.plain_removal(placed).into_iter().collect();
+        };
+        let (ours, rest): (Vec<_>, Vec<_>) =
+            found.into_iter().partition(|found| route::is_about(found, placed));
+        // A kernel route that also matches another entry is removed only if that entry has a route of its
+        // own.
+        let others = others.iter().filter_map(|other| match other {
+            Routing::Route(other) => Some(&**other),
+            Routing::Rule(_) => None,
+        });
+        let (with_own, without_own): (Vec<_>, Vec<_>) =
+            others.partition(|other| rest.iter().any(|found| route::is_about(found, other)));
+        let is_free = |found: &&RouteMessage| !without_own.iter().any(|other| route::is_about(found, other));
+        let remove = |found| (RouteNetlinkMessage::DelRoute(route::to_remove_told(found)), 0);
+        let mut requests = Vec::new();
+        for free in ours.iter().filter(is_free) {
+            // The kernel removes the first route that matches the request, so move other matching routes
+            // behind ours.
+            for found in rest.iter().filter(|found| route::has_all_of(found, free)) {
+                let Some(wanted) = with_own.iter().find(|other| route::is_about(found, other)) else {
+                    continue;
+                };
+                let Ok(table) = self.table(wanted) else { continue };
+                let again = RouteNetlinkMessage::NewRoute(route::to_add(wanted, table));
+                requests.extend([remove(found), (again, NLM_F_CREATE | NLM_F_APPEND)]);
+            }
+            requests.push(remove(free));
+        }
+        requests
+    }
+
+    /// Stops retrying a route or rule that `holder` has released.
+    fn forget_missing(&mut self, holder: Holder, routing: &Routing) {
+        self.upkeep.forget(holder, routing);
+        if self.refused.deadline().is_some() {
+            self.refused.forget(&(holder, routing.clone()));
+        }
+    }
+
+    /// Checks for routes that were dropped with an address, if that is due, and restores a few of the missing
+    /// ones.
+    fn restore_missing(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
+        if let Some(change) = self.upkeep.take_due(now) {
+            self.find_missing(now, change, &is_wanted);
+        }
+        let batch = self.upkeep.next_batch(is_wanted);
+        let wanted: Vec<Routing> = batch.iter().map(|missing| missing.routing.clone()).collect();
+        let failed = self.try_add(&wanted, |index| batch[index].holder);
+        for (index, Missing { holder, routing, was_installed }) in batch.into_iter().enumerate() {
+            match failed.iter().find(|(of, _)| *of == index) {
+                Some((_, error)) => {
+                    debug!(%routing, %error, "not yet");
+                    self.refused.push(now, (holder, routing));
+                }
+                None if was_installed => debug!(%routing, "put back"),
+                None => info!("{routing} is in place now"),
+            }
+        }
+    }
+
+    fn find_missing(&mut self, now: Instant, change: AddressChange, is_wanted: impl Fn(&Routing) -> bool) {
+        // Rejected routes may succeed now.
+        loop {
+            let rejected = self.refused.take(now, |_| true);
+            if rejected.is_empty() {
+                break;
+            }
+            self.upkeep.enqueue(rejected, false);
+        }
+        if change == AddressChange::Came {
+            return;
+        }
+        if let Err(error) = self.read_routes() {
+            return self.upkeep.record_failed_check(now, &error);
+        }
+        let mut missing = self.installed.take_unseen_routes();
+        missing.retain(|(_, routing)| is_wanted(routing));
+        self.upkeep.record_check(now, missing);
+    }
+
+    /// Dumps the kernel's routes and marks ours among them as seen.
+    fn read_routes(&mut self) -> io::Result<()> {
+        let routes = self.installed.all().filter_map(|routing| match routing {
+            Routing::Route(placed) => Some((placed.route.family(), placed.route.protocol)),
+            Routing::Rule(_) => None,
+        });
+        let kinds: HashSet<(Family, u8)> = routes.collect();
+        // Finish all dumps first: marks from a failed attempt would carry over to the next one.
+        let mut found = Vec::new();
+        for (family, protocol) in kinds {
+            let request = RouteNetlinkMessage::GetRoute(route::request(family, protocol));
+            found.push(self.requests.dump(&request)?);
+        }
+        found.iter().flatten().for_each(|entry| self.installed.see_whole(entry));
+        Ok(())
+    }
+
+    /// Restores the preferred source of an IPv6 route. The kernel keeps the route but clears its source when
+    /// that address is removed.
+    fn complete_source(&mut self, placed: &InterfaceRoute) {
+        let Some(IpAddr::V6(_)) = placed.route.source else { return };
+        let Ok(table) = self.table(placed) else { return };
+        let dumped = self.told_of(Key::Route(route::key(&placed.route, table)), placed);
+        // If several routes share the key, the kernel would replace all of them.
+        let Some([dumped]) = dumped.as_deref().ok() else { return };
+        if route::source(dumped).is_some() || !route::is_about(dumped, placed) {
+            return;
+        }
+        let message = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
+        let results = self.requests.perform(std::iter::once(message), NLM_F_CREATE | NLM_F_REPLACE);
+        for refusal in results.into_iter().filter_map(Result::err) {
+            warn!("{}: without its source address: {refusal}", placed.route);
+        }
+    }
+
+    /// Dumps the kernel's routes that have this key and the protocol of `placed`.
+    //=> dump_by_key
+    fn told_of(&mut self, key: Key, placed: &InterfaceRoute) -> io::Result<Vec<RouteMessage>> {
+        let request = route::request(placed.route.family(), placed.route.protocol);
+        let entries = self.requests.dump(&RouteNetlinkMessage::GetRoute(request))?;
+        let dumped = entries.iter().flat_map(|entry| match entry {
+            RouteNetlinkMessage::NewRoute(dumped) => route::one_by_one(dumped),
+            _ => Vec::new(),
+        });
+        Ok(dumped.filter(|dumped| route::told_key(dumped).map(Key::Route) == Some(key)).collect())
+    }
+}
+
+/// Whether `NLM_F_REPLACE` makes the kernel replace `old` by `new`, given that they have the same key.
+fn may_replace(new: &Routing, old: &Routing) -> bool {
+    match (new, old) {
+        (Routing::Route(new), Routing::Route(old)) => new != old && new.route.from == old.route.from,
+        _ => false,
+    }
+}
+
+/// The routing table of `link`, if it is the VRF called `name`.
+fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
+    let is_name = |attribute: &LinkAttribute| matches!(attribute, LinkAttribute::IfName(found) if found == name.as_str());
+    if !link.attributes.iter().any(is_name) {
+        return None;
+    }
+    let infos = link.attributes.iter().flat_map(|attribute| match attribute {
+        LinkAttribute::LinkInfo(infos) => infos.as_slice(),
+        _ => &[],
+    });
+    let vrf = infos.flat_map(|info| match info {
+        LinkInfo::Data(InfoData::Vrf(found)) => found.as_slice(),
+        _ => &[],
+    });
+    vrf.filter_map(|found| match found {
+        InfoVrf::TableId(table) => Some(*table),
+        _ => None,
+    })
+    .next()
+}
+
+/// Whether the error means that the route, rule or interface does not exist.
+fn is_absence(refusal: &Refusal) -> bool {
+    [Errno::ESRCH, Errno::ENOENT, Errno::ENODEV].iter().any(|errno| refusal.is(*errno))
+}
+
+/// The requests that remove a rule. The kernel removes the first rule that matches the request, which may be
+/// one of `others`, so those are removed too and added again.
+fn removal_of_rule(rule: &Rule, others: &[Routing]) -> Vec<Request> {
+    let others = others.iter().filter_map(|other| match other {
+        Routing::Rule(other) => Some(&**other),
+        Routing::Route(_) => None,
+    });
+    let shadowed: Vec<&Rule> = others.filter(|other| rule::has_all_of(other, rule)).collect();
+    if shadowed.iter().any(|other| rule::has_all_of(rule, other)) {
+        // Another entry is the same kernel rule.
+        return Vec::new();
+    }
+    let remove = || (RouteNetlinkMessage::DelRule(rule::message(rule)), 0);
+    let put_back = |other: &&Rule| (RouteNetlinkMessage::NewRule(rule::message(other)), rule::ADD_FLAGS);
+    let removals = std::iter::repeat_with(remove).take(1 + shadowed.len());
+    removals.chain(shadowed.iter().map(put_back)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::config::{Prefix, Route};
+
+    use super::*;
+
+    #[test]
+    //=> failed_route_dump_is_retried
+    fn a_kernel_that_does_not_tell_its_routes_is_asked_again() {
+        let route = Route::plain(Prefix::host([192, 0, 2, 1].into()));
+        let routing = Routing::Route(Box::new(InterfaceRoute { interface: None, hops: Vec::new(), route }));
+        let mut tables = RoutingTables::new().unwrap();
+        tables.note(&routing, None);
+        let working = std::mem::replace(&mut tables.requests, Requests::refused().unwrap());
+        tables.changed_addresses(AddressChange::Gone);
+        tables.retry(Instant::ZERO, |_| true);
+        let again = tables.deadline().expect("a retry");
+        assert!(again > Instant::ZERO, "not at once");
+        tables.requests = working;
+        // The route is not wanted, so the host's tables are not changed.
+        tables.retry(again, |_| false);
+        assert_eq!((tables.deadline(), tables.installed.all().count()), (None, 0));
+    }
+}
