@@ -1,8 +1,8 @@
 //! Builds netlink messages for policy routing rules, with the attributes that keepalived sends.
 
-use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL};
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::rule::{
+use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL};
+use netlink_packet_route::AddressFamily;
+use netlink_packet_route::rule::{
     RuleAction as NetlinkAction, RuleAttribute, RuleFlags, RuleHeader, RuleMessage, RulePortRange,
     RuleUidRange,
 };

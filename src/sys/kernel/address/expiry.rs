@@ -4,7 +4,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
+use netlink_packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::vrrp::InterfaceAddress;

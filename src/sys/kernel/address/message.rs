@@ -1,7 +1,7 @@
 //! Builds netlink address messages with exactly the attributes that keepalived sends.
 
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::address::{
+use netlink_packet_route::AddressFamily;
+use netlink_packet_route::address::{
     AddressAttribute, AddressFlags, AddressHeader, AddressMessage, AddressProtocol, AddressScope, CacheInfo,
 };
 use vrrpd_model::config::VirtualAddress;

@@ -14,11 +14,11 @@ use std::ops::Range;
 
 use expiry::Expiries;
 use held::Held;
+use netlink_packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use nix::errno::Errno;
 pub use own_removals::OwnRemovals;
 pub(super) use own_removals::{AddressKey, key_of};
 use pending_removals::Departed;
-use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use tracing::{debug, error, warn};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{Prefix, ReceiveBuffer, VirtualAddress};

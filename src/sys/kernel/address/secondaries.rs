@@ -3,8 +3,8 @@
 
 use std::collections::HashSet;
 
-use rtnetlink::packet_core::NLM_F_CREATE;
-use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
+use netlink_packet_core::NLM_F_CREATE;
+use netlink_packet_route::address::{AddressAttribute, AddressMessage};
 use tracing::{debug, warn};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::Prefix;

@@ -8,9 +8,9 @@ use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
+use netlink_packet_route::AddressFamily;
+use netlink_packet_route::route::{RouteAttribute, RouteMessage};
 use nix::net::if_::if_nametoindex;
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage};
 use vrrpd_host::netlink::{Kind, RouteNetlinkMessage};
 use vrrpd_model::config::{BfdInstance, Prefix};
 use vrrpd_model::units::{IfIndex, IfName};

@@ -3,8 +3,8 @@
 use std::convert::Infallible;
 use std::io;
 
-use rtnetlink::packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator};
-use rtnetlink::sys::protocols::NETLINK_GENERIC;
+use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator};
+use netlink_sys::protocols::NETLINK_GENERIC;
 use vrrpd_host::netlink::Message;
 
 use crate::kernel::netlink::{Attributes, Requests};

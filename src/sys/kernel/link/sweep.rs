@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use rtnetlink::packet_core::{NetlinkMessage, NetlinkPayload};
+use netlink_packet_core::{NetlinkMessage, NetlinkPayload};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::IfIndex;

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use rtnetlink::packet_core::NetlinkPayload;
+use netlink_packet_core::NetlinkPayload;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::track::{Link, LinkAddress};

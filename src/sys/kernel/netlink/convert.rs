@@ -1,8 +1,8 @@
 //! Converts netlink link and address messages to vrrpd's own types.
 
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
-use rtnetlink::packet_route::link::{
+use netlink_packet_route::AddressFamily;
+use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
+use netlink_packet_route::link::{
     InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage,
 };
 use vrrpd_host::netlink::{Kind, RouteNetlinkMessage, infos, name_of, own_address, parent_of};
@@ -92,7 +92,7 @@ fn nameless(index: u32) -> Option<IfName> {
 
 #[cfg(test)]
 mod tests {
-    use rtnetlink::packet_core::NetlinkPayload;
+    use netlink_packet_core::NetlinkPayload;
     use vrrpd_host::netlink::{HEADER, parse};
 
     use super::*;

@@ -2,8 +2,8 @@
 
 use std::io;
 
+use netlink_packet_core::{ErrorMessage, NLM_F_ACK, NetlinkPayload, NlasIterator};
 use nix::errno::Errno;
-use rtnetlink::packet_core::{ErrorMessage, NLM_F_ACK, NetlinkPayload, NlasIterator};
 use vrrpd_host::netlink::{Message, RequestSocket, RouteNetlinkMessage};
 use vrrpd_model::config::ReceiveBuffer;
 

@@ -1,6 +1,6 @@
 //! Builds the netlink messages that change one nftables table.
 
-use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE};
+use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE};
 use vrrpd_model::units::Family;
 
 use super::expression::{Expressions, MEMBER, VALUE};

@@ -1,6 +1,6 @@
 //! Builds the netlink messages that create, change and delete VMAC and ipvlan interfaces.
 
-use rtnetlink::packet_route::link::{
+use netlink_packet_route::link::{
     InfoData, InfoIpVlan, InfoKind, InfoMacVlan, IpVlanFlags, IpVlanMode, LinkAttribute, LinkFlags, LinkInfo,
     LinkMessage, MacVlanMode,
 };

@@ -11,9 +11,9 @@ use std::io;
 use std::net::IpAddr;
 
 pub use names::choose_names;
+use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL};
+use netlink_packet_route::link::{LinkAttribute, LinkMessage};
 use nix::errno::Errno;
-use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL};
-use rtnetlink::packet_route::link::{LinkAttribute, LinkMessage};
 use tracing::{debug, info};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{OwnInterface, OwnKind, Prefix, ReceiveBuffer, VirtualAddress};

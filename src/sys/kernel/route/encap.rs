@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
-use rtnetlink::packet_core::DefaultNla;
-use rtnetlink::packet_route::route::RouteAttribute;
+use netlink_packet_core::DefaultNla;
+use netlink_packet_route::route::RouteAttribute;
 use vrrpd_model::config::{Encap, Tunnel};
 
 /// `RTA_ENCAP_TYPE` and `RTA_ENCAP`.

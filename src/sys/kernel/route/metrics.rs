@@ -1,6 +1,6 @@
 //! Encodes the metrics of a route as an `RTA_METRICS` attribute.
 
-use rtnetlink::packet_route::route::{RouteAttribute, RouteMetric as NetlinkMetric};
+use netlink_packet_route::route::{RouteAttribute, RouteMetric as NetlinkMetric};
 use vrrpd_model::config::{Route, RouteMetric};
 
 /// `RTAX_CC_ALGO`: the metric number of the congestion control algorithm.

@@ -8,9 +8,9 @@ mod metrics;
 use std::net::IpAddr;
 
 pub(super) use matching::{has_all_of, is_about, one_by_one, source, to_remove_told, told_key};
-use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::route::{
+use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
+use netlink_packet_route::AddressFamily;
+use netlink_packet_route::route::{
     RouteAttribute, RouteFlags, RouteHeader, RouteMessage, RouteNextHop, RouteNextHopFlags, RouteProtocol,
     RouteRealm, RouteScope, RouteType,
 };

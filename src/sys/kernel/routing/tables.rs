@@ -8,10 +8,10 @@ use std::collections::{HashMap, HashSet};
 use std::io;
 use std::net::IpAddr;
 
+use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_REPLACE};
+use netlink_packet_route::link::{InfoData, InfoVrf, LinkAttribute, LinkInfo, LinkMessage};
+use netlink_packet_route::route::RouteMessage;
 use nix::errno::Errno;
-use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_REPLACE};
-use rtnetlink::packet_route::link::{InfoData, InfoVrf, LinkAttribute, LinkInfo, LinkMessage};
-use rtnetlink::packet_route::route::RouteMessage;
 use tracing::{debug, info, trace, warn};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{NetlinkBuffers, Placing, RouteTable, Rule};

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::io;
 
-use rtnetlink::packet_core::NetlinkPayload;
-use rtnetlink::packet_route::AddressFamily;
+use netlink_packet_core::NetlinkPayload;
+use netlink_packet_route::AddressFamily;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{ReceiveBuffer, Route};
 use vrrpd_model::units::Family;
