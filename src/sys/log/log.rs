@@ -1,5 +1,6 @@
 //! The daemon's log: writes tracing events as lines to syslog, stderr and a file.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt::Write;
 use std::fs::File;
 use std::io::{self, stderr};
@@ -59,7 +60,7 @@ pub fn start_log(settings: &LogSettings) -> Result<LogHandle, SetGlobalDefaultEr
     let handle = log.handle.clone();
     set_global_default(Registry::default().with(log))?;
     let hook_handle = handle.clone();
-    panic::set_hook(Box::new(move |panic| hook_handle.last_words(&panic.to_string())));
+    panic::set_hook(Box::new(move |panic| hook_handle.last_words(&panic.to_string(), &Backtrace::capture())));
     Ok(handle)
 }
 
@@ -318,16 +319,20 @@ impl LogHandle {
     }
 
     /// Logs a panic and flushes the buffered records, since the process may exit before anything else does.
+    /// A captured `backtrace` follows line by line, because the length of a log line is limited.
     //=> log_panic
-    fn last_words(&self, panic: &str) {
+    fn last_words(&self, panic: &str, backtrace: &Backtrace) {
+        let is_captured = backtrace.status() == BacktraceStatus::Captured;
+        let frames = if is_captured { backtrace.to_string() } else { String::new() };
         // A panic that occurred while logging would deadlock on the lock.
         if !matches!(self.0.try_lock(), Err(TryLockError::WouldBlock)) {
             error!("this is a fault of vrrpd, please report it: {panic}");
+            frames.lines().for_each(|line| error!("{line}"));
             self.outlets().flush(usize::MAX);
             // Wait for the log thread, which would die with the process.
             drop(LogAside(self.clone()));
         } else {
-            let _ = io::Write::write_all(&mut stderr(), format!("{panic}\n").as_bytes());
+            let _ = io::Write::write_all(&mut stderr(), format!("{panic}\n{frames}").as_bytes());
         }
         // A core dump would delay the restart while no adverts are sent, and would contain passwords.
         let _ = set_dumpable(false);

@@ -141,7 +141,7 @@ fn held_lines_are_written_in_order_when_asked_or_at_a_panic_and_lost_ones_are_co
         assert!(next().is_some_and(|line| line.ends_with("first")));
         assert!(next().is_some_and(|line| line.ends_with("second")));
         info!("third");
-        held.log.last_words("panicked at this test:\nand why");
+        held.log.last_words("panicked at this test:\nand why", &Backtrace::disabled());
         assert!(next().is_some_and(|line| line.ends_with("third")));
         assert!(next().is_some_and(|line| line.ends_with("panicked at this test: and why")));
         (0..Outlets::MOST_HELD + 3).for_each(|_| info!("many"));
@@ -189,4 +189,22 @@ fn who_waits_for_room_loses_no_line() {
 fn an_endless_text_is_cut_at_a_character() {
     let lines = logged(0, || info!("{}", "é".repeat(10_000)));
     assert!((3900..=4000).contains(&lines[0].len()), "{}", lines[0].len());
+}
+
+#[test]
+fn panic_is_logged_with_its_backtrace() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("log");
+    let (ident, facility, file) = ("vrrpd".to_owned(), Facility::Daemon, Some(path.clone()));
+    let settings = LogSettings { ident, facility, syslog: false, stderr: false, file, detail: 0 };
+    let log = Log::new(&settings, Path::new("/nonexistent"), Box::new(Console::new(stderr())));
+    let handle = log.handle.clone();
+    subscriber::with_default(Registry::default().with(log), || {
+        handle.last_words("panicked", &Backtrace::force_capture());
+    });
+    let output = std::fs::read_to_string(path).unwrap();
+    assert!(
+        output.lines().skip(1).any(|line| line.contains("panic_is_logged_with_its_backtrace")),
+        "{output}"
+    );
 }
