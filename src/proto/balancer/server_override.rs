@@ -7,7 +7,7 @@ use vrrpd_model::units::Instant;
 
 /// An operator override for one real server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServerOverride
+//=> RealServerOverride
 pub struct ServerOrder {
     /// The display name of the virtual server.
     pub server: String,
