@@ -136,7 +136,7 @@ impl Real {
     //=> reason
     pub(super) fn why(&self) -> String {
         let failed = self.checks.iter().find(|check| !check.is_up);
-        let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|look| look.ended));
+        let last = || self.checks.iter().max_by_key(|check| check.last.as_ref().map(|last| last.ended));
         let check = failed.or_else(last);
         check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().sentence())
     }

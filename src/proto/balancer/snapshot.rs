@@ -135,6 +135,6 @@ fn of_check(check: &Check, configured: u32) -> CheckStanding {
         failures: check.failures,
         failed_page: (check.failures > 0).then_some(check.step),
         target: probe.map(|probe| probe.target.clone()),
-        last_run: last_run.map(|look| (look.began, look.outcome.clone())),
+        last_run: last_run.map(|record| (record.began, record.outcome.clone())),
     }
 }

@@ -129,30 +129,31 @@ impl<'b> StatusView<'b> {
     /// At most `limit` items, starting at `from`, or at the beginning if `reloads` has changed since.
     pub(super) fn page(&self, from: Place, limit: usize, reloads: u32) -> Part {
         let begin = Place { reloads, ..Place::default() };
-        let mut place = if from.reloads == reloads { from } else { begin };
-        let mut part = Part { asked: from, is_first: place == begin, ..Part::default() };
-        while let Some(pool) = self.pools.get(place.server) {
+        let mut cursor = if from.reloads == reloads { from } else { begin };
+        let mut part = Part { asked: from, is_first: cursor == begin, ..Part::default() };
+        while let Some(pool) = self.pools.get(cursor.server) {
             if part.pieces.len() == limit {
-                part.next = Some(place);
+                part.next = Some(cursor);
                 break;
             }
-            match self.piece(pool, place.piece) {
+            match self.piece(pool, cursor.piece) {
                 Some(piece) => {
                     part.pieces.push(piece);
-                    place.piece += 1;
+                    cursor.piece += 1;
                 }
-                None => place = Place { server: place.server + 1, piece: 0, ..place },
+                None => cursor = Place { server: cursor.server + 1, piece: 0, ..cursor },
             }
         }
         part
     }
 
     /// The item with this index: first the virtual server, then its real servers, then its transitions.
+    //=> item
     fn piece(&self, pool: &Pool, piece: usize) -> Option<Piece> {
-        let Some(place) = piece.checked_sub(1) else { return Some(Piece::Server(self.server(pool))) };
-        match pool.reals.get(place) {
-            Some(real) => Some(Piece::Real(self.real(pool, place, real))),
-            None => pool.history.turns.get(place - pool.reals.len()).cloned().map(Piece::Turn),
+        let Some(index) = piece.checked_sub(1) else { return Some(Piece::Server(self.server(pool))) };
+        match pool.reals.get(index) {
+            Some(real) => Some(Piece::Real(self.real(pool, index, real))),
+            None => pool.history.turns.get(index - pool.reals.len()).cloned().map(Piece::Turn),
         }
     }
 
@@ -207,7 +208,7 @@ impl<'b> StatusView<'b> {
             .or_else(|| lacks_sorry().then_some(SORRY_SERVER_MISSING))
     }
 
-    fn real(&self, pool: &Pool, place: usize, real: &Real) -> RealStatus {
+    fn real(&self, pool: &Pool, index: usize, real: &Real) -> RealStatus {
         let member = &real.plan.member;
         let services = || pool.plan.services.iter().filter(|service| self.table.has(service));
         let destinations =
@@ -215,7 +216,7 @@ impl<'b> StatusView<'b> {
         let in_kernel = destinations().flatten().next();
         let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
         RealStatus {
-            name: pool.name_of(place),
+            name: pool.name_of(index),
             serving: real.serving(),
             since: real.seen.since(),
             is_checked: real.checks.iter().all(|check| check.is_judged),

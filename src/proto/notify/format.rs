@@ -113,7 +113,11 @@ mod tests {
         ];
         for (kind, want) in cases {
             let line = fifo_line(&notice(kind, Subject::Instance(Priority::DEFAULT)));
-            assert_eq!(line, want.map(|word| format!("INSTANCE \"VI 1\" {word} 100\n")), "{kind:?}");
+            assert_eq!(
+                line,
+                want.map(|state_field| format!("INSTANCE \"VI 1\" {state_field} 100\n")),
+                "{kind:?}"
+            );
         }
         let group = notice(NoticeKind::Entered(State::Backup), Subject::Group);
         assert_eq!(fifo_line(&group).as_deref(), Some("GROUP \"VI 1\" BACKUP 0\n"));

@@ -39,12 +39,12 @@ impl Means {
     }
 
     /// A check that is bound to a VIP has no result while this node does not hold the VIP.
-    pub(super) fn outcome_of(&self, fault: Fault, target: &Target) -> Outcome {
-        match fault {
+    pub(super) fn outcome_of(&self, error: Fault, target: &Target) -> Outcome {
+        match error {
             Fault::NoSource(message) if target.source.is_some_and(|source| self.vips.contains(source)) => {
                 Outcome::Unknown(message)
             }
-            fault => fault.into(),
+            error => error.into(),
         }
     }
 }

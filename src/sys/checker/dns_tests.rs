@@ -48,7 +48,7 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
         [(false, 0, PASSED), (true, 0, PASSED), (false, 5, failed("answered with REFUSED"))]
     {
         let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-        let there = target(server.local_addr().unwrap());
+        let endpoint = target(server.local_addr().unwrap());
         let answer = async {
             let mut packet = [0; 512];
             let (length, from) = server.recv_from(&mut packet).await.unwrap();
@@ -60,7 +60,7 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
             packet[3] |= error;
             server.send_to(&packet[..length], from).await.unwrap();
         };
-        assert_eq!(tokio::join!(look_at(&there, kind()), answer).0, want);
+        assert_eq!(tokio::join!(look_at(&endpoint, kind()), answer).0, want);
     }
     let (mut silent, socket) = deaf(Type::DGRAM);
     silent.timeout = SHORT;
@@ -72,8 +72,8 @@ async fn servers_answer_late_wrongly_or_not_at_all() {
 #[tokio::test]
 async fn a_flood_of_other_answers_is_none_in_time() {
     let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let mut there = target(server.local_addr().unwrap());
-    there.timeout = SHORT;
+    let mut endpoint = target(server.local_addr().unwrap());
+    endpoint.timeout = SHORT;
     let flood = async {
         let (_, from) = server.recv_from(&mut [0; 512]).await.unwrap();
         while server.send_to(b"\0\0\x81\x80\0\0\0\0\0\0\0\0", from).await.is_ok() {}
@@ -81,6 +81,6 @@ async fn a_flood_of_other_answers_is_none_in_time() {
     };
     let kind = ProbeKind::Dns { kind: DnsType::Soa, name: None };
     let found =
-        tokio::select! { found = look_at(&there, kind) => found, () = flood => failed("the flood ended") };
+        tokio::select! { found = look_at(&endpoint, kind) => found, () = flood => failed("the flood ended") };
     assert_eq!(found, failed("no answer in 1 s"));
 }

@@ -38,8 +38,8 @@ impl Fault {
 }
 
 impl From<Fault> for Outcome {
-    fn from(fault: Fault) -> Self {
-        match fault {
+    fn from(failure: Fault) -> Self {
+        match failure {
             Fault::Server(message) | Fault::NoSource(message) => Self::Failed(message),
             Fault::Host(message) => Self::Unknown(message),
         }

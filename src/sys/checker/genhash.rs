@@ -30,7 +30,7 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
 async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
     let stream = match connect(target).await {
         Ok(stream) => stream,
-        Err(fault) => return ("Connection failed\n".to_owned(), message(fault)),
+        Err(failure) => return ("Connection failed\n".to_owned(), message(failure)),
     };
     let (found, received) = http::digest(stream, target, probe).await;
     let mut out = if verbose { verbose_dump(&received) } else { String::new() };
@@ -45,12 +45,12 @@ async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
             }
             (out + &digest + "\n", String::new())
         }
-        Err(fault) => (out, message(fault)),
+        Err(failure) => (out, message(failure)),
     }
 }
 
-fn message(fault: Fault) -> String {
-    let (Fault::Server(message) | Fault::Host(message) | Fault::NoSource(message)) = fault;
+fn message(failure: Fault) -> String {
+    let (Fault::Server(message) | Fault::Host(message) | Fault::NoSource(message)) = failure;
     format!("{message}\n")
 }
 

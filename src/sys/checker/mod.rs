@@ -28,7 +28,7 @@ mod vips;
 
 pub use context::Means;
 pub use genhash::genhash;
-pub use http::{answer as http_answer, fault_of_pattern};
+pub use http::{fault_of_pattern, http_answer};
 pub use libraries::TlsError;
 pub use probe::look;
 pub use tcp::{begin_connection, judge_connection};

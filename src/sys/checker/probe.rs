@@ -12,7 +12,7 @@ use super::{dns, http, misc, ping, smtp, tcp, udp};
 //=> run_probe
 pub async fn look(probe: &Probe, context: &Means) -> Outcome {
     let found = find(probe, context).await;
-    found.map_or_else(|fault| context.outcome_of(fault, &probe.target), |weight| Outcome::Passed { weight })
+    found.map_or_else(|error| context.outcome_of(error, &probe.target), |weight| Outcome::Passed { weight })
 }
 
 /// Runs the probe. Returns the weight if a `misc_dynamic` script sets one.

@@ -15,7 +15,7 @@ async fn run_dialogue(replies: &[&str]) -> (String, Outcome) {
             Ok(Turn::Listen) => {}
             Ok(Turn::Say(command)) => sent.extend(command),
             Ok(Turn::Over(_)) => return (String::from_utf8(sent).unwrap(), PASSED),
-            Err(fault) => return (String::from_utf8(sent).unwrap(), fault.into()),
+            Err(error) => return (String::from_utf8(sent).unwrap(), error.into()),
         }
     }
     (String::from_utf8(sent).unwrap(), smtp.closed().await.map_or_else(Outcome::from, |()| PASSED))

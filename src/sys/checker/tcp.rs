@@ -17,7 +17,7 @@ use super::socket::{begin, connect};
 /// # Errors
 /// The outcome of the check, if it failed immediately.
 pub fn begin_connection(target: &Target, context: &Means) -> Result<OwnedFd, Outcome> {
-    begin(target).map(OwnedFd::from).map_err(|fault| context.outcome_of(fault, target))
+    begin(target).map(OwnedFd::from).map_err(|failure| context.outcome_of(failure, target))
 }
 
 /// The outcome of a connect from [`begin_connection`]. `Err(None)` means that `timeout` has passed.

@@ -13,14 +13,14 @@ fn kind(reply: Option<&[(u8, u8)]>) -> ProbeKind {
 /// The outcome for a server that sends this reply.
 async fn answered(reply: &[u8], expected: Option<&[(u8, u8)]>) -> Outcome {
     let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let there = target(server.local_addr().unwrap());
+    let endpoint = target(server.local_addr().unwrap());
     let answer = async {
         let mut packet = [0; 512];
         let (length, from) = server.recv_from(&mut packet).await.unwrap();
         assert_eq!(&packet[..length], b"ping");
         server.send_to(reply, from).await.unwrap();
     };
-    tokio::join!(look_at(&there, kind(expected)), answer).0
+    tokio::join!(look_at(&endpoint, kind(expected)), answer).0
 }
 
 #[tokio::test]

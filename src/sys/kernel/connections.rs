@@ -92,7 +92,7 @@ impl<T> Connections<T> {
         }
         self.look_at_slow(&mut ended);
         while let Some((_, number)) = self.late.first().copied().filter(|(until, _)| *until <= now) {
-            ended.extend(self.take(number).map(|opening| (number, opening.known, Err(None))));
+            ended.extend(self.take(number).map(|opening| (number, opening.data, Err(None))));
         }
         ended
     }
@@ -110,13 +110,13 @@ impl<T> Connections<T> {
         for ((number, opening), seen) in young.into_iter().zip(seen) {
             if !seen.is_empty() {
                 let has_failed = seen.intersects(PollFlags::POLLERR | PollFlags::POLLHUP);
-                ended.push((number, opening.known, outcome(&opening.socket, has_failed)));
+                ended.push((number, opening.data, outcome(&opening.socket, has_failed)));
                 continue;
             }
             let event = EpollEvent::new(EpollFlags::EPOLLOUT, number.into());
             if self.epoll.get().add(&opening.socket, event).is_err() && opening.until > now {
                 // epoll cannot take more sockets, so poll this one again later.
-                self.add(now, number, opening.socket, opening.until, opening.known);
+                self.add(now, number, opening.socket, opening.until, opening.data);
                 continue;
             }
             self.late.insert((opening.until, number));

@@ -124,8 +124,8 @@ impl FileWatch {
             }
         }
         // A value of 0 is reported too, since a previous watcher may have reported another.
-        let fact = |known: &Known| Some(FileFact { path: known.path.clone(), value: known.value? });
-        let all = watch.files.iter().filter_map(fact).collect();
+        let update = |known: &Known| Some(FileFact { path: known.path.clone(), value: known.value? });
+        let all = watch.files.iter().filter_map(update).collect();
         watch.facts.clear();
         (watch, all)
     }
@@ -133,8 +133,8 @@ impl FileWatch {
     /// Waits for the next change of a value. Cancel-safe.
     pub async fn next(&mut self) -> FileFact {
         loop {
-            if let Some(fact) = self.facts.pop_front() {
-                return fact;
+            if let Some(update) = self.facts.pop_front() {
+                return update;
             }
             let is_due = self.files.iter().any(|known| self.wants_a_look(known));
             tokio::select! {

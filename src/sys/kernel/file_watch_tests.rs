@@ -26,7 +26,7 @@ async fn a_file_is_followed_however_it_comes_and_goes() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("number");
     let (mut watch, initial_values) = FileWatch::start(&[block(&path, None)]);
-    assert_eq!(initial_values.iter().map(|fact| fact.value).collect::<Vec<_>>(), [0]);
+    assert_eq!(initial_values.iter().map(|update| update.value).collect::<Vec<_>>(), [0]);
     fs::write(&path, "5\n").unwrap();
     assert_eq!(value(&mut watch).await, 5);
     fs::write(directory.path().join("new"), "7").unwrap();
@@ -54,7 +54,7 @@ async fn a_file_whose_changes_nobody_tells_of_is_followed_all_the_same() {
     nix::sys::prctl::set_name(c"2").unwrap();
     let links = [directory.path().join("link"), thread.into()].map(|path| block(&path, None));
     let (mut watch, initial_values) = FileWatch::start(&links);
-    assert_eq!(initial_values.iter().map(|fact| fact.value).collect::<Vec<_>>(), [1, 2]);
+    assert_eq!(initial_values.iter().map(|update| update.value).collect::<Vec<_>>(), [1, 2]);
     // Replace the file atomically: a poll during a plain write could find it empty.
     fs::write(other.path().join("next"), "3").unwrap();
     fs::rename(other.path().join("next"), &target).unwrap();

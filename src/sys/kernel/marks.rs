@@ -36,6 +36,7 @@ type Contents = [Vec<Message>; 2];
 /// Maintains the firewall mark table in the network namespace in which it was opened.
 pub struct Marks {
     kernel: Transactions,
+    //=> removals
     notices: Notices,
     /// The name and contents that the table should have.
     wanted: Option<(String, Contents)>,

@@ -104,12 +104,12 @@ fn table_of(reported: &RuleMessage) -> u32 {
 
 fn action(action: RuleAction) -> NetlinkAction {
     match action {
-        RuleAction::Table(_) | RuleAction::L3mdev => Told::ToTable,
-        RuleAction::Goto(_) => Told::Goto,
-        RuleAction::Nop => Told::Nop,
-        RuleAction::Blackhole => Told::Blackhole,
-        RuleAction::Unreachable => Told::Unreachable,
-        RuleAction::Prohibit => Told::Prohibit,
+        RuleAction::Table(_) | RuleAction::L3mdev => NetlinkAction::ToTable,
+        RuleAction::Goto(_) => NetlinkAction::Goto,
+        RuleAction::Nop => NetlinkAction::Nop,
+        RuleAction::Blackhole => NetlinkAction::Blackhole,
+        RuleAction::Unreachable => NetlinkAction::Unreachable,
+        RuleAction::Prohibit => NetlinkAction::Prohibit,
     }
 }
 

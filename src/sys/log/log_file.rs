@@ -26,8 +26,8 @@ impl LogFile {
 
 impl Outlet for LogFile {
     fn offer(&mut self, line: &[u8]) -> bool {
-        let there = metadata(&self.path).ok().map(|file| identity(&file));
-        if there.is_none() || there != self.open.as_ref().map(|(_, identity)| *identity) {
+        let current = metadata(&self.path).ok().map(|file| identity(&file));
+        if current.is_none() || current != self.open.as_ref().map(|(_, identity)| *identity) {
             self.open = open(&self.path).ok();
         }
         self.open.as_mut().is_some_and(|(file, _)| file.write_all(line).is_ok())

@@ -31,7 +31,7 @@ pub(super) struct ExitReason {
 impl ExitReason {
     fn end_line(&mut self) {
         let line = self.current.trim_ascii();
-        let find = |word: &[u8]| line.windows(word.len()).position(|window| window == word);
+        let find = |needle: &[u8]| line.windows(needle.len()).position(|window| window == needle);
         let (rank, text) = match find(PREFIX) {
             Some(0) => (Rank::Reason, &line[PREFIX.len()..]),
             Some(at) => (Rank::EmbeddedReason, &line[at + PREFIX.len()..]),

@@ -116,15 +116,15 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Option<Wish> {
     let groups = args.next()?;
     let groups = groups.to_str()?.split(',').filter(|group| !group.is_empty());
     let groups = groups.map(|group| group.parse().ok()).collect::<Option<Vec<u32>>>()?;
-    let mut options: Vec<OsString> = args.by_ref().take_while(|word| word != "--").collect();
-    let is_agent = options.pop_if(|word| word == AGENT).is_some();
+    let mut options: Vec<OsString> = args.by_ref().take_while(|arg| arg != "--").collect();
+    let is_agent = options.pop_if(|arg| arg == AGENT).is_some();
     let inherited = Inherited::read(&options)?;
     let words: Vec<OsString> = args.collect();
     (words.len() > 1).then_some(Wish { identity: Identity { uid, gid, groups }, inherited, is_agent, words })
 }
 
-fn number(word: &OsStr) -> Option<u32> {
-    word.to_str()?.parse().ok()
+fn number(arg: &OsStr) -> Option<u32> {
+    arg.to_str()?.parse().ok()
 }
 
 /// Changes the user. The groups come first, because `setuid` drops the right to change them.

@@ -37,7 +37,7 @@ pub(super) async fn look(target: &Target, probe: &HttpProbe, client: &Client) ->
     } else {
         hold(target, &mut http).await
     };
-    result.map_err(|fault| http.mismatch.unwrap_or(fault))
+    result.map_err(|error| http.mismatch.unwrap_or(error))
 }
 
 /// The MD5 of the final response's body, whatever its status is, and the start of what the server sent.
@@ -63,7 +63,8 @@ pub(super) async fn digest(
 }
 
 /// Splits a complete HTTP response into its status code and body.
-pub fn answer(response: &[u8]) -> Option<(u16, &[u8])> {
+//=> parse_http_response
+pub fn http_answer(response: &[u8]) -> Option<(u16, &[u8])> {
     let (head, page) = response.split_at_checked(head::end(response, 0)?)?;
     Some((Head::read(head).ok()?.status, page))
 }
@@ -147,7 +148,7 @@ impl<'p> Http<'p> {
                     self.head = rest;
                     known = 0;
                 }
-                Err(fault) => return Err(fault),
+                Err(error) => return Err(error),
             }
         }
         head::check_start(&self.head)?;
@@ -161,7 +162,7 @@ impl<'p> Http<'p> {
             match page.judge().await {
                 Ok(()) => return Ok(Turn::Over(Vec::new())),
                 Err(mismatch @ Fault::Server(_)) => self.mismatch = Some(mismatch),
-                Err(fault) => return Err(fault),
+                Err(error) => return Err(error),
             }
         }
         Ok(Turn::Listen)

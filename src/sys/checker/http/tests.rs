@@ -32,7 +32,7 @@ fn probe(url: Url) -> HttpProbe {
 }
 
 /// The result for a response that arrives in pieces of `size` bytes, followed by a close.
-async fn verdict(url: &Url, response: &[u8], size: usize) -> Outcome {
+async fn outcome_of(url: &Url, response: &[u8], size: usize) -> Outcome {
     let (probe, endpoint) = (probe(url.clone()), target("192.0.2.1:80".parse().unwrap()));
     let mut http = Http::new(&probe, &endpoint);
     http.begin().unwrap();
@@ -41,7 +41,7 @@ async fn verdict(url: &Url, response: &[u8], size: usize) -> Outcome {
             Ok(Turn::Listen) => {}
             Ok(Turn::Over(text)) if text.is_empty() => return PASSED,
             Ok(turn) => panic!("{turn:?}"),
-            Err(fault) => return fault.into(),
+            Err(error) => return error.into(),
         }
     }
     http.closed().await.map_or_else(Outcome::from, |()| PASSED)
@@ -135,14 +135,14 @@ async fn answers_are_judged_however_they_are_cut() {
     for (url, response, want) in cases {
         for size in [1, 2, 3, 7, 1000] {
             assert_eq!(
-                verdict(url, response.as_bytes(), size).await,
+                outcome_of(url, response.as_bytes(), size).await,
                 *want,
                 "{response:?} in pieces of {size}"
             );
         }
     }
     assert_eq!(
-        verdict(&any, b"SSH-2.0-OpenSSH_9.2\r\n", 99).await,
+        outcome_of(&any, b"SSH-2.0-OpenSSH_9.2\r\n", 99).await,
         failed("the answer is not HTTP: `SSH-2.0-OpenSSH_9.2\\r\\n`")
     );
 }
@@ -236,7 +236,7 @@ async fn a_long_body_is_searched_to_its_end_and_across_windows() {
                 ..Url::default()
             };
             assert_eq!(
-                verdict(&url, response.as_bytes(), 16 * 1024).await == PASSED,
+                outcome_of(&url, response.as_bytes(), 16 * 1024).await == PASSED,
                 passes,
                 "at {at}: {url:?}"
             );

@@ -34,8 +34,8 @@ pub(super) fn remove_sparing_others(
         Ok(entries) => entries,
         Err(error) => return warn!("other addresses of the same subnets may go as well: {error}"),
     };
-    let is_there = |one: &Dumped| interfaces.contains(&one.0.interface);
-    let dumped: Vec<Dumped> = entries.into_iter().filter_map(dumped).filter(is_there).collect();
+    let is_affected = |one: &Dumped| interfaces.contains(&one.0.interface);
+    let dumped: Vec<Dumped> = entries.into_iter().filter_map(dumped).filter(is_affected).collect();
     let present: HashSet<AddressKey> = dumped.iter().map(key).collect();
     let of = |placed: &InterfaceAddress| {
         let prefix = placed.address.prefix;

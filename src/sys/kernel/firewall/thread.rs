@@ -86,6 +86,7 @@ impl Keeper {
 
 struct Thread {
     tables: Tables,
+    //=> removals
     notices: Option<Notices>,
     retry: Retry,
     /// A failure has been logged, and no transaction has succeeded since.

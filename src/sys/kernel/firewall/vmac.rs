@@ -52,8 +52,8 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> 
         }
         Family::V6 => {
             let types: Vec<_> = LISTENER_REPORTS.iter().map(|kind| vec![*kind].into()).collect();
-            let answers = from_macvlan(icmpv6_type().is(&[ADVERTISEMENT])).load(Header::Network, 8, 16);
-            let answers = answers.append_meta(Meta::OutName).looked_up_in(PARENTS_ADDRESSES);
+            let adverts = from_macvlan(icmpv6_type().is(&[ADVERTISEMENT])).load(Header::Network, 8, 16);
+            let adverts = adverts.append_meta(Meta::OutName).looked_up_in(PARENTS_ADDRESSES);
             let reports = icmpv6_type().looked_up_in(LISTENING).load(Header::Network, 24, 16);
             let solicitations = from_macvlan(icmpv6_type().is(&[ROUTER_SOLICITATION]));
             let solicitations = solicitations.load_meta(Meta::OutName).looked_up_in(SOLICITATIONS);
@@ -63,7 +63,7 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> 
                 table.set(13, PARENTS_ADDRESSES, IPV6_ADDRESS_AND_NAME),
                 table.constant_set(14, LISTENING, ICMPV6_TYPE),
             ];
-            let rules = [chain, rule(answers), rule(by_parent(reports)), rule(solicitations)];
+            let rules = [chain, rule(adverts), rule(by_parent(reports)), rule(solicitations)];
             sets.into_iter().chain(table.add(LISTENING, &types)).chain(rules).collect()
         }
     }

@@ -62,6 +62,7 @@ impl OwnInterfaceError {
 pub struct OwnInterfaces {
     requests: Requests,
     settings: Settings,
+    //=> rp_filter_watch
     filter_notices: FilterNotices,
 }
 

@@ -138,7 +138,7 @@ fn subscription(number: u32) -> Vec<u8> {
 /// Parses a datagram, which contains exactly one notification.
 //=> parse_event
 fn notice(datagram: &[u8]) -> Notice {
-    const ANSWER: u32 = 0;
+    const ACK: u32 = 0;
     const FORK: u32 = 0x1;
     const EXEC: u32 = 0x2;
     const COMM: u32 = 0x200;
@@ -152,7 +152,7 @@ fn notice(datagram: &[u8]) -> Notice {
     let (thread, process) = (data(0), data(1));
     match word(0) {
         // The kernel increments the number in its reply.
-        Some(ANSWER) => Notice::Answered {
+        Some(ACK) => Notice::Answered {
             number: ack.map_or(0, u32::from_ne_bytes).wrapping_sub(1),
             error: data(0).cast_signed(),
         },

@@ -11,7 +11,7 @@ pub(super) fn attribute(route: &Route) -> Option<RouteAttribute> {
     let mut metrics = Vec::new();
     let mut locks = 0;
     if let Some(control) = &route.congestion_control {
-        metrics.push(Told::CcAlgo(control.name.clone()));
+        metrics.push(NetlinkMetric::CcAlgo(control.name.clone()));
         locks |= u32::from(control.locked) << CONGESTION_CONTROL;
     }
     for (kind, metric) in &route.metrics {
@@ -19,27 +19,27 @@ pub(super) fn attribute(route: &Route) -> Option<RouteAttribute> {
         locks |= u32::from(metric.locked) << (*kind as u32);
     }
     if locks != 0 {
-        metrics.push(Told::Lock(locks));
+        metrics.push(NetlinkMetric::Lock(locks));
     }
     (!metrics.is_empty()).then_some(RouteAttribute::Metrics(metrics))
 }
 
 fn netlink_metric(kind: RouteMetric, value: u32) -> NetlinkMetric {
     match kind {
-        RouteMetric::Mtu => Told::Mtu(value),
-        RouteMetric::Window => Told::Window(value),
-        RouteMetric::Rtt => Told::Rtt(value),
-        RouteMetric::RttVar => Told::RttVar(value),
-        RouteMetric::SsThresh => Told::SsThresh(value),
-        RouteMetric::Cwnd => Told::Cwnd(value),
-        RouteMetric::AdvMss => Told::Advmss(value),
-        RouteMetric::Reordering => Told::Reordering(value),
-        RouteMetric::HopLimit => Told::Hoplimit(value),
-        RouteMetric::InitCwnd => Told::InitCwnd(value),
-        RouteMetric::Features => Told::Features(value),
-        RouteMetric::RtoMin => Told::RtoMin(value),
-        RouteMetric::InitRwnd => Told::InitRwnd(value),
-        RouteMetric::QuickAck => Told::QuickAck(value),
-        RouteMetric::FastOpenNoCookie => Told::FastopenNoCookie(value),
+        RouteMetric::Mtu => NetlinkMetric::Mtu(value),
+        RouteMetric::Window => NetlinkMetric::Window(value),
+        RouteMetric::Rtt => NetlinkMetric::Rtt(value),
+        RouteMetric::RttVar => NetlinkMetric::RttVar(value),
+        RouteMetric::SsThresh => NetlinkMetric::SsThresh(value),
+        RouteMetric::Cwnd => NetlinkMetric::Cwnd(value),
+        RouteMetric::AdvMss => NetlinkMetric::Advmss(value),
+        RouteMetric::Reordering => NetlinkMetric::Reordering(value),
+        RouteMetric::HopLimit => NetlinkMetric::Hoplimit(value),
+        RouteMetric::InitCwnd => NetlinkMetric::InitCwnd(value),
+        RouteMetric::Features => NetlinkMetric::Features(value),
+        RouteMetric::RtoMin => NetlinkMetric::RtoMin(value),
+        RouteMetric::InitRwnd => NetlinkMetric::InitRwnd(value),
+        RouteMetric::QuickAck => NetlinkMetric::QuickAck(value),
+        RouteMetric::FastOpenNoCookie => NetlinkMetric::FastopenNoCookie(value),
     }
 }
