@@ -5,11 +5,11 @@
 //! clock.
 
 mod action;
-mod balancer;
 mod check;
 mod check_plan;
 mod check_status;
 mod claims;
+mod dispatch;
 mod event;
 mod factory;
 mod history;
@@ -38,8 +38,8 @@ mod table;
 mod traffic;
 
 pub use action::Action;
-pub use balancer::Balancer;
 pub use check_status::{CheckStatus, Finding};
+pub use dispatch::Balancer;
 pub use event::Event;
 pub use history::{Cause, Serving, Turn};
 pub use hooks::{Hook, HookId, HookQueue, HookSubject};

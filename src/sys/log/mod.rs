@@ -4,12 +4,12 @@
 mod console;
 mod facility;
 mod line;
-mod log;
 mod log_file;
+mod logger;
 mod sink;
 mod stamp;
 mod syslog;
 mod threaded;
 
 pub use facility::Facility;
-pub use log::{HeldLog, LogAside, LogHandle, LogSettings, start_log};
+pub use logger::{HeldLog, LogAside, LogHandle, LogSettings, start_log};

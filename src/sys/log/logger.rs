@@ -439,5 +439,5 @@ fn severity(level: Level) -> u8 {
 }
 
 #[cfg(test)]
-#[path = "log_tests.rs"]
+#[path = "logger_tests.rs"]
 mod tests;
