@@ -28,7 +28,7 @@ pub fn command_lines(notice: &Notice) -> Vec<Vec<String>> {
 /// `notify`.
 pub fn calls(notice: &Notice) -> Vec<Call> {
     let scripts = &notice.scripts;
-    let (own, state_field) = match notice.kind {
+    let (own, word) = match notice.kind {
         NoticeKind::Entered(state) => match state {
             State::Init => (&None, of_state(state)),
             State::Backup => (&scripts.backup, of_state(state)),
@@ -48,8 +48,7 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
         Call { instance, command, appended, variables: Vec::new() }
     };
     let own = own.iter().map(|command| call(command, alert_words(notice).unwrap_or_default()));
-    let every = state_field
-        .and_then(|state_field| Some(call(scripts.every.as_ref()?, arguments(notice, state_field))));
+    let every = word.and_then(|word| Some(call(scripts.every.as_ref()?, arguments(notice, word))));
     own.chain(every).collect()
 }
 
@@ -66,7 +65,7 @@ mod tests {
     }
 
     //=> script_calls
-    fn command_lines_for(kind: NoticeKind, reports_deleted: bool) -> Vec<String> {
+    fn said(kind: NoticeKind, reports_deleted: bool) -> Vec<String> {
         let scripts = NotifyScripts {
             master: command("master 1"),
             backup: command("backup"),
@@ -105,7 +104,7 @@ mod tests {
             (NoticeKind::Kept(State::Backup), false, &[]),
         ];
         for (kind, reports_deleted, want) in cases {
-            assert_eq!(command_lines_for(kind, reports_deleted), want, "{kind:?}");
+            assert_eq!(said(kind, reports_deleted), want, "{kind:?}");
         }
     }
 }

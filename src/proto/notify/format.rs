@@ -15,7 +15,7 @@ pub fn of_state(state: State) -> Option<&'static str> {
 
 /// Returns the four arguments that keepalived appends to the generic `notify` script.
 pub(super) fn arguments(notice: &Notice, state: &str) -> Vec<String> {
-    let (kind, priority) = kind_and_priority(notice);
+    let (kind, priority) = whom(notice);
     vec![kind.to_owned(), notice.name.to_string(), state.to_owned(), priority.to_string()]
 }
 
@@ -26,7 +26,7 @@ pub fn fifo_line(notice: &Notice) -> Option<String> {
         words[1] = format!("\"{}\"", notice.name);
         return Some(words.join(" ") + "\n");
     }
-    let (kind, priority) = kind_and_priority(notice);
+    let (kind, priority) = whom(notice);
     Some(format!("{kind} \"{}\" {} {priority}\n", notice.name, fifo_word(notice)?))
 }
 
@@ -46,7 +46,7 @@ pub(super) fn alert_words(notice: &Notice) -> Option<Vec<String>> {
         _ => return None,
     };
     let (state, event) = (of_state(state).unwrap_or("INIT"), if is_over { "END" } else { "BEGIN" });
-    let words = ["ALERT", &notice.name, state, &kind_and_priority(notice).1.to_string(), topic, event, what];
+    let words = ["ALERT", &notice.name, state, &whom(notice).1.to_string(), topic, event, what];
     Some(words.map(str::to_owned).into_iter().chain(with).collect())
 }
 
@@ -69,7 +69,8 @@ fn fifo_word(notice: &Notice) -> Option<&'static str> {
 }
 
 /// Returns `INSTANCE` or `GROUP` and the priority, which is 0 for a sync group.
-fn kind_and_priority(notice: &Notice) -> (&'static str, u8) {
+//=> kind_and_priority
+fn whom(notice: &Notice) -> (&'static str, u8) {
     match notice.subject {
         Subject::Instance(priority) => ("INSTANCE", priority.get()),
         Subject::Group => ("GROUP", 0),
@@ -113,11 +114,7 @@ mod tests {
         ];
         for (kind, want) in cases {
             let line = fifo_line(&notice(kind, Subject::Instance(Priority::DEFAULT)));
-            assert_eq!(
-                line,
-                want.map(|state_field| format!("INSTANCE \"VI 1\" {state_field} 100\n")),
-                "{kind:?}"
-            );
+            assert_eq!(line, want.map(|word| format!("INSTANCE \"VI 1\" {word} 100\n")), "{kind:?}");
         }
         let group = notice(NoticeKind::Entered(State::Backup), Subject::Group);
         assert_eq!(fifo_line(&group).as_deref(), Some("GROUP \"VI 1\" BACKUP 0\n"));

@@ -15,7 +15,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use vrrpd_model::config::{Agent, VrrpTakeover};
-use vrrpd_proto::takeover::services::Task;
+use vrrpd_proto::takeover::services::{Task, ocf};
 
 use self::error::Error;
 use self::systemctl::{Job, State};
@@ -25,12 +25,6 @@ use super::starter::Starter;
 
 /// First argument that selects this role.
 pub const SYSTEMD_ROLE: &str = "__systemd";
-
-const OCF_SUCCESS: u8 = 0;
-const OCF_ERR_GENERIC: u8 = 1;
-const OCF_ERR_ARGS: u8 = 2;
-const OCF_ERR_INSTALLED: u8 = 5;
-const OCF_NOT_RUNNING: u8 = 7;
 
 /// Time between queries while a unit changes state.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -80,13 +74,13 @@ pub fn systemd_role(args: impl IntoIterator<Item = OsString>) -> u8 {
         Some(["release", unit]) => drop_in::remove(unit),
         _ => Err(Error::Usage(SYSTEMD_ROLE)),
     };
-    let Err(error) = result else { return OCF_SUCCESS };
+    let Err(error) = result else { return ocf::SUCCESS };
     set_exit_reason(&error);
     match error {
-        Error::Usage(_) => OCF_ERR_ARGS,
-        Error::NotInstalled(_) => OCF_ERR_INSTALLED,
-        Error::NotRunning(_) => OCF_NOT_RUNNING,
-        _ => OCF_ERR_GENERIC,
+        Error::Usage(_) => ocf::ERR_ARGS,
+        Error::NotInstalled(_) => ocf::ERR_INSTALLED,
+        Error::NotRunning(_) => ocf::NOT_RUNNING,
+        _ => ocf::ERR_GENERIC,
     }
 }
 
