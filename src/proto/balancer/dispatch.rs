@@ -354,7 +354,13 @@ impl Balancer {
     }
 
     /// Like [`Self::reload`] when only `servers` differ, and each keeps its identity.
-    fn reload_some(&mut self, now: Instant, model: &Model, servers: &[(usize, VirtualServer)], out: &mut Vec<Action>) {
+    fn reload_some(
+        &mut self,
+        now: Instant,
+        model: &Model,
+        servers: &[(usize, VirtualServer)],
+        out: &mut Vec<Action>,
+    ) {
         self.reloads = self.reloads.wrapping_add(1);
         let key = |index: usize| match &self.phase {
             Phase::New(waiting, _) => waiting[index].0.key.clone(),
