@@ -41,14 +41,14 @@ impl OwnRemovals {
 
     /// Records that this process has added an address.
     //=> record_addition
-    pub(super) fn note_added(&self, interface: IfIndex, prefix: Prefix) {
+    pub(crate) fn note_added(&self, interface: IfIndex, prefix: Prefix) {
         self.0.borrow_mut().added.insert((interface, prefix.address(), prefix.length()));
     }
 
-    /// Records that the notification for an added address has arrived.
+    /// Records that the kernel has notified this address. Returns whether its addition was still unconfirmed.
     //=> confirm_addition
-    pub(crate) fn told(&self, added: &LinkAddress) {
-        self.0.borrow_mut().added.remove(&key_of(added));
+    pub(crate) fn told(&self, address: &LinkAddress) -> bool {
+        self.0.borrow_mut().added.remove(&key_of(address))
     }
 
     /// Takes the added addresses whose notification has not arrived.

@@ -109,12 +109,15 @@ impl Table {
     fn drop_address(&mut self, gone: &LinkAddress, own: &OwnRemovals) -> Option<Fact> {
         let ours = own.take(gone);
         let known = self.addresses.remove(&key_of(gone)).is_some();
-        (known && !ours).then_some(Fact::AddressGone(*gone))
+        // The kernel notifies a new IPv6 address from its DAD work queue. If another process removes one of ours
+        // before that runs, only the removal is notified.
+        (!ours && (known || own.told(gone))).then_some(Fact::AddressGone(*gone))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::Prefix;
     use vrrpd_model::units::IfName;
 
     use super::*;
@@ -157,5 +160,14 @@ mod tests {
         let want = [address(3, 3), address(1, 4)].map(|a| format!("{:?}", Fact::AddressGone(a)));
         assert_eq!(gone, HashSet::from(want));
         assert_eq!(changes, [Fact::LinkGone(IfIndex::new(3).unwrap()), Fact::Link(link(1, false))]);
+    }
+
+    #[test]
+    fn removal_is_reported_even_if_our_addition_was_never_notified() {
+        let (mut table, own, added) = (Table::default(), OwnRemovals::default(), address(1, 1));
+        assert_eq!(table.drop_address(&added, &own), None, "an address that was never seen or added");
+        own.note_added(added.interface, Prefix::new(added.address, added.prefix_len).unwrap());
+        assert_eq!(table.drop_address(&added, &own), Some(Fact::AddressGone(added)));
+        assert_eq!(table.drop_address(&added, &own), None, "a removal is reported once");
     }
 }
