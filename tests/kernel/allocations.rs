@@ -1,4 +1,5 @@
-//! No memory is allocated for an advert, sent or received, once a daemon runs: engine, codec and sockets together.
+//! The engine, the packet codec and the sockets allocate no memory to send or receive an advert in the steady
+//! state.
 
 use std::net::IpAddr;
 use std::num::NonZeroU32;
@@ -19,7 +20,7 @@ use vrrpd_sys::kernel::{self, Firewall, VrrpSockets};
 
 use crate::fixtures::{Namespace, index, ip, wait, with_link, with_peer};
 
-/// Adverts after which everything has the size that it keeps.
+/// Number of adverts after which all buffers have reached their final size.
 const WARM_UP: usize = 10;
 const MEASURED: usize = 100;
 
@@ -101,7 +102,8 @@ fn model(kind: &Kind, node: u8, priority: u8) -> Model {
     Model { instances: vec![instance.into()], ..Model::default() }
 }
 
-/// An engine that has gathered its facts and begun.
+/// Returns an engine that has been given its link and address and has been started.
+//=> started_engine
 fn begun(kind: &Kind, node: u8, priority: u8, now: Instant, out: &mut Vec<Action>) -> Engine {
     let mut engine = Engine::new(model(kind, node, priority), now);
     let name = if node == 1 { "hv0" } else { "peer0" };
@@ -125,7 +127,7 @@ fn sent(action: &Action) -> Option<&Transmission> {
     }
 }
 
-/// Lets the engine do what is due next, and sends what it orders; answers the time.
+/// Fires the engine's next timer and sends the resulting adverts. Returns the time of that timer.
 fn next_turn(engine: &mut Engine, sockets: &mut VrrpSockets, actions: &mut Vec<Action>) -> Instant {
     let now = engine.deadline().expect("something is always due");
     engine.handle(now, Event::Due, actions);
@@ -145,7 +147,7 @@ fn state(engine: &Engine) -> State {
 fn a_master_allocates_nothing_to_send_an_advert() {
     with_peer(|_peer| {
         ip("address add 10.0.0.1/24 dev hv0");
-        // The peer's address need not answer: the neighbour is known.
+        // A static neighbour entry, so that unicast adverts need no ARP reply.
         ip("neighbour replace 10.0.0.2 lladdr 02:00:00:00:00:02 dev hv0");
         for kind in kinds() {
             wait(async {
@@ -168,7 +170,7 @@ fn a_master_allocates_nothing_to_send_an_advert() {
     });
 }
 
-/// Has a master in `peer` send this many adverts.
+/// Runs a MASTER in `peer` until it has sent at least `adverts` adverts.
 fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
     let kind = kind.clone();
     peer.inside(move || {
@@ -177,7 +179,7 @@ fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
             let mut actions = Vec::new();
             let mut engine = begun(&kind, 2, 200, kernel::now(), &mut actions);
             actions.clear();
-            // More turns than adverts: some are announcements.
+            // Some timers send gratuitous ARP instead of an advert.
             for _ in 0..adverts + 5 {
                 next_turn(&mut engine, &mut sockets, &mut actions);
             }
@@ -186,6 +188,7 @@ fn send_from(peer: &Namespace, kind: &Kind, adverts: usize) {
 }
 
 #[test]
+//=> a_backup_allocates_nothing_to_receive_an_advert
 fn a_backup_allocates_nothing_to_hear_an_advert() {
     with_peer(|peer| {
         ip("address add 10.0.0.1/24 dev hv0");
@@ -206,18 +209,18 @@ fn a_backup_allocates_nothing_to_hear_an_advert() {
                     }
                 }
                 send_from(&peer, &kind, WARM_UP + MEASURED);
-                let hear = |sockets: &mut VrrpSockets, engine: &mut Engine, actions: &mut Vec<_>| {
+                let receive = |sockets: &mut VrrpSockets, engine: &mut Engine, actions: &mut Vec<_>| {
                     let received = sockets.try_receive().expect("enough has been sent");
                     let datagram = received.datagram().unwrap();
                     engine.handle(now, Event::Packet(received.listen, datagram), actions);
                     actions.clear();
                 };
                 for _ in 0..WARM_UP {
-                    hear(&mut sockets, &mut engine, &mut actions);
+                    receive(&mut sockets, &mut engine, &mut actions);
                 }
                 let allocated = measure(|| {
                     for _ in 0..MEASURED {
-                        hear(&mut sockets, &mut engine, &mut actions);
+                        receive(&mut sockets, &mut engine, &mut actions);
                     }
                 });
                 assert_eq!(allocated.count_total, 0, "{}: allocations for {MEASURED} adverts", kind.what);
@@ -229,6 +232,7 @@ fn a_backup_allocates_nothing_to_hear_an_advert() {
 }
 
 #[test]
+//=> an_idle_firewall_allocates_nothing
 fn a_firewall_at_rest_allocates_nothing() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
@@ -238,7 +242,7 @@ fn a_firewall_at_rest_allocates_nothing() {
         wait(firewall.wait_for(ordered)).unwrap();
         let mut context = Context::from_waker(Waker::noop());
         let allocated = measure(|| {
-            // What the worker does at every turn.
+            // The VRRP process does this in every iteration of its event loop.
             for _ in 0..MEASURED {
                 firewall.begin();
                 assert!(pin!(firewall.progress()).poll(&mut context).is_pending());

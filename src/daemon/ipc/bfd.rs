@@ -9,19 +9,19 @@ use vrrpd_model::units::{IfName, Instant};
 
 use crate::dump::Dump;
 
-/// What it runs by.
+/// The configuration of the BFD process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::daemon) struct Config {
     /// The sessions, in file order.
     pub(in crate::daemon) sessions: Vec<BfdInstance>,
     /// See [`Model::bfd_interfaces`].
     pub(in crate::daemon) interfaces: BTreeMap<String, IfName>,
-    /// How it is run, and what its dump begins with.
+    /// The global settings, for scheduling options and the dump.
     pub(in crate::daemon) global: GlobalDefs,
 }
 
 impl Config {
-    /// What matters to it; nothing without sessions.
+    /// Extracts the BFD configuration from `model`. Returns `None` if it has no sessions.
     pub(in crate::daemon) fn of(model: &Model) -> Option<Self> {
         let Model { bfd_instances: sessions, bfd_interfaces: interfaces, global, .. } = model;
         (!sessions.is_empty()).then(|| Self {
@@ -32,22 +32,25 @@ impl Config {
     }
 }
 
-/// From the supervisor.
+/// A message from the supervisor to the BFD process.
 #[derive(Debug, Serialize, Deserialize)]
+//=> ToBfd
 pub(in crate::daemon) enum Order {
-    /// Run this from now on; the first message too.
+    /// Apply this configuration. This is also the first message.
     Run(Box<Config>),
     /// Write a dump.
     Dump(Dump),
-    /// Take leave of all neighbours and end.
+    /// Send AdminDown to all neighbours and exit.
     Stop,
 }
 
 /// From the BFD process: the current problems of all sessions.
 pub(in crate::daemon) type Problems = Vec<BfdProblem>;
 
-/// The sign of life of a process that waits for the end of the one that speaks.
+/// The heartbeat value of a standby BFD process that is ready to take over.
+//=> STANDBY_HEARTBEAT
 pub(in crate::daemon) const WAITS: Instant = Instant::from_nanos(1);
 
-/// What it is given beside its orders, in this order.
+/// Number of file descriptors that the supervisor passes to the BFD process.
+//=> DESCRIPTOR_COUNT
 pub(in crate::daemon) const ENCLOSED: usize = 5;

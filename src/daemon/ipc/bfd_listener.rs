@@ -1,4 +1,4 @@
-//! Where a process that tracks sessions hears how they are, from the process that speaks BFD and without a detour.
+//! Receives BFD session states directly from the BFD process, for the VRRP and checker processes.
 
 use std::future::pending;
 use std::io;
@@ -10,33 +10,36 @@ use tracing::warn;
 use vrrpd_proto::bfd::News;
 use vrrpd_sys::os;
 
-/// Sessions that one message tells of.
+/// Maximum number of sessions in one message.
+//=> MAX_SESSIONS_PER_MESSAGE
 pub(in crate::daemon) const MOST: usize = 500;
-/// What one session takes in a message, generously.
+/// Upper estimate of the bytes that one session takes in a message.
+//=> BYTES_PER_SESSION
 const ROOM: usize = 64;
 
-/// The other end of a [`super::teller::Teller`].
+/// The subscriber's end of the socket on which the BFD process publishes session states.
 pub(in crate::daemon) struct Listener(Option<UnixDatagram>);
 
 impl Listener {
-    /// The one that the supervisor has enclosed, before it said anything but the role. Has every session told anew. Needs the
-    /// runtime.
+    /// Creates a listener from the socket that the supervisor passed on standard input. See [`Self::new`].
+    //=> from_stdin
     pub(in crate::daemon) fn enclosed() -> io::Result<Self> {
         Self::new(os::take_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::NotConnected)?)
     }
 
-    /// The same for one that came with others.
+    /// Wraps `socket` and requests the current state of all sessions. Must be called within the tokio
+    /// runtime.
     pub(in crate::daemon) fn new(socket: OwnedFd) -> io::Result<Self> {
         let socket = StdUnixDatagram::from(socket);
         socket.set_nonblocking(true)?;
-        // What a predecessor has not read is older than the answer.
+        // Discard stale updates that the previous subscriber did not read.
         while socket.recv(&mut [0]).is_ok() {}
-        // When there is no room others have asked, and nobody has answered yet.
+        // If the socket is full, an earlier request is still pending.
         drop(socket.send(&[0]));
         Ok(Self(Some(UnixDatagram::from_std(socket)?)))
     }
 
-    /// Waits for news. Cancel-safe.
+    /// Waits for the next batch of session states. Cancel-safe.
     pub(in crate::daemon) async fn next(&mut self) -> Vec<News> {
         loop {
             let Some(socket) = &self.0 else { return pending().await };

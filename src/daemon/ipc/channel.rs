@@ -1,4 +1,4 @@
-//! Messages over a socket pair: a length of 4 bytes, then what postcard makes of them.
+//! Typed messages over a Unix socket pair. Each is a 4-byte length followed by its postcard encoding.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
@@ -13,17 +13,19 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 
-/// Longest message: far above any configuration, far below what would exhaust memory.
+/// Maximum message length: far above any configuration, and far below what would exhaust memory.
+//=> MAX_MESSAGE_LEN
 const MOST: usize = 1 << 30;
-/// Bytes of the length.
+/// Size of the length prefix in bytes.
+//=> PREFIX_LEN
 const HEAD: usize = 4;
 
-/// Writes one message and waits until the other side has room for it: for processes that have nothing else to do.
+/// Writes one message to a blocking socket.
 pub(in crate::daemon) fn write<T: Serialize>(stream: &mut StdUnixStream, message: &T) -> io::Result<()> {
     stream.write_all(&framed(message)?)
 }
 
-/// Waits for one message.
+/// Reads one message from a blocking socket.
 pub(in crate::daemon) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -> io::Result<T> {
     let mut head = [0; HEAD];
     stream.read_exact(&mut head)?;
@@ -33,11 +35,11 @@ pub(in crate::daemon) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -
     postcard::from_bytes(&body).map_err(io::Error::other)
 }
 
-/// The bytes of one message, for a process that writes them itself.
+/// Encodes one message with its length prefix.
 pub(in crate::daemon) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
-    // `to_extend` would take each byte by itself.
-    let mut room = AllocVec::new();
-    let framed = room.try_extend(&[0; HEAD]).and_then(|()| serialize_with_flavor(message, room));
+    // `postcard::to_extend` would copy byte by byte.
+    let mut output = AllocVec::new();
+    let framed = output.try_extend(&[0; HEAD]).and_then(|()| serialize_with_flavor(message, output));
     let mut bytes = framed.map_err(io::Error::other)?;
     let len = bytes.len() - HEAD;
     let head = u32::try_from(len).ok().filter(|_| len <= MOST).ok_or(io::ErrorKind::InvalidData)?;
@@ -45,22 +47,24 @@ pub(in crate::daemon) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>
     Ok(bytes)
 }
 
-/// Reads messages of one kind.
+/// The receiving half of an asynchronous channel.
 pub(in crate::daemon) struct Receiver<In> {
     stream: Arc<UnixStream>,
     buffer: Vec<u8>,
     kind: PhantomData<In>,
 }
 
-/// Writes messages of one kind. Taking one never waits: what the other side has not read stays here.
+/// The sending half of an asynchronous channel. It never blocks: bytes that do not fit into the socket are
+/// buffered.
 pub(in crate::daemon) struct Sender<Out> {
     stream: Arc<UnixStream>,
-    /// Bytes that wait to be read.
+    /// Bytes that have not been written to the socket yet.
     waiting: VecDeque<u8>,
     kind: PhantomData<Out>,
 }
 
-/// Both ends of our side of a socket pair, which is closed when both are gone. Needs the runtime that will wait for it.
+/// Wraps one end of a socket pair, which is closed when both halves are dropped. Must be called within the
+/// tokio runtime.
 pub(in crate::daemon) fn open<In, Out>(stream: StdUnixStream) -> io::Result<(Receiver<In>, Sender<Out>)> {
     stream.set_nonblocking(true)?;
     let stream = Arc::new(UnixStream::from_std(stream)?);
@@ -69,7 +73,7 @@ pub(in crate::daemon) fn open<In, Out>(stream: StdUnixStream) -> io::Result<(Rec
 }
 
 impl<In: DeserializeOwned> Receiver<In> {
-    /// Waits for the next message; `None` when the other side is gone. Cancel-safe.
+    /// Waits for the next message. Returns `None` when the peer has closed the socket. Cancel-safe.
     pub(in crate::daemon) async fn next(&mut self) -> io::Result<Option<In>> {
         loop {
             if let Some(message) = self.take()? {
@@ -79,14 +83,14 @@ impl<In: DeserializeOwned> Receiver<In> {
                 Ok(0) => return Ok(None),
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.stream.readable().await?,
-                // It went without having read all that we said, as one does that hung and was killed.
+                // The peer exited with unread data, as happens when a hanging process is killed.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => return Ok(None),
                 Err(error) => return Err(error),
             }
         }
     }
 
-    /// A whole message out of what has been read so far.
+    /// Decodes the first message in the buffer, if it is complete.
     fn take(&mut self) -> io::Result<Option<In>> {
         let Some((head, rest)) = self.buffer.split_first_chunk::<HEAD>() else { return Ok(None) };
         let len = u32::from_be_bytes(*head) as usize;
@@ -97,7 +101,7 @@ impl<In: DeserializeOwned> Receiver<In> {
         let message = postcard::from_bytes(body).map_err(io::Error::other)?;
         self.buffer.drain(..HEAD + len);
         if self.buffer.is_empty() {
-            // A configuration may have been large.
+            // Free the buffer, which may have held a large configuration.
             self.buffer = Vec::new();
         }
         Ok(Some(message))
@@ -111,10 +115,10 @@ impl<Out> AsFd for Sender<Out> {
 }
 
 impl<Out: Serialize> Sender<Out> {
-    /// Takes a message and writes of it what the other side has room for; the rest takes a [`Self::flush`].
+    /// Queues a message and writes as much as the socket accepts. [`Self::flush`] writes the rest.
     ///
     /// # Errors
-    /// The other side is gone, or the message is too long to be one.
+    /// The peer has closed the socket, or the message is too long.
     pub(in crate::daemon) fn send(&mut self, message: &Out) -> io::Result<()> {
         let framed = framed(message)?;
         if self.waiting.is_empty() {
@@ -125,12 +129,12 @@ impl<Out: Serialize> Sender<Out> {
         self.write()
     }
 
-    /// Whether the other side has yet to make room for something.
+    /// Whether buffered bytes are waiting for space in the socket.
     pub(in crate::daemon) fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Until the other side has room for everything. Cancel-safe.
+    /// Waits until all buffered bytes are written. Cancel-safe.
     pub(in crate::daemon) async fn flush(&mut self) -> io::Result<()> {
         while self.is_waiting() {
             self.stream.writable().await?;
@@ -145,13 +149,13 @@ impl<Out: Serialize> Sender<Out> {
                 Ok(written) => drop(self.waiting.drain(..written)),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
                 Err(error) => {
-                    // Nobody will read it.
+                    // The buffered bytes can never be delivered.
                     self.waiting.clear();
                     return Err(error);
                 }
             }
         }
-        // A configuration may have been large.
+        // Free the buffer, which may have held a large configuration.
         self.waiting = VecDeque::new();
         Ok(())
     }
@@ -172,7 +176,7 @@ mod tests {
             let (_, mut sender) = open::<String, String>(here).unwrap();
             let (mut receiver, _keep) = open::<String, String>(there).unwrap();
             let long = "x".repeat(2_000_000);
-            // More than a socket holds, and nobody reads yet.
+            // The second message exceeds the socket buffer, and the receiver is not reading yet.
             sender.send(&"first".to_owned()).unwrap();
             sender.send(&long).unwrap();
             assert!(sender.is_waiting());
@@ -189,6 +193,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_closed_socket_yields_none
     fn the_end_of_the_other_side_is_no_message() {
         block_on(async {
             for unread in [&[][..], b"more"] {
@@ -202,6 +207,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_malformed_message_is_an_error
     fn what_is_no_message_is_an_error() {
         for bytes in [&[0xff; 8][..], &[0, 0, 0, 1, b'{']] {
             block_on(async {

@@ -1,4 +1,4 @@
-//! What the supervisor and the process that balances say to each other.
+//! Messages between the supervisor and the checker process.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
@@ -11,83 +11,97 @@ use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::packed::Packed;
 use crate::dump::Dump;
 
-/// What such a process begins with.
+/// The initial state of a checker process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct Start {
-    /// Balance by this.
     pub(in crate::daemon) config: Packed<WorkerConfig>,
-    /// It has no predecessor, whose table would be its own: `lvs_flush` applies.
+    /// This is the daemon's first checker process, so `lvs_flush` applies. A later one adopts the IPVS table.
     pub(in crate::daemon) is_first: bool,
     /// No predecessor has sent [`Report::QuorumReported`], so this process reports every quorum.
     pub(in crate::daemon) quorum_pending: bool,
-    /// The process of a daemon whose supervisor was killed: it may still be emptying the table.
+    /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
+    /// the IPVS table.
     pub(in crate::daemon) orphan: Option<i32>,
-    /// As [`Order::IsMaster`].
+    /// Whether the instance named in `lvs_sync_daemon` is MASTER.
     pub(in crate::daemon) is_master: bool,
-    /// What its predecessors may have left.
+    /// Kernel settings that previous checker processes may have changed.
+    //=> undo_log
     pub(in crate::daemon) traces: Traces,
-    /// What people have ordered for real servers.
+    /// Operator overrides for real servers.
+    //=> overrides
     pub(in crate::daemon) orders: Vec<ServerOrder>,
     /// The commands of every earlier [`Report::Proven`].
     pub(in crate::daemon) proven: Vec<Command>,
 }
 
-/// What was done to the kernel beside its table, for a successor who has to put it back or does not want it.
+/// Changes to IPVS settings outside the table, recorded so that a replacement checker process can undo them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+//=> UndoLog
 pub(in crate::daemon) struct Traces {
-    /// The timeouts of connections before they were changed.
+    /// The IPVS connection timeouts before they were changed.
     pub(in crate::daemon) timeouts: Option<Timeouts>,
-    /// `lvs_sync_daemon` was there.
+    /// `lvs_sync_daemon` was configured, so sync daemons may be running.
+    //=> had_sync_daemon
     pub(in crate::daemon) synchronised: bool,
-    /// The last table of `nftables_ipvs`.
+    /// Name of the last `nftables_ipvs` table.
+    //=> marks_table
     pub(in crate::daemon) marks: Option<String>,
 }
 
-/// From the supervisor.
+/// A message from the supervisor to the checker process.
 #[derive(Debug, Serialize, Deserialize)]
+//=> ToChecker
 pub(in crate::daemon) enum Order {
     /// The first message.
     Run(Start),
-    /// Balance by this from now on.
+    /// Apply this configuration.
     Reload(Packed<WorkerConfig>),
-    /// The instance that `lvs_sync_daemon` names is master now, or is not.
+    /// Whether the instance named in `lvs_sync_daemon` is now MASTER.
     IsMaster(bool),
-    /// These orders of people count from now on.
+    /// Replace the operator overrides for real servers.
+    //=> SetOverrides
     Obey(Vec<ServerOrder>),
-    /// Tell how this real server of this virtual server is now, for an order with this number.
+    /// Report the status of one real server. The fields are the command number, the virtual server and the
+    /// real server.
+    //=> QueryRealServer
     Tell(u32, String, String),
-    /// Tell how virtual servers are from this place on.
+    /// Report the status of the virtual servers, starting at this position.
+    //=> QueryServers
     Look(Place),
     /// Write a dump.
     Dump(Dump),
-    /// Give everything up and end.
+    /// Remove the virtual servers and exit.
     Stop,
     /// The configuration needs no checker process: remove what a predecessor left, as a reload would, then stop.
     RemoveAll,
-    /// End; the kernel goes on balancing (`-I`).
+    /// Exit and leave the IPVS table in place (`-I`).
     Leave,
 }
 
-/// From the process that balances.
+/// A message from the checker process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
+//=> FromChecker
 pub(in crate::daemon) enum Report {
-    /// It balances by the last configuration, but for what the kernel refuses.
+    /// The configuration has been applied, except for the virtual servers that the kernel rejected.
+    //=> Applied
     Runs(Option<Unserved>),
-    /// The kernel refuses something else than before, or nothing more.
+    /// The set of virtual servers that the kernel rejects has changed.
     Refused(Option<Unserved>),
-    /// It cannot, for this reason.
+    /// IPVS is unavailable, for this reason.
     CannotBalance(String),
-    /// How some virtual servers are.
+    /// The status of a range of virtual servers.
     Servers(Part),
     /// The status of all virtual servers just before they are removed. Sent only when SNMP traps need it.
     LastStatus(Part),
-    /// How a real server is, as [`Order::Tell`] asked.
+    /// The status of a real server, in response to [`Order::Tell`].
+    //=> RealServer
     Told(u32, Option<String>),
-    /// Real servers and quorums that have turned.
+    /// Real servers and quorums that went up or down.
+    //=> Transitions
     Turns(Vec<Turn>),
     /// Send this mail.
     Mail(Alert),
-    /// It is about to change the timeouts of connections, which are these.
+    /// The original IPVS connection timeouts, sent before they are changed.
     Timeouts(Timeouts),
     /// These `MISC_CHECK` commands, which keepalived would have disabled, have succeeded and now take effect.
     Proven(Vec<Command>),

@@ -1,75 +1,77 @@
-//! What the supervisor and the process that answers say to each other.
+//! Messages between the supervisor and the control process.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, Description, History, Slice};
 use vrrpd_proto::balancer::{Part, Place, Turn};
 use vrrpd_proto::vrrp::Rejection;
 
-/// What the process that answers begins with.
+/// The initial state of a control process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct Start {
-    /// The first of its sockets is that of this host; the others are of its network.
+    /// The first socket passed to the process is the local control socket. All others are TCP listeners.
     pub(in crate::daemon) is_local: bool,
-    /// This configuration runs.
+    /// The public description of the running configuration.
     pub(in crate::daemon) description: Description,
-    /// What happened before.
+    /// The recent state changes.
     pub(in crate::daemon) history: History,
-    /// How the daemon fares.
+    /// The status of the daemon itself.
     pub(in crate::daemon) daemon: Daemon,
     /// The current problems of all BFD sessions.
     pub(in crate::daemon) bfd_problems: Vec<BfdProblem>,
 }
 
-/// A program that is served over a connection which only root can make. For another one: a variant here, its place in
-/// `supervisor/connections.rs`, and what is done with [`News::Connection`].
+/// A service that only root may connect to, so the supervisor opens the connection for the control process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::daemon) enum Peer {
-    /// The master agent of SNMP, by AgentX.
+    /// The SNMP master agent (AgentX).
     MasterAgent,
-    /// D-Bus.
+    /// The D-Bus message bus.
     MessageBus,
 }
 
-/// From the supervisor.
+/// A message from the supervisor to the control process.
 #[derive(Debug, Serialize, Deserialize)]
+//=> ToControl
 pub(in crate::daemon) enum News {
     /// The first message.
     Start(Start),
-    /// This configuration runs from now on.
+    /// A reload has applied this configuration.
     Configuration(Description),
-    /// How the daemon fares from now on.
+    /// The status of the daemon has changed.
     Daemon(Daemon),
-    /// What [`Question`] asked.
+    /// The status of a slice of instances, in response to [`Question::Instances`].
     Instances(Slice),
-    /// States that changed.
+    /// State changes of VRRP instances.
     Changes(Vec<Changed>),
-    /// Packets that were dropped, for managers.
+    /// Rejected VRRP packets, for SNMP traps.
     Rejections(Vec<Rejection>),
-    /// How virtual servers are, as [`Question`] asked.
+    /// The status of a range of virtual servers, in response to [`Question::Servers`].
     Servers(Part),
-    /// Real servers and quorums that have turned.
+    /// Real servers and quorums that went up or down.
     Turns(Vec<Turn>),
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
-    /// What came of [`Question::Connect`]: a socket that can be taken out of the standard output, or why there is none.
+    /// The result of [`Question::Connect`]. On success, the socket has been passed over the process's
+    /// standard output.
     Connection(Peer, Result<(), String>),
     /// The shutdown has removed the virtual servers, which had this status.
     ServersRemoved(Part),
     /// A command has ended, so the cached status is out of date.
     Invalidate,
-    /// The daemon ends: the last thing to tell.
+    /// The daemon is shutting down. This is the last message.
     End,
 }
 
-/// From the process that answers.
+/// A message from the control process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
+//=> FromControl
 pub(in crate::daemon) enum Question {
-    /// How are the instances from this place on, in file order?
+    /// Requests the status of a slice of instances, starting at this index in file order.
     Instances(usize),
-    /// How are the virtual servers?
+    /// Requests the status of the virtual servers, starting at this position.
     Servers(Place),
-    /// Wanted is a connection to this program, at the start or because one was lost.
+    /// Requests a connection to this service, at startup or after the last one was lost.
     Connect(Peer),
-    /// Somebody on D-Bus has ordered this.
+    /// A command received over D-Bus.
     Order(BusOrder),
 }

@@ -1,8 +1,8 @@
-//! What each instance does and how each BFD session is, for whoever takes over when this process, or all of them, are
-//! killed.
+//! The shared state file, from which a replacement process resumes after one or all of the daemon's processes
+//! are killed.
 //!
-//! The worker writes it as memory, so that it is true at every moment and costs neither a system call nor a wake-up.
-//! The supervisor reads it when it looks after the worker, and at its start, when a predecessor may have left one.
+//! A worker writes it through a memory mapping, so it is always current and an update needs no system call.
+//! The supervisor reads it to check the worker's heartbeat, and at startup if a previous daemon left one.
 
 use std::fs::File;
 use std::io;
@@ -30,24 +30,26 @@ pub(in crate::daemon) use super::state_records::{MAGIC, Record, Records, here, n
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::run_files::RunFile;
 
-/// The supervisor's side.
+/// The supervisor's handle to the state file.
 #[derive(Debug)]
 pub(in crate::daemon) struct StateFile {
     file: File,
-    /// Where a successor finds it.
+    /// Where the next daemon finds the file; `None` for an anonymous file.
     path: Option<RunFile>,
+    //=> host_id
     here: u64,
 }
 
 impl StateFile {
-    /// A new one that knows what `records` say. Without a `path`, or a place for it, it ends with its processes.
+    /// Creates a state file that contains `records`. If `path` is `None` or cannot be written, the file is
+    /// anonymous (a memfd).
     pub(in crate::daemon) fn create(path: Option<RunFile>, records: &Records) -> io::Result<Self> {
         let here = here();
         let text = records.text(here);
         let named = path.and_then(|path| match path.replace(&text) {
             Ok(file) => Some((file, Some(path))),
             Err(error) => {
-                warn!("cannot write {path}: a daemon that is killed as a whole will begin anew: {error}");
+                warn!("cannot write {path}: states will be lost if all processes are killed: {error}");
                 None
             }
         });
@@ -62,33 +64,37 @@ impl StateFile {
         Ok(Self { file, path, here })
     }
 
-    /// A descriptor for the worker.
+    /// Duplicates the file descriptor, for passing it to a worker.
     pub(in crate::daemon) fn share(&self) -> io::Result<OwnedFd> {
         Ok(self.file.try_clone()?.into())
     }
 
-    /// This is what the next worker will find; none has begun yet.
+    /// Replaces the contents with `records`, for the next worker. No worker may be running.
     pub(in crate::daemon) fn fill(&self, records: &Records) -> io::Result<()> {
         self.file.write_all_at(&records.text(self.here), 0)
     }
 
-    /// A worker begins.
+    /// Clears the heartbeat before a worker is started.
+    //=> reset_heartbeat
     pub(in crate::daemon) fn reset_sign(&self) -> io::Result<()> {
         self.file.write_all_at(&[0; 8], ALIVE as u64 * 8)
     }
 
-    /// When the worker ran last; `None` before its first sign.
+    /// The time of the worker's last heartbeat; `None` before its first one.
+    //=> last_heartbeat
     pub(in crate::daemon) fn last_sign(&self) -> Option<Instant> {
         last_sign(&self.file)
     }
 
-    /// What the worker wrote last.
+    /// Reads the current records from the file.
     pub(in crate::daemon) fn records(&self) -> Records {
         let text = whole(&self.file).ok();
         text.and_then(|text| Records::read(&text, self.here)).unwrap_or_default()
     }
 
-    /// Nobody serves any more. What a store may know of, and what could not be stopped, stays true.
+    /// Clears the instance states after the VIPs were removed. Keeps the etcd leases and the services that
+    /// could not be stopped.
+    //=> clear_instances
     pub(in crate::daemon) fn forget(&self) {
         if let Err(error) = self.fill(&self.records().resumed(&[])) {
             warn!("cannot write the file of states: {error}");
@@ -107,31 +113,36 @@ impl StateFile {
 }
 
 /// When the worker that writes this state file ran last; `None` before its first heartbeat.
+//=> last_heartbeat
 pub(in crate::daemon) fn last_sign(file: &File) -> Option<Instant> {
     let mut bytes = [0; 8];
     file.read_exact_at(&mut bytes, ALIVE as u64 * 8).ok()?;
     Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|sign| *sign != Instant::ZERO)
 }
 
-/// The worker's side.
+/// A worker's memory mapping of the state file.
 #[derive(Debug)]
 pub(in crate::daemon) struct StateWriter {
     file: File,
     words: SharedWords,
+    //=> instances
     places: FxHashMap<InstanceId, usize>,
-    /// By the name of the `bfd_instance`.
+    /// Offset of each BFD session's record, by `bfd_instance` name.
     sessions: FxHashMap<String, usize>,
-    /// By the name of the `vrrp_service`.
+    /// Offset of each service's record, by `vrrp_service` name.
     services: FxHashMap<String, usize>,
-    /// By the name of the `vrrp_takeover`.
+    /// Offset of each lease's records, by `vrrp_takeover` name.
     leases: FxHashMap<String, usize>,
+    //=> left_running
     left: Vec<(String, u64)>,
-    /// Has the supervisor look whether this process hangs.
+    /// The supervisor's timer for detecting that this process hangs.
+    //=> hang_timer
     alarm: Option<OthersAlarm>,
 }
 
 impl StateWriter {
-    /// The one that a descriptor of ours refers to.
+    /// Maps the state file that `descriptor` refers to.
+    //=> map
     pub(in crate::daemon) fn of(descriptor: impl AsFd) -> io::Result<Self> {
         let file = File::from(descriptor.as_fd().try_clone_to_owned()?);
         let words = SharedWords::map(&file, HEAD)?;
@@ -147,16 +158,17 @@ impl StateWriter {
         })
     }
 
-    /// Puts this off with each sign.
+    /// Makes every heartbeat postpone the supervisor's hang timer.
+    //=> with_hang_timer
     pub(in crate::daemon) fn with_alarm(self, alarm: OthersAlarm) -> Self {
         Self { alarm: Some(alarm), ..self }
     }
 
-    /// Makes a place for each of these instances, sessions and services; what is known of one stays known. `left` are services that
-    /// may still run, with the takeovers that had them.
+    /// Lays out one record for each instance, BFD session, service and lease, and keeps the values that the
+    /// file already has. `left` lists removed services that may still be running, with their takeovers.
     ///
     /// # Errors
-    /// There is no room where the file is; a successor will know of nothing.
+    /// The file system is full. A replacement process then finds no records.
     pub(in crate::daemon) fn arrange(
         &mut self,
         instances: &[(InstanceId, InstanceKey)],
@@ -180,11 +192,11 @@ impl StateWriter {
             let place = HEAD + nth * RECORD;
             self.places.insert(*id, place);
             if before.get(id) == Some(&place) {
-                // An instance keeps its key, and after a reload most stand where they stood.
+                // An instance never changes its key, and most keep their offset in a reload.
                 continue;
             }
             let record = known.of(key).copied();
-            // Whoever reads this half written finds an instance in INIT.
+            // A reader of the half-written record sees an instance in INIT.
             self.words[place + 2].store(0, Ordering::Release);
             self.words[place].store(number(key), Ordering::Release);
             let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
@@ -234,7 +246,7 @@ impl StateWriter {
         Ok(())
     }
 
-    /// The sessions that were told, and whether they are up.
+    /// The BFD sessions whose state is known, and whether each is up.
     pub(in crate::daemon) fn sessions(&self) -> impl Iterator<Item = (&str, bool)> {
         self.sessions.iter().filter_map(|(name, place)| match self.words[place + 2].load(Ordering::Acquire) {
             SESSION_DOWN => Some((name.as_str(), false)),
@@ -243,27 +255,33 @@ impl StateWriter {
         })
     }
 
-    /// A session is up, or is not.
+    /// Records whether a BFD session is up.
+    //=> record_session
     pub(in crate::daemon) fn session_told(&self, name: &str, up: bool) {
         let word = self.sessions.get(name).and_then(|place| self.words.get(place + 2));
-        word.into_iter().for_each(|word| word.store(session_word(up), Ordering::Release));
+        if let Some(word) = word {
+            word.store(session_word(up), Ordering::Release);
+        }
     }
 
-    /// How each service was left.
+    /// The recorded condition of each service.
     pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = (&str, Condition)> {
         self.services.iter().filter_map(|(name, place)| {
             Some((name.as_str(), condition(self.words[place + 2].load(Ordering::Acquire))?))
         })
     }
 
-    /// A service is, or may soon be, as its condition says.
+    /// Records the condition that a service has, or may have soon.
+    //=> record_service
     pub(in crate::daemon) fn service_told(&self, name: &str, condition: Condition) {
         let word = self.services.get(name).and_then(|place| self.words.get(place + 2));
-        word.into_iter().for_each(|word| word.store(condition_word(condition), Ordering::Release));
+        if let Some(word) = word {
+            word.store(condition_word(condition), Ordering::Release);
+        }
     }
 
-    /// What a predecessor could not stop of services that these takeovers do not have any more. To be asked before the first
-    /// [`Self::arrange`], which keeps only what it is told.
+    /// The services that were removed from these takeovers and that the previous process could not stop. Must
+    /// be called before the first [`Self::arrange`], which drops the records that it is not given.
     pub(in crate::daemon) fn left_by_predecessor<'a>(
         &self,
         takeovers: impl Iterator<Item = &'a str>,
@@ -282,12 +300,13 @@ impl StateWriter {
         known.is_some_and(|known| known.has_takeover_file)
     }
 
-    /// What was said of them last.
+    /// The removed services that may still be running, as passed to the last [`Self::arrange`].
+    //=> left_running
     pub(in crate::daemon) fn left(&self) -> &[(String, u64)] {
         &self.left
     }
 
-    /// The leases that a store may know of.
+    /// The recorded leases, which may still exist in etcd.
     pub(in crate::daemon) fn leases(&self) -> impl Iterator<Item = KnownLease> {
         self.leases.iter().filter_map(|(name, place)| {
             let [id, until] = [1, 4].map(|offset| self.words[place + offset].load(Ordering::Acquire));
@@ -296,48 +315,57 @@ impl StateWriter {
         })
     }
 
-    /// A lease is ours until then, or may be known to the store.
+    /// Records a lease that may exist in etcd and, if this node holds it, when it expires.
+    //=> record_lease
     pub(in crate::daemon) fn lease_told(&self, name: &str, id: LeaseId, until: Option<Instant>) {
         let Some(place) = self.leases.get(name) else { return };
         let [known_id, known_until] = [1, 4].map(|offset| &self.words[place + offset]);
         let until = until.map_or(0, Instant::as_nanos);
         if known_id.load(Ordering::Acquire) != id.0 {
-            // Whoever reads this half written finds a lease that is not ours.
+            // A reader of the half-written record sees a lease that is not held.
             known_until.store(0, Ordering::Release);
             known_id.store(id.0, Ordering::Release);
         }
         known_until.store(until, Ordering::Release);
     }
 
-    /// An instance advertises.
+    /// Records the time of an instance's latest advert.
     #[inline]
+    //=> record_advert
     pub(in crate::daemon) fn advertised(&self, id: InstanceId, now: Instant) {
         self.store(id, 1, now.as_nanos());
     }
 
-    /// An instance is in this state, and its hooks have, or have not, been started.
+    /// Records the state of an instance, and whether the notify scripts for that state have yet to start.
+    //=> record_state
     pub(in crate::daemon) fn entered(&self, id: InstanceId, state: State, hooks_wait: bool) {
         self.store(id, 2, word(&Record { state, last_advert: Instant::ZERO, hooks_wait }));
     }
 
-    /// The hooks of its state have been started.
+    /// Records that the notify scripts for an instance's current state have started.
+    //=> record_hooks_started
     pub(in crate::daemon) fn hooks_started(&self, id: InstanceId) {
         if let Some(word) = self.places.get(&id).and_then(|place| self.words.get(place + 2)) {
             word.fetch_and(!HOOKS_WAIT, Ordering::Release);
         }
     }
 
-    /// This process runs at `now`, or will be busy until then.
+    /// Writes the heartbeat. A time in the future announces a long operation that lasts until then.
     #[inline]
+    //=> heartbeat
     pub(in crate::daemon) fn alive(&self, now: Instant) {
         self.words[ALIVE].store(now.as_nanos(), Ordering::Release);
-        self.alarm.iter().for_each(|alarm| alarm.put_off(now + heartbeat::PATIENCE));
+        if let Some(alarm) = &self.alarm {
+            alarm.put_off(now + heartbeat::PATIENCE);
+        }
     }
 
     #[inline]
     fn store(&self, id: InstanceId, offset: usize, value: u64) {
         let word: Option<&AtomicU64> = self.places.get(&id).and_then(|place| self.words.get(place + offset));
-        word.into_iter().for_each(|word| word.store(value, Ordering::Release));
+        if let Some(word) = word {
+            word.store(value, Ordering::Release);
+        }
     }
 }
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What survives which end.
+//! Tests of what the state file preserves across restarts, reloads and upgrades.
 
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
@@ -35,6 +35,7 @@ fn the_supervisor_sees_what_the_worker_wrote_last() {
 }
 
 #[test]
+//=> a_restart_and_a_reload_keep_the_records
 fn a_successor_and_a_reload_keep_what_is_known() {
     let all = instances(&[1, 2, 3]);
     let file = StateFile::create(None, &Records::default()).unwrap();
@@ -58,6 +59,7 @@ fn sessions(writer: &StateWriter) -> Vec<(&str, bool)> {
 }
 
 #[test]
+//=> bfd_session_states_survive_a_restart
 fn a_successor_knows_how_sessions_are() {
     let all = instances(&[1, 2]);
     let names = ["a", "b", "c"].map(str::to_owned);
@@ -75,7 +77,7 @@ fn a_successor_knows_how_sessions_are() {
     assert_eq!(sessions(&second), known);
     assert_eq!(file.records().of(&all[0].1).unwrap().state, State::Master);
     assert_eq!(file.records().count(State::Init), 1, "a session is no instance");
-    // Another program numbers the instances in its own way.
+    // Another build hashes the instance keys differently.
     let handed = Records::handed_over(&file.file, [(all[0].1.clone(), number(&all[0].1))].into_iter());
     file.fill(&handed).unwrap();
     let mut third = StateWriter::of(file.share().unwrap()).unwrap();
@@ -84,6 +86,7 @@ fn a_successor_knows_how_sessions_are() {
 }
 
 #[test]
+//=> service_conditions_survive_a_restart
 fn a_successor_knows_what_runs() {
     let all = instances(&[1]);
     let names = ["fs", "db", "app"].map(str::to_owned);
@@ -105,6 +108,7 @@ fn a_successor_knows_what_runs() {
 }
 
 #[test]
+//=> a_full_file_system_is_not_fatal
 fn a_worker_goes_on_without_room_for_its_states() {
     use nix::fcntl::{FcntlArg, SealFlag, fcntl};
     let file = memfd_create(c"full", MFdFlags::MFD_ALLOW_SEALING).unwrap();
@@ -118,6 +122,7 @@ fn a_worker_goes_on_without_room_for_its_states() {
 }
 
 #[test]
+//=> a_truncated_file_or_one_from_another_boot_is_ignored
 fn a_file_of_another_boot_or_half_a_file_says_nothing() {
     let all = instances(&[1]);
     let instances = [(number(&all[0].1), master(7))].into_iter().collect();
@@ -140,6 +145,7 @@ fn a_file_of_another_boot_or_half_a_file_says_nothing() {
 }
 
 #[test]
+//=> leases_survive_a_restart
 fn a_successor_finds_the_lease_of_its_predecessor() {
     let file = StateFile::create(None, &Records::default()).unwrap();
     let writer = || StateWriter::of(file.share().unwrap()).unwrap();
@@ -160,6 +166,7 @@ fn a_successor_finds_the_lease_of_its_predecessor() {
 }
 
 #[test]
+//=> services_left_running_survive_a_restart
 fn a_successor_knows_what_could_not_be_stopped() {
     let file = StateFile::create(None, &Records::default()).unwrap();
     let writer = || StateWriter::of(file.share().unwrap()).unwrap();
@@ -172,10 +179,10 @@ fn a_successor_knows_what_could_not_be_stopped() {
     assert_eq!(first.left(), left);
     let known = || writer().left_by_predecessor(["web", "mail"].into_iter());
     assert_eq!(known(), [left[0].clone(), left[2].clone()]);
-    // Workers die again and again, and the supervisor takes everything away.
+    // After repeated worker crashes the supervisor removes the VIPs.
     file.forget();
     assert_eq!((known().len(), file.records().count(State::Init)), (2, 0));
-    // Another daemon, after all processes of this one were killed.
+    // A new daemon starts after all processes of this one were killed.
     file.fill(&file.records().resumed(&[])).unwrap();
     assert_eq!(known().len(), 2);
     let mut second = writer();
@@ -186,6 +193,7 @@ fn a_successor_knows_what_could_not_be_stopped() {
 }
 
 #[test]
+//=> the_takeover_file_is_valid_only_after_a_worker_that_writes_it
 fn the_takeover_file_counts_only_after_a_worker_that_writes_it() {
     let services = [(session_number("fs"), Condition::Running)].into_iter().collect();
     let released = Records { services, ..Records::default() };

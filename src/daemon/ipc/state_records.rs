@@ -1,6 +1,7 @@
-//! What a worker leaves to its successor, as records of three numbers: the form of the file of states.
+//! The format of the state file: a header, followed by records of three 64-bit words.
 //!
-//! A record whose last number is unknown is passed over, so that an earlier version can read what a later one wrote.
+//! The last word of a record gives its type. Unknown types are ignored, so an older version can read a newer
+//! version's file.
 
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,54 +16,60 @@ use vrrpd_proto::takeover::services::Condition;
 use vrrpd_proto::vrrp::{Past, State};
 
 use crate::daemon::process::run_files::RunFile;
-/// What the file begins with: [`MAGIC`], where it was written, when the worker ran last, how many records follow.
+/// Header length in words: [`MAGIC`], the host ID, the heartbeat and the record count.
+//=> HEADER_WORDS
 pub(in crate::daemon) const HEAD: usize = 4;
-/// Name and form of the file.
+/// The first word of the state file: the program name and the format version.
 pub(in crate::daemon) const MAGIC: u64 = u64::from_be_bytes(*b"vrrpd\0\0\x01");
-/// Place of the time at which the worker ran last.
+/// Index of the heartbeat time in the header.
+//=> HEARTBEAT
 pub(in crate::daemon) const ALIVE: usize = 2;
-/// Place of the number of records.
+/// Index of the record count in the header.
 pub(in crate::daemon) const COUNT: usize = 3;
-/// A record: which instance or session, when it advertised last, its state.
+/// Record length in words. An instance's record has its key hash, the time of its last advert, and its state.
+//=> RECORD_WORDS
 pub(in crate::daemon) const RECORD: usize = 3;
-/// Added to a state whose hooks have not been started.
+/// Flag in an instance's state word: the notify scripts for that state have not started.
 pub(in crate::daemon) const HOOKS_WAIT: u64 = 1 << 8;
-/// States of BFD sessions, which no instance has.
+/// State words of BFD session records. They follow the instance states 0 to 3.
 pub(in crate::daemon) const SESSION_DOWN: u64 = 4;
 pub(in crate::daemon) const SESSION_UP: u64 = 5;
-/// Nobody has said yet how it is.
+/// State word of a BFD session whose state has not been reported yet.
+//=> SESSION_UNKNOWN
 pub(in crate::daemon) const SESSION_UNTOLD: u64 = 6;
 
-/// Added to the condition of a service, which no instance and no session has.
+/// First state word of service records; the index in [`CONDITIONS`] is added to it.
 const SERVICE: u64 = 16;
-/// A service of earlier settings that has not stopped: its takeover, its number.
+/// Record type of a service that was removed from the configuration but has not stopped: takeover hash,
+/// service hash.
+//=> LEFT_RUNNING
 pub(in crate::daemon) const LEFT: u64 = 66;
 /// The worker keeps the takeover file up to date. Release 788821e drops this record, which marks that file as stale.
 pub(in crate::daemon) const TAKEOVER_FILE: [u64; RECORD] = [0, 0, 67];
-/// The lease of a takeover is two records: its number, and until when it is ours.
+/// Record types of a takeover's etcd lease, which takes two records: the lease ID and the expiry time.
 pub(in crate::daemon) const LEASE: u64 = 64;
 pub(in crate::daemon) const LEASE_UNTIL: u64 = 65;
 const CONDITIONS: [Condition; 5] =
     [Condition::Unknown, Condition::Stopped, Condition::Running, Condition::Broken, Condition::Unclean];
-/// What is known of one instance.
+/// The saved state of one VRRP instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::daemon) struct Record {
-    /// Its state.
     pub(in crate::daemon) state: State,
-    /// When it advertised last.
+    /// When the instance last sent an advert.
     pub(in crate::daemon) last_advert: Instant,
-    /// The hooks of that state have not been started.
+    /// The notify scripts for `state` have not started.
     pub(in crate::daemon) hooks_wait: bool,
 }
 
-/// What is known of all instances and sessions.
+/// The parsed contents of a state file. Everything is keyed by a hash of its name or key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::daemon) struct Records {
     pub(in crate::daemon) instances: FxHashMap<u64, Record>,
-    /// Whether each is up.
+    /// Whether each BFD session is up.
     pub(in crate::daemon) sessions: FxHashMap<u64, bool>,
     pub(in crate::daemon) services: FxHashMap<u64, Condition>,
-    /// Takeovers with services that may still run and that they do not have any more.
+    /// Services that were removed from the configuration but may still run, as (takeover hash, service hash).
+    //=> left_running
     pub(in crate::daemon) left: Vec<(u64, u64)>,
     pub(in crate::daemon) leases: Vec<(u64, [u64; 2])>,
     /// Whether the takeover file belongs to these records.
@@ -70,7 +77,9 @@ pub(in crate::daemon) struct Records {
 }
 
 impl Records {
-    /// What a dead daemon left in this run of this host, in this network namespace; nothing when that is not sure.
+    /// Reads the file that a dead daemon left. Returns no records unless it is intact and from this boot and
+    /// network namespace.
+    //=> read_leftover
     pub(in crate::daemon) fn left_in(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         match file.read() {
@@ -82,7 +91,7 @@ impl Records {
         }
     }
 
-    /// `None` when it was not written `here` or is not whole.
+    /// Parses a state file. Returns `None` if it is truncated or was written with another host ID.
     pub(in crate::daemon) fn read(text: &[u8], here: u64) -> Option<Self> {
         let words: Vec<u64> = text
             .chunks_exact(8)
@@ -121,25 +130,27 @@ impl Records {
         })
     }
 
-    /// What the worker of the program before this one wrote, which gave these numbers to instances.
+    /// Reads the state file of the previous binary in an upgrade. `instances` gives the hash that it used for
+    /// each instance key.
     pub(in crate::daemon) fn handed_over(
         file: &File,
         instances: impl Iterator<Item = (InstanceKey, u64)>,
     ) -> Self {
         let text = whole(file).unwrap_or_default();
-        // It has not left this run of this host, nor this namespace.
+        // The host ID depends on the build, but an upgrade stays within the same boot and network namespace.
         let there = text.get(8..16).and_then(|word| word.try_into().ok()).map(u64::from_ne_bytes);
         let Some(theirs) = there.and_then(|there| Self::read(&text, there)) else {
             return Self::default();
         };
         let record =
-            |(key, theirs_is): (InstanceKey, u64)| Some((number(&key), *theirs.instances.get(&theirs_is)?));
+            |(key, old_hash): (InstanceKey, u64)| Some((number(&key), *theirs.instances.get(&old_hash)?));
         let instances = instances.filter_map(record).collect();
         Self { instances, ..theirs }
     }
 
-    /// What the next daemon begins with when it goes on with these instances: with its leases in any case, since others wait for
-    /// those that nobody renews or returns, and with what may run without its knowledge.
+    /// The records for a worker that resumes the instances in `past`. Leases are always kept, because peers
+    /// must wait for a lease that is neither renewed nor revoked. Removed services that may still run are
+    /// kept too.
     pub(in crate::daemon) fn resumed(&self, past: &[Past]) -> Self {
         let record = |past: &Past| {
             let Past { key, state, last_advert, hooks_wait, .. } = past;
@@ -150,7 +161,8 @@ impl Records {
         Self { instances, leases, left, has_takeover_file: self.has_takeover_file, ..Self::default() }
     }
 
-    /// Of the instance with this key.
+    /// The record of the instance with this key.
+    //=> instance
     pub(in crate::daemon) fn of(&self, key: &InstanceKey) -> Option<&Record> {
         self.instances.get(&number(key))
     }
@@ -160,11 +172,12 @@ impl Records {
         self.has_takeover_file || !self.services.is_empty()
     }
 
-    /// How many instances are in this state.
+    /// Counts the instances in `state`.
     pub(in crate::daemon) fn count(&self, state: State) -> usize {
         self.instances.values().filter(|record| record.state == state).count()
     }
 
+    //=> to_bytes
     pub(in crate::daemon) fn text(&self, here: u64) -> Vec<u8> {
         let count = self.instances.len() + self.sessions.len() + self.services.len();
         let count = count + self.left.len() + 2 * self.leases.len() + usize::from(self.has_takeover_file);
@@ -183,7 +196,8 @@ impl Records {
     }
 }
 
-/// Without moving the offset, which both processes share.
+/// Reads the whole file without moving the file offset, which the supervisor and the worker share.
+//=> read_whole
 pub(in crate::daemon) fn whole(file: &File) -> io::Result<Vec<u8>> {
     let len = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
     let mut text = vec![0; len];
@@ -227,19 +241,25 @@ pub(in crate::daemon) fn condition(word: u64) -> Option<Condition> {
     CONDITIONS.get(code).copied()
 }
 
-/// The same in every build (FNV-1a): the program after this one finds sessions and services by it.
+/// Hashes a session, service or takeover name. The result is the same in every build (FNV-1a), so it survives
+/// an upgrade.
+//=> name_hash
 pub(in crate::daemon) fn session_number(name: &str) -> u64 {
     stable_hash(name.bytes())
 }
 
-/// The same in each process of one build; another build begins anew, or is told the numbers.
+/// Hashes a value. The result is stable only within one build, so an upgrade hands the old hashes over
+/// explicitly.
+//=> build_hash
 pub(in crate::daemon) fn number(what: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     what.hash(&mut hasher);
     hasher.finish()
 }
 
-/// This run of this host and this network namespace: times and addresses of any other mean nothing.
+/// Identifies this boot, network namespace and program version. Monotonic times and addresses from any other
+/// are meaningless.
+//=> host_id
 pub(in crate::daemon) fn here() -> u64 {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let namespace = fs::metadata("/proc/self/ns/net").map(|about| (about.dev(), about.ino())).ok();

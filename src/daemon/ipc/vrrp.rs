@@ -1,4 +1,4 @@
-//! What supervisor and worker say to each other.
+//! Messages between the supervisor and the VRRP process.
 
 use std::time::Duration;
 
@@ -215,22 +215,21 @@ impl StoredConfig {
     }
 }
 
-/// What a worker begins with.
+/// The initial state of a VRRP process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::daemon) struct Start {
-    /// Run this,
     pub(in crate::daemon) config: PackedConfig,
-    /// where a predecessor left off if there was one.
+    /// The instance states to resume from a previous VRRP process.
     pub(in crate::daemon) past: Vec<Past>,
-    /// Settings of the kernel that a predecessor changed and did not put back.
+    /// Kernel settings that a previous VRRP process changed and did not restore.
     pub(in crate::daemon) settings: Vec<ChangedSetting>,
-    /// What [`Report::Proven`] told.
+    /// The checks from every earlier [`Report::Proven`].
     pub(in crate::daemon) proven: Vec<Test>,
-    /// What [`Report::Duties`] told.
+    /// The last [`Report::Duties`].
     pub(in crate::daemon) duties: Vec<(InstanceKey, Ordered)>,
     /// The last [`Report::Unmanaged`].
     pub(in crate::daemon) unmanaged: Unmanaged,
-    /// As [`Order::Balanced`].
+    /// The last [`Order::Balanced`].
     pub(in crate::daemon) balanced: Balanced,
     /// Where the state of takeovers is saved for successors.
     pub(in crate::daemon) takeover_file: Option<RunFile>,
@@ -238,63 +237,75 @@ pub(in crate::daemon) struct Start {
     pub(in crate::daemon) is_stopping: bool,
 }
 
-/// Tells the rollback process of an upgrade to exit. It may run another version, so this must not change.
+/// Makes the rollback process of an upgrade exit. It may run another version, so this value must not change.
 pub(in crate::daemon) const DISMISS_ROLLBACK: [u8; 1] = [1];
 
-/// From the supervisor.
+/// A message from the supervisor to the VRRP process.
 #[derive(Debug, Serialize, Deserialize)]
+//=> ToVrrp
 pub(in crate::daemon) enum Order {
     /// The first message.
     Run(Start),
     /// Confirms an upgrade. From now on the worker shuts down in order if the supervisor dies.
+    //=> ConfirmUpgrade
     Stay,
-    /// Run this from now on.
+    /// Apply this configuration.
     Reload(PackedConfig),
-    /// What the kernel makes of the virtual servers from now on.
+    /// The current status of the virtual servers, for instances that depend on them.
     Balanced(Balanced),
-    /// Write this.
+    /// Write a dump.
     Dump(Dump),
-    /// Tell how some instances are, from this place on in file order.
+    /// Report the status of a slice of instances, starting at this index in file order.
+    //=> QueryInstances
     Look(usize),
-    /// An operator wants this; answered by [`Report::Steered`].
+    /// An operator command. The response is [`Report::Steered`].
+    //=> Command
     Steer(Steer),
-    /// Give everything up and end.
+    /// Release all VIPs and exit.
     Stop,
 }
 
-/// From the worker.
+/// A message from the VRRP process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
+//=> FromVrrp
 pub(in crate::daemon) enum Report {
-    /// The engine cannot run, for this reason.
+    /// Startup has failed, for this reason.
+    //=> StartFailed
     CannotBegin(String),
-    /// The engine runs.
+    /// Startup is complete.
     Ready,
-    /// An [`Order::Reload`] has been carried out.
+    /// An [`Order::Reload`] has been applied.
     Reloaded,
-    /// One cannot be, for this reason; everything stays as it was.
+    /// A reload has failed for this reason, and the old configuration stays in effect.
+    //=> ReloadFailed
     NotReloaded(String),
-    /// What a successor must know of the packets of these instances; their states stand in the file of states.
+    /// Replay protection state of these instances, for a replacement process. Their VRRP states are in the
+    /// state file.
+    //=> ReplayStates
     Memories(Vec<(InstanceKey, Memory)>),
-    /// These settings of the kernel are changed now.
+    /// All kernel settings that are currently changed.
     Settings(Vec<ChangedSetting>),
-    /// These checks, which did not count until they succeeded, have.
+    /// These track scripts, which were ignored until their first success, have succeeded.
     Proven(Vec<Test>),
-    /// This happened; whoever wants to hear of it does so from the supervisor.
+    /// Notifications for which the supervisor sends mail.
     Notices(Vec<(InstanceId, Notice)>),
-    /// States that changed.
+    /// State changes of instances.
     Changes(Vec<Changed>),
-    /// Packets that were dropped, for managers.
+    /// Rejected packets, for SNMP traps.
     Rejections(Vec<Rejection>),
-    /// What operators have ordered holds for these instances, and for no others; told before what came of the order.
+    /// All instances with an administrative state set by an operator; sent before the response to the command
+    /// that changed one.
     Duties(Vec<(InstanceKey, Ordered)>),
     /// All unmanaged services; sent before the answer to the command that changed them.
     Unmanaged(Unmanaged),
-    /// What came of [`Order::Steer`]s, with their numbers.
+    /// The results of [`Order::Steer`] commands, with their command numbers.
+    //=> CommandResults
     Steered(Vec<(u32, Steered)>),
     /// Names of interfaces that have appeared, including all that existed when the worker started.
     Interfaces(Vec<IfName>),
-    /// What an [`Order::Look`] asked.
+    /// The response to [`Order::Look`].
     Instances(Slice),
-    /// Somebody sent the reload signal to the worker instead of the supervisor.
+    /// The VRRP process has received SIGHUP, which is meant for the supervisor.
+    //=> ReloadRequested
     ReloadWanted,
 }

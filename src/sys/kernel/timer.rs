@@ -1,4 +1,4 @@
-//! The deadline of the engine as a timer of the kernel: tokio's own wheel is 1 to 2 ms late.
+//! Timers based on timerfd. tokio's timer wheel fires 1 to 2 ms late, which is too much for adverts.
 
 use std::cell::Cell;
 use std::io;
@@ -12,27 +12,28 @@ use vrrpd_model::units::Instant;
 use super::clock;
 use super::sys::{Watched, timer_of};
 
-/// One absolute timer on the clock of [`super::now`].
+/// A one-shot timer with an absolute deadline on the monotonic clock.
 pub struct DeadlineTimer {
     timer: Watched<TimerFd>,
     armed: Option<Instant>,
 }
 
 impl DeadlineTimer {
-    /// A timer that is not set. Needs the runtime that will wait for it.
+    /// Creates a disarmed timer. Must be called within the tokio runtime.
     ///
     /// # Errors
-    /// The kernel's refusal: no descriptor left.
+    /// The process is out of file descriptors.
     pub fn new() -> io::Result<Self> {
         let flags = TimerFlags::TFD_NONBLOCK | TimerFlags::TFD_CLOEXEC;
         let timer = Watched::new(TimerFd::new(ClockId::CLOCK_MONOTONIC, flags)?)?;
         Ok(Self { timer, armed: None })
     }
 
-    /// Sets the deadline, or none; one that is past expires at once. The same value again costs nothing.
+    /// Sets or clears the deadline. A past deadline expires at once, and an unchanged one costs no system
+    /// call.
     ///
     /// # Errors
-    /// The kernel's refusal, which it has no reason for.
+    /// `timerfd_settime` failed.
     pub fn set(&mut self, deadline: Option<Instant>) -> io::Result<()> {
         if self.armed == deadline {
             return Ok(());
@@ -48,17 +49,15 @@ impl DeadlineTimer {
         Ok(())
     }
 
-    /// Waits until the deadline has passed. The timer is unset then, and the same deadline can be set again.
-    ///
-    /// Cancel-safe.
+    /// Waits until the deadline has passed, and disarms the timer. Cancel-safe.
     ///
     /// # Errors
-    /// The runtime's when it shuts down.
+    /// The runtime is shutting down.
     pub async fn expired(&mut self) -> io::Result<()> {
         loop {
             self.timer.readable().await?;
-            // The clock tells what a read of the timer would, without a call to the kernel; setting it anew forgets
-            // that it expired.
+            // Checking the clock saves the system call of reading the timerfd. Its expiry count is reset when
+            // it is set again.
             self.timer.drained();
             if self.armed.is_some_and(|deadline| deadline <= clock::now()) {
                 self.armed = None;
@@ -68,9 +67,10 @@ impl DeadlineTimer {
     }
 }
 
-/// Waits until then. A timer of the runtime's own would wake nobody who waits beside it, as the worker does. Cancel-safe.
+/// Sleeps until `at`, without the delay of tokio's timer wheel. Cancel-safe.
+//=> sleep_until
 pub async fn rest_until(at: Instant) {
-    // A new timer is never ready at the first look, and who is kept busy looks once.
+    // A new timer is never ready at the first poll, and a busy caller may poll only once.
     if at <= clock::now() {
         return;
     }
@@ -80,39 +80,43 @@ pub async fn rest_until(at: Instant) {
         timer.expired().await
     };
     if expired.await.is_err() {
-        // No descriptor is left.
+        // The process is out of file descriptors.
         tokio::time::sleep(at.since(clock::now())).await;
     }
 }
 
-/// Its descriptor, for [`OthersAlarm`].
+/// Exposes the timerfd, so that another process can postpone it through [`OthersAlarm`].
 impl AsFd for DeadlineTimer {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.timer.get().as_fd()
     }
 }
 
-/// The timer of a process that waits for signs of this one: it wakes that process unless it is put off in time.
+/// The supervisor's hang detection timer, as seen by a worker. It wakes the supervisor unless the worker
+/// postpones it in time.
 #[derive(Debug)]
+//=> HangTimer
 pub struct OthersAlarm {
     timer: TimerFd,
     at: Cell<Instant>,
 }
 
 impl OthersAlarm {
-    /// Rings earlier by less than this: to put it off each time would cost more than what it is for.
+    /// Minimum postponement. Smaller ones are skipped to save system calls, so the timer may fire this much
+    /// early.
     const STEP: Duration = Duration::from_secs(2);
 
-    /// That of a [`DeadlineTimer`] whose descriptor came from its process.
+    /// Wraps the descriptor of another process's [`DeadlineTimer`].
     pub fn new(timer: OwnedFd) -> Self {
         Self { timer: timer_of(timer), at: Cell::new(Instant::ZERO) }
     }
 
-    /// It need not ring before this.
+    /// Postpones the timer to `until`.
     #[inline]
+    //=> postpone
     pub fn put_off(&self, until: Instant) {
         if until.since(self.at.get()) >= Self::STEP {
-            // One that is not put off wakes somebody for nothing.
+            // A failure only causes a needless wake-up of the supervisor.
             let at = Expiration::OneShot(absolute(until));
             let _ = self.timer.set(at, TimerSetTimeFlags::TFD_TIMER_ABSTIME);
             self.at.set(until);
@@ -161,7 +165,7 @@ impl AsFd for Alarm {
     }
 }
 
-/// An absolute expiration; zero would mean "unset" to the kernel.
+/// Converts a deadline to an absolute expiry time. Zero is avoided, because it would disarm the timer.
 fn absolute(deadline: Instant) -> TimeSpec {
     const SECOND: u64 = 1_000_000_000;
     let at = deadline.as_nanos().max(1);
@@ -173,7 +177,7 @@ mod tests {
     use super::super::now;
     use super::*;
 
-    /// Far beyond what a loaded machine needs; a timer that never fires fails here.
+    /// Timeout of each test, far longer than a loaded machine needs.
     const BOUND: Duration = Duration::from_secs(20);
 
     fn run<F: Future>(test: F) -> F::Output {
@@ -193,6 +197,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_sleep_ends_at_its_deadline
     fn a_rest_ends_at_its_time() {
         run(async {
             let end = now() + Duration::from_millis(5);
@@ -202,6 +207,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_sleep_until_a_past_time_is_ready_at_the_first_poll
     fn one_look_finds_a_rest_that_is_over() {
         let found = run(async {
             tokio::select! {
@@ -225,6 +231,7 @@ mod tests {
     }
 
     #[test]
+    //=> another_process_can_postpone_the_deadline
     fn a_deadline_that_another_process_puts_off_does_not_expire_before() {
         run(async {
             let mut timer = DeadlineTimer::new().unwrap();

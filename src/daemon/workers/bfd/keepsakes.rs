@@ -1,7 +1,7 @@
-//! What a successor needs to go on before a neighbour notices anything: how each session is, and the sockets on which packets
-//! come in, where they wait meanwhile.
+//! The session store, from which a standby BFD process takes over before a neighbour notices: the session
+//! states, and the receive sockets, which buffer packets in the meantime.
 //!
-//! The supervisor holds both and looks at neither.
+//! The supervisor keeps both open and reads neither.
 
 use std::fs::File;
 use std::io;
@@ -13,33 +13,43 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::bfd::Session;
 use vrrpd_sys::os;
 
-/// Where the second copy begins. The file has no bytes where nothing was written.
+/// File offset of the second copy of the sessions. The file is sparse.
+//=> SECOND_COPY
 const HALF: u64 = 1 << 30;
-/// Before each copy: its number, which is 0 while it is being written, its length, and [`FORM`].
+/// Length of each copy's header: its generation (0 while it is being written), its length and [`FORM`].
+//=> HEADER_LEN
 const HEAD: usize = 24;
-/// Number of the form of a copy: the reader may be another version. Whoever changes a field of a session takes the next.
+/// Format version of a copy, which another release may read. It must be incremented whenever a field of a
+/// session changes.
+//=> FORMAT
 const FORM: u64 = 1;
 /// The most descriptors that [`os::take_descriptors`] of any version reads from one message.
 const SOCKETS_PER_MESSAGE: usize = 8;
 
-/// How one session was.
+/// The saved state of one BFD session.
 #[derive(Debug, Serialize, Deserialize)]
+//=> SavedSession
 pub(super) struct Left {
     pub(super) session: Session,
-    /// Where its packets come from.
+    /// The session's UDP source port.
     pub(super) port: u16,
 }
 
-/// A file that two copies take turns in: one is whole whenever this process ends.
+/// A file with two copies of the sessions that are written alternately, so that one is intact whenever the
+/// process dies.
+//=> SessionStore
 pub(super) struct Memory {
     file: File,
+    //=> generation
     number: u64,
 }
 
 impl Memory {
-    /// Waits for the end of who has it now, of which the kernel tells at once. Answers what was left.
+    /// Blocks until the active BFD process exits and its lock is released. Returns the store and the saved
+    /// sessions.
     pub(super) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<Left>)> {
-        // A lock that belongs to a process: both have the same open file.
+        // A POSIX record lock, which belongs to a process. `flock` would not work, because both share the
+        // open file description.
         let whole = libc::flock {
             l_type: libc::F_WRLCK as i16,
             l_whence: libc::SEEK_SET as i16,
@@ -58,7 +68,7 @@ impl Memory {
         (Self { file, number }, left)
     }
 
-    /// From now on sessions are like this.
+    /// Saves the sessions over the older copy.
     pub(super) fn write(&mut self, sessions: &[Left]) -> io::Result<()> {
         let text = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
         let number = self.number + 1;
@@ -83,20 +93,22 @@ fn read(file: &File, at: u64) -> Option<(u64, Vec<Left>)> {
     Some((number, postcard::from_bytes(&text).ok()?))
 }
 
-/// Both ends of a stream in which descriptors lie: they stay open while it is.
+/// A socket pair that holds file descriptors in flight, which keeps them open after the process that sent
+/// them has died.
+//=> SocketStore
 pub(super) struct Deposit {
     pub(super) inlet: OwnedFd,
     pub(super) outlet: OwnedFd,
 }
 
 impl Deposit {
-    /// Takes out everything that lies there.
+    /// Takes all stored descriptors out.
     pub(super) fn take(&self) -> Vec<OwnedFd> {
         let batch = || os::take_descriptors(&self.outlet).ok().filter(|batch| !batch.is_empty());
         std::iter::from_fn(batch).flatten().collect()
     }
 
-    /// Has these lie there and no others.
+    /// Replaces the stored descriptors with `sockets`.
     pub(super) fn replace<'s>(&self, sockets: impl Iterator<Item = BorrowedFd<'s>>) -> io::Result<()> {
         drop(self.take());
         let sockets: Vec<_> = sockets.collect();
@@ -113,6 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> the_last_intact_copy_is_read
     fn a_successor_finds_the_last_whole_copy() {
         let path = tempfile::NamedTempFile::new().unwrap();
         let open = || OwnedFd::from(path.reopen().unwrap());
@@ -127,13 +140,14 @@ mod tests {
             memory.write(&left(port)).unwrap();
             assert_eq!(found(), [port]);
         }
-        // The next copy is under way when the process ends.
+        // Simulate a crash in the middle of writing the next copy.
         memory.file.write_all_at(&[0; 8], HALF).unwrap();
         memory.file.write_all_at(&[0xff; 9], HALF + HEAD as u64).unwrap();
         assert_eq!(found(), [4]);
     }
 
     #[test]
+    //=> stored_sockets_stay_open
     fn sockets_outlive_who_opened_them() {
         let (inlet, outlet) = UnixStream::pair().unwrap();
         outlet.set_nonblocking(true).unwrap();

@@ -1,12 +1,8 @@
-//! The process that speaks BFD: a thread that does nothing else, so that sessions of 10 ms stand beside thousands of
-//! instances that change their state, and beside checks of real servers.
+//! The BFD process. It has a thread to itself, so that 10 ms sessions stay up while thousands of instances
+//! change state or health checks run.
 //!
-//! What must outlive it (sockets on which neighbours are heard, how sessions are) lies where its successor finds it
-//! ([`keepsakes`]). It tells the processes that track sessions by itself ([`teller`], [`listener`]): nothing waits for the
-//! supervisor.
-//!
-//! In: `bfd_instance` blocks, packets. Out: packets, [`vrrpd_proto::bfd::News`].
-//! Never here: rules of BFD, what follows for an address or a real server.
+//! Its sockets and session states are kept where a standby process finds them. It publishes session states
+//! directly to the VRRP and checker processes, without involving the supervisor.
 
 mod keepsakes;
 mod reporter;

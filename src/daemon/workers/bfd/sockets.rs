@@ -1,4 +1,4 @@
-//! The sockets of the sessions: which are needed, and which are there.
+//! Opens and closes the UDP sockets that the BFD sessions need.
 
 use std::collections::HashSet;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -11,29 +11,33 @@ use vrrpd_sys::kernel::{BfdEndpoint, BfdReceiver, BfdSender};
 
 use super::keepsakes::Deposit;
 
-/// One for each session, and those on which all are heard.
+/// One send socket per session, and the receive sockets that the sessions share.
 pub(super) struct Sockets {
     receivers: Vec<BfdReceiver>,
     senders: Vec<Sender>,
     deposit: Deposit,
-    /// A successor would find them there.
+    /// The current receive sockets are in the socket store, where a standby process would find them.
+    //=> is_stored
     is_deposited: bool,
-    /// One that is needed is not there.
+    /// A required receive socket could not be opened.
+    //=> lacks_receiver
     pub(super) is_deaf: bool,
 }
 
 struct Sender {
+    //=> config
     of: BfdInstance,
     socket: Option<BfdSender>,
     /// The interface or VRF that the socket is bound to.
     device: Option<IfIndex>,
     port: u16,
-    /// The log has why nothing leaves.
+    /// The current send error has been logged.
+    //=> is_error_logged
     is_known: bool,
 }
 
 impl Sockets {
-    /// With those that a predecessor has left.
+    /// Starts with the receive sockets that the previous BFD process left in `deposit`.
     pub(super) fn new(deposit: Deposit) -> Self {
         let receivers =
             deposit.take().into_iter().filter_map(|socket| BfdReceiver::left(socket).ok()).collect();
@@ -47,7 +51,7 @@ impl Sockets {
             let block = session.config();
             let same = known.iter().position(|sender| sender.is_for(block));
             self.senders.push(match same {
-                Some(place) => Sender { of: block.clone(), ..known.swap_remove(place) },
+                Some(index) => Sender { of: block.clone(), ..known.swap_remove(index) },
                 None => Sender {
                     of: block.clone(),
                     socket: None,
@@ -67,9 +71,9 @@ impl Sockets {
             .collect();
         let before = self.receivers.len();
         self.receivers.retain(|receiver| needed.contains(&receiver.endpoint()));
-        // Those of a predecessor were taken out.
+        // Inherited sockets were taken out of the store and must be put back.
         let mut changed = self.receivers.len() != before || !self.is_deposited;
-        let was_deaf = std::mem::take(&mut self.is_deaf);
+        let lacked_receiver = std::mem::take(&mut self.is_deaf);
         for endpoint in needed {
             if self.receivers.iter().any(|receiver| receiver.endpoint() == endpoint) {
                 continue;
@@ -81,7 +85,7 @@ impl Sockets {
                 }
                 Err(error) => {
                     self.is_deaf = true;
-                    if !was_deaf {
+                    if !lacked_receiver {
                         let BfdEndpoint { port, family, .. } = endpoint;
                         error!(
                             "cannot receive BFD packets on UDP port {port} ({family:?}): {error}; retrying"
@@ -99,29 +103,30 @@ impl Sockets {
         }
     }
 
-    /// Those that are to be watched.
+    /// The receive sockets to poll.
     pub(super) fn receivers(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
         self.receivers.iter().map(AsFd::as_fd)
     }
 
-    /// Hands on what has come in at this one, at most `most` packets; answers whether there may be more.
+    /// Passes at most `max` packets from the `nth` receive socket to `handle`. Returns whether more may be
+    /// waiting.
     pub(super) fn receive(
         &mut self,
         nth: usize,
-        most: usize,
-        mut hand_on: impl FnMut(&Arrival, &[u8]),
+        max: usize,
+        mut handle: impl FnMut(&Arrival, &[u8]),
     ) -> bool {
         let Some(receiver) = self.receivers.get_mut(nth) else { return false };
-        for _ in 0..most {
+        for _ in 0..max {
             let Some((arrival, bytes)) = receiver.receive() else { return false };
-            hand_on(&arrival, bytes);
+            handle(&arrival, bytes);
         }
         true
     }
 
-    /// Sends a packet of the session at `place` within `scope`.
-    pub(super) fn send(&mut self, place: usize, scope: Scope, packet: &Packet) {
-        let sender = &mut self.senders[place];
+    /// Sends a packet for the session at `index` within `scope`.
+    pub(super) fn send(&mut self, index: usize, scope: Scope, packet: &Packet) {
+        let sender = &mut self.senders[index];
         if let Err(error) = sender.send(scope.interface.or(scope.vrf), packet) {
             if !std::mem::replace(&mut sender.is_known, true) {
                 warn!("({}) cannot send: {error}", sender.of.name);
@@ -131,14 +136,14 @@ impl Sockets {
         }
     }
 
-    /// Where packets of the session at this place come from.
-    pub(super) fn port(&self, place: usize) -> u16 {
-        self.senders[place].port
+    /// The UDP source port of the session at `index`.
+    pub(super) fn port(&self, index: usize) -> u16 {
+        self.senders[index].port
     }
 }
 
 impl Sender {
-    /// Whether packets of that block can leave here.
+    /// Whether this sender can be reused for the session configuration `block`.
     fn is_for(&self, block: &BfdInstance) -> bool {
         let about = |block: &BfdInstance| (block.neighbor, block.source, block.multihop, block.ttl);
         self.of.name == block.name && about(&self.of) == about(block)

@@ -1,5 +1,5 @@
-//! The way to one process that tracks sessions. What is told is how a session is, not what happened: whoever has not read for a
-//! while gets everything again.
+//! Publishes BFD session states to one subscriber process. Messages carry states, not transitions, so a
+//! subscriber that falls behind is sent all states again.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -12,12 +12,14 @@ use vrrpd_proto::bfd::{News, Session};
 
 use crate::daemon::ipc::bfd_listener::MOST;
 
-/// One end of a pair of sockets, whose other end is a [`super::Listener`].
+/// The BFD process's end of the socket to one subscriber.
+//=> Publisher
 pub(super) struct Teller {
     socket: UnixDatagram,
-    /// Which sessions may be tracked there.
+    /// Selects the sessions that the subscriber may track.
+    //=> filter
     hears: fn(&BfdInstance) -> bool,
-    /// It has no room for something that it has to know.
+    /// An update was dropped because the socket was full.
     pub(super) is_behind: bool,
 }
 
@@ -28,25 +30,27 @@ impl Teller {
         Ok(Self { socket, hears, is_behind: false })
     }
 
-    /// Tells how these sessions are.
+    /// Sends the current state of these sessions.
+    //=> publish
     pub(super) fn tell<'s>(&mut self, now: Instant, sessions: impl IntoIterator<Item = &'s Session>) {
         let news = |session: &Session| {
             let name = session.config().name.clone();
             News { name, up: session.is_believed_up(), sent: now }
         };
-        let heard = sessions.into_iter().filter(|session| (self.hears)(session.config()));
-        let news: Vec<News> = heard.map(news).collect();
+        let selected = sessions.into_iter().filter(|session| (self.hears)(session.config()));
+        let news: Vec<News> = selected.map(news).collect();
         for some in news.chunks(MOST) {
             let sent = postcard::to_stdvec(some).map_err(io::Error::other);
             match sent.and_then(|text| self.socket.send(&text)) {
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_behind = true,
-                Err(error) => warn!("who tracks sessions cannot be told: {error}"),
+                Err(error) => warn!("cannot publish BFD session states: {error}"),
             }
         }
     }
 
-    /// Whether a new process wants to know everything.
+    /// Drains the socket. Returns whether a new subscriber has requested all session states.
+    //=> take_request
     pub(super) fn is_asked(&self) -> bool {
         let mut is_asked = false;
         while self.socket.recv(&mut [0]).is_ok() {

@@ -1,4 +1,4 @@
-//! Waits for whatever comes first, with one call to the kernel.
+//! Waits for several sockets with one `ppoll` call.
 
 use std::io;
 use std::os::fd::BorrowedFd;

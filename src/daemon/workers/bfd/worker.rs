@@ -1,4 +1,4 @@
-//! The loop: one thread, without a runtime of its own, since each packet would have to pass through it.
+//! The event loop of the BFD process: a plain `ppoll` loop, which avoids the per-packet overhead of tokio.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -36,30 +36,37 @@ use crate::daemon::process::signals::Signalled;
 use crate::daemon::process::{heartbeat, role};
 use crate::dump::{Dump, DumpFile, DumpWriter, Subject};
 
-/// Packets handled between two looks at the clock: a flood must not stop those that are due.
+/// Maximum number of packets read from a socket before timers are checked, so that a flood cannot stop
+/// transmission.
+//=> PACKETS_PER_TURN
 const PACKETS_A_TURN: usize = 1024;
-/// What a flood may take before a neighbour counts as silent whose packets may be behind it.
+/// How long to keep draining a flood before a session times out. The neighbour's packets may be queued behind
+/// the flood.
+//=> DRAIN_TIMEOUT
 const LAST_LOOK: Duration = Duration::from_millis(5);
-/// When a port that another program has is asked for again.
+/// Interval between attempts to bind a port that another program is using.
+//=> RETRY_INTERVAL
 const RETRY: Duration = Duration::from_secs(1);
-/// One line in this time about being kept from running.
+/// Minimum interval between log messages about this process not being scheduled.
+//=> STALL_LOG_INTERVAL
 const REMINDER: Duration = Duration::from_secs(60);
-/// Time for dumps that are being written.
+/// How long a shutdown waits for dumps that are being written.
+//=> DUMP_TIMEOUT
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// Keeps sessions until the end of its supervisor or of the daemon.
+/// Runs the BFD process until it is stopped or the supervisor exits. Returns the exit status.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
     run_child("BFD process", name, log, async |log| {
         let enclosed = os::take_descriptors(io::stdin())?;
         let mut socket = role::supervisor()?;
         let Ok(Order::Run(config)) = channel::read(&mut socket) else { return Ok(()) };
         os::apply("bfd", &config.global.process.of_bfd());
-        // A disk that hangs must not keep anybody from being heard.
+        // Write the log file on another thread, so that a hanging disk does not delay packets.
         let _log_aside = log.as_ref().map(LogHandle::write_aside);
         let enclosed: [OwnedFd; ENCLOSED] = enclosed.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
         let [memory, inlet, outlet, vrrp, checkers] = enclosed;
         let sign = StateWriter::of(io::stdout()).doing("share memory with the supervisor")?;
-        // From here on it can take over at any time.
+        // From here on, this process is a standby that can take over at any time.
         sign.alive(WAITS);
         let inheritance = Memory::inherit(memory)?;
         let Some(config) = newest(*config, &mut socket)? else { return Ok(()) };
@@ -71,7 +78,8 @@ pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
     })
 }
 
-/// What was ordered while this process waited for its turn; nothing when there is no turn any more.
+/// Reads the messages that arrived during standby and returns the latest configuration, or `None` if the
+/// process must exit.
 fn newest(mut config: Config, orders: &mut UnixStream) -> io::Result<Option<Config>> {
     while wait(std::iter::once((orders.as_fd(), PollFlags::POLLIN)), Duration::ZERO)?[0] {
         match channel::read(orders) {
@@ -87,18 +95,23 @@ struct Worker {
     sessions: Sessions,
     scopes: Scopes,
     sockets: Sockets,
+    //=> store
     memory: Memory,
+    //=> publishers
     tellers: [Teller; 2],
     reporter: Reporter,
     orders: UnixStream,
     signals: SignalFd,
-    /// By which the supervisor sees that this process does not hang.
+    /// Carries the heartbeat, from which the supervisor detects a hang.
+    //=> heartbeat
     sign: StateWriter,
     global: GlobalDefs,
     dumps: DumpWriter,
     listen_at: Instant,
+    //=> actions
     ordered: Vec<Ordered>,
-    /// Lines about times in which this process could not run.
+    /// Rate limit for log messages about this process not being scheduled.
+    //=> stall_log
     pauses: LogLimit<()>,
 }
 
@@ -146,7 +159,7 @@ impl Worker {
             let tellers = self
                 .tellers
                 .iter()
-                .map(|teller| (teller.as_fd(), if teller.is_behind { both } else { read }));
+                .map(|publisher| (publisher.as_fd(), if publisher.is_behind { both } else { read }));
             let receivers = self.sockets.receivers().map(|socket| (socket, read));
             let ready = wait(others.into_iter().chain(tellers).chain(receivers), next.since(now))?;
             self.hear(|nth| ready[4 + nth]);
@@ -168,7 +181,9 @@ impl Worker {
         }
     }
 
-    /// Everything that has arrived, before anything is judged by the time; answers whether there may be more.
+    /// Handles the packets on the receive sockets that `is_ready` selects. Returns whether more may be
+    /// waiting.
+    //=> receive
     fn hear(&mut self, is_ready: impl Fn(usize) -> bool) -> bool {
         let Self { sessions, sockets, ordered, .. } = self;
         let (count, mut has_more) = (sockets.receivers().count(), false);
@@ -184,12 +199,13 @@ impl Worker {
     fn turn(&mut self) {
         let now = kernel::now();
         if self.sessions.loses_some(now) {
-            // This process may have been kept from running: what has come meanwhile counts.
+            // This process may not have been scheduled for a while, so read all queued packets before a
+            // session times out.
             while self.hear(|_| true) && kernel::now().since(now) < LAST_LOOK {}
         }
-        let stood_still = self.sessions.due(now, &mut self.ordered);
+        let stall = self.sessions.due(now, &mut self.ordered);
         self.perform(now);
-        if let Some(time) = stood_still
+        if let Some(time) = stall
             && let Some(left_out) = self.pauses.admit(now, &())
         {
             warn!("could not run for {} ms: neighbours may have missed us{left_out}", time.as_millis());
@@ -212,54 +228,59 @@ impl Worker {
     }
 
     fn perform(&mut self, now: Instant) {
-        // First: whoever tracks a session waits for nothing.
+        // Publish state changes first, because a failover may depend on them.
         let sessions = self.sessions.all();
-        let turned = self.ordered.iter().filter(|(_, action)| matches!(action, Action::Tell(_)));
-        let turned = turned.map(|(place, _)| &sessions[*place]);
-        self.tellers.iter_mut().for_each(|teller| teller.tell(now, turned.clone()));
-        for (place, action) in self.ordered.drain(..) {
+        let changed = self.ordered.iter().filter(|(_, action)| matches!(action, Action::Tell(_)));
+        let changed = changed.map(|(index, _)| &sessions[*index]);
+        self.tellers.iter_mut().for_each(|publisher| publisher.tell(now, changed.clone()));
+        for (index, action) in self.ordered.drain(..) {
             if let Action::Send(packet) = action
-                && let Some(scope) = self.sessions.scope(place)
+                && let Some(scope) = self.sessions.scope(index)
             {
-                self.sockets.send(place, scope, &packet);
+                self.sockets.send(index, scope, &packet);
             }
         }
     }
 
-    /// For a successor.
+    /// Saves the sessions for the standby process.
+    //=> save_sessions
     fn remember(&mut self) {
         let sessions = self.sessions.all().iter().enumerate();
-        let left = |(place, session): (usize, &Session)| Left {
+        let left = |(index, session): (usize, &Session)| Left {
             session: session.clone(),
-            port: self.sockets.port(place),
+            port: self.sockets.port(index),
         };
         if let Err(error) = self.memory.write(&sessions.map(left).collect::<Vec<_>>()) {
             warn!("sessions end with this process: {error}");
         }
     }
 
-    /// One that is new, or that had no room.
+    /// Sends all session states to subscribers that are new or have missed an update.
+    //=> resend_states
     fn answer_trackers(&mut self) {
         let (now, sessions) = (kernel::now(), self.sessions.all());
-        for teller in &mut self.tellers {
-            if teller.is_asked() | std::mem::take(&mut teller.is_behind) {
-                teller.tell(now, sessions);
+        for publisher in &mut self.tellers {
+            if publisher.is_asked() | std::mem::take(&mut publisher.is_behind) {
+                publisher.tell(now, sessions);
             }
         }
     }
 
-    /// False when it is to end.
+    /// Handles one message from the supervisor. Returns `false` if the process must exit.
+    //=> handle_message
     fn obey(&mut self) -> bool {
         match channel::read(&mut self.orders) {
             Ok(Order::Run(config)) => self.reload(*config, Vec::new(), |_| None),
             Ok(Order::Dump(dump)) => self.dump(dump),
-            // The supervisor is gone.
+            // A read error means that the supervisor has exited.
             Ok(Order::Stop) | Err(_) => return false,
         }
         true
     }
 
-    /// An end is for the supervisor to order: one that reaches all processes at once must not look like a death here.
+    /// Handles dump signals. Termination signals are ignored: one sent to all processes at once must not look
+    /// like a crash of this one.
+    //=> handle_signals
     fn hear_signals(&mut self) {
         while let Ok(Some(signal)) = self.signals.read_signal() {
             if let Some(Signalled::Dump(dump)) = Signalled::of(signal.ssi_signo) {
@@ -279,12 +300,13 @@ impl Worker {
         self.scopes.reload(now, interfaces, &mut self.sessions);
         self.listen(now);
         self.global = global;
-        // Neighbours first.
+        // Send packets to the neighbours before anything else.
         self.turn();
         self.remember();
-        self.tellers.iter_mut().for_each(|teller| teller.tell(now, self.sessions.all()));
+        self.tellers.iter_mut().for_each(|publisher| publisher.tell(now, self.sessions.all()));
     }
 
+    //=> shut_down
     fn take_leave(&mut self) {
         let now = kernel::now();
         self.sessions.end_others(now, &[], &mut self.ordered);
@@ -308,7 +330,8 @@ impl Worker {
     }
 }
 
+//=> random
 fn chance() -> u64 {
-    // The standard library seeds it from the system's random numbers.
+    // The standard library seeds `RandomState` from the kernel's random number generator.
     RandomState::new().build_hasher().finish()
 }

@@ -1,4 +1,4 @@
-//! What somebody wants to have written of virtual servers.
+//! Writes the checker process's data dump (`keepalived_check.data`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::packed::Packed;
 use crate::dump::{Dump, DumpFile, DumpWriter, Subject};
 
-/// Writes them on a thread of its own. The configuration is kept as it came, since few ask.
+/// Writes dumps on a background thread. Keeps the configuration in serialized form, because dumps are rare.
 pub(super) struct Dumps {
     config: Packed<WorkerConfig>,
     writer: DumpWriter,
@@ -24,17 +24,17 @@ impl Dumps {
         Self { config, writer: DumpWriter::default() }
     }
 
-    /// By which it is balanced.
+    /// The running configuration.
     pub(super) fn config(&self) -> &Packed<WorkerConfig> {
         &self.config
     }
 
-    /// From now on it is balanced by this.
+    /// Replaces the configuration after a reload.
     pub(super) fn set_config(&mut self, config: Packed<WorkerConfig>) {
         self.config = config;
     }
 
-    /// Counters and JSON are about instances alone.
+    /// Writes the data dump. Statistics and JSON dumps cover only VRRP instances, so they are ignored here.
     pub(super) fn write(&self, dump: Dump, balancer: &Balancer) {
         if dump != Dump::Data {
             return;
@@ -48,8 +48,8 @@ impl Dumps {
         self.writer.write(DumpFile::CheckData, Subject { standing: balancer.standing(), ..snapshot.into() });
     }
 
-    /// Waits for those that are under way.
-    pub(super) fn finish(&self, patience: Duration) {
-        self.writer.finish(patience);
+    /// Waits at most `timeout` for the dumps that are being written.
+    pub(super) fn finish(&self, timeout: Duration) {
+        self.writer.finish(timeout);
     }
 }

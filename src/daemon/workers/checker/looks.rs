@@ -1,4 +1,5 @@
-//! Looks at real servers that are under way. Most of them only open a connection; those take no task each.
+//! The health check probes that are in progress. `TCP_CHECK`, the most common kind, runs without a task per
+//! probe.
 
 use std::collections::HashMap;
 use std::future::pending;
@@ -12,28 +13,32 @@ use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind, Target};
 use vrrpd_sys::checker::{self, Means, begin_connection, judge_connection};
 use vrrpd_sys::kernel::{self, Connections};
 
-/// What a look has found.
+/// The result of one probe.
+//=> ProbeResult
 pub(super) type Found = (CheckId, Outcome);
 
-/// All of them.
+/// All running probes.
+//=> Probes
 pub(super) struct Looks {
     connections: Connections<Duration>,
+    //=> tasks
     others: JoinSet<Outcome>,
     running: HashMap<CheckId, AbortHandle>,
-    /// Of those that are wanted, which is which.
+    /// The check that each task belongs to. Cancelled tasks have no entry.
     ids: HashMap<Id, CheckId>,
-    /// What was found at once.
+    /// Results that have not been collected yet.
     found: Vec<Found>,
 }
 
 impl Looks {
-    /// None yet. Needs the runtime.
+    /// Creates an empty set. Must be called within the tokio runtime.
     pub(super) fn new() -> io::Result<Self> {
         let (others, running, ids) = (JoinSet::new(), HashMap::new(), HashMap::new());
         Ok(Self { connections: Connections::new()?, others, running, ids, found: Vec::new() })
     }
 
-    /// Begins one.
+    /// Starts a probe for check `id`.
+    //=> start
     pub(super) fn begin(&mut self, id: CheckId, probe: &Arc<Probe>, means: &Means) {
         if probe.kind == ProbeKind::Tcp {
             let begun = self.connect(id, &probe.target, means);
@@ -41,10 +46,10 @@ impl Looks {
             return;
         }
         let (probe, means) = (probe.clone(), means.clone());
-        let look = async move { checker::look(&probe, &means).await };
-        let look = self.others.spawn(look);
-        self.ids.insert(look.id(), id);
-        self.running.insert(id, look);
+        let task = async move { checker::look(&probe, &means).await };
+        let task = self.others.spawn(task);
+        self.ids.insert(task.id(), id);
+        self.running.insert(id, task);
     }
 
     fn connect(&mut self, id: CheckId, target: &Target, means: &Means) -> Result<(), Outcome> {
@@ -54,7 +59,7 @@ impl Looks {
         Ok(())
     }
 
-    /// Nobody wants to know any more.
+    /// Cancels the probe of check `id`.
     pub(super) fn cancel(&mut self, id: CheckId) {
         self.connections.remove(id.0);
         if let Some(look) = self.running.remove(&id) {
@@ -63,33 +68,35 @@ impl Looks {
         }
     }
 
-    /// Nobody wants to know of any.
+    /// Aborts all probe tasks.
+    //=> abort_all
     pub(super) fn end(&mut self) {
         self.others.abort_all();
     }
 
-    /// When to call [`Self::found`] at the latest.
+    /// The latest time at which [`Self::found`] must be called.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.connections.deadline()
     }
 
-    /// Until one has found something. Cancel-safe.
+    /// Waits until a probe may have a result. Cancel-safe.
     pub(super) async fn next(&mut self) {
         if !self.found.is_empty() {
             return;
         }
         loop {
             let (task, outcome) = tokio::select! {
-                // An error would come again and again; time ends these looks as well.
+                // An error is ignored because it would repeat; the connection attempts still end by their
+                // timeouts.
                 Ok(()) = self.connections.ready() => return,
                 Some(ended) = self.others.join_next_with_id() => match ended {
                     Ok((task, outcome)) => (task, outcome),
-                    // Without a result it would never be looked at again.
+                    // Without a result the check would never be scheduled again.
                     Err(error) => (error.id(), Outcome::Unknown("the check broke off".to_owned())),
                 },
                 else => return pending().await,
             };
-            // Nobody wants to know of one that was cancelled; there may be many.
+            // Skip cancelled probes, of which there may be many.
             if let Some(id) = self.ids.remove(&task) {
                 self.running.remove(&id);
                 return self.found.push((id, outcome));
@@ -97,7 +104,7 @@ impl Looks {
         }
     }
 
-    /// What they have found by now.
+    /// Takes the results of all completed probes.
     pub(super) fn found(&mut self) -> Vec<Found> {
         let mut found = std::mem::take(&mut self.found);
         let connected = self.connections.ended(kernel::now()).into_iter();
@@ -116,6 +123,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    //=> cancelled_probes_do_not_delay_others
     async fn those_that_were_cancelled_hold_up_nobody() {
         let server = UdpSocket::bind("127.0.0.1:0").unwrap();
         let to = server.local_addr().unwrap();

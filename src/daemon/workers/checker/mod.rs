@@ -1,9 +1,7 @@
-//! The process that balances: it looks at real servers, changes the kernel's table of virtual servers, and tells who wants
-//! to know. Whatever it reads, however it hangs or dies, no advert is late.
+//! The checker process: runs the health checks of real servers and maintains the kernel's IPVS table.
 //!
-//! In: a configuration with virtual servers, what checks find, addresses that come and go. Out: changes of the table,
-//! scripts, lines and mails.
-//! Never here: which real server gets traffic, VRRP.
+//! It is a separate process so that a hang or crash delays no advert. The balancer in the protocol crate
+//! decides which real servers get traffic.
 
 mod dumps;
 mod looks;

@@ -1,4 +1,5 @@
-//! The network namespace in which packets are balanced (`net_namespace_ipvs`), which may be another than ours.
+//! Runs code in the network namespace of the IPVS table (`net_namespace_ipvs`), which may differ from the
+//! daemon's.
 
 use std::thread;
 
@@ -6,18 +7,18 @@ use tokio::runtime::Handle;
 use vrrpd_host::resources::shortage;
 use vrrpd_sys::kernel;
 
-/// Does `work` in the namespace of this name, as a rule to open a socket, which stays there; "" is the first one. Needs
-/// the runtime.
+/// Runs `work` in the named network namespace, usually to open a socket that stays bound to it. `""` is the
+/// initial namespace, and `None` the daemon's own. Must be called within the tokio runtime.
 ///
 /// # Errors
-/// There is no such namespace, or what `work` says.
+/// The namespace cannot be entered, or `work` fails.
 pub(super) fn within<T: Send + 'static>(
     namespace: Option<&str>,
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {
     let Some(name) = namespace.map(str::to_owned) else { return work() };
     let runtime = Handle::current();
-    // A thread of its own enters it and ends there.
+    // A temporary thread enters the namespace, so that the calling thread stays where it is.
     let work = move || {
         let _runtime = runtime.enter();
         let entered = match &*name {

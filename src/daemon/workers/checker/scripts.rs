@@ -37,7 +37,7 @@ struct Running {
 }
 
 impl Scripts {
-    /// The decisions of a new configuration; scripts under way go on.
+    /// Applies the script permissions of a new configuration. Running scripts are not affected.
     pub(super) fn set_permissions(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
     }

@@ -1,5 +1,5 @@
-//! What virtual servers need of the kernel beside its table: timeouts of connections, synchronisation with another
-//! balancer, firewall marks. What it refuses is tried again.
+//! IPVS settings outside the table: connection timeouts, sync daemons and firewall marks. Changes that the
+//! kernel rejects are retried.
 
 use std::future::pending;
 use std::time::Duration;
@@ -13,23 +13,27 @@ use super::namespace::within;
 use super::synchronisation::Synchronisation;
 use crate::daemon::ipc::checker::{Report, Traces};
 
-/// When what was refused is tried again.
+/// Delay before a rejected change is retried.
+//=> RETRY_INTERVAL
 const RETRY: Duration = Duration::from_secs(10);
 /// Minimum interval between repairs, so that a flapping link or repeated removal of the marks costs little.
+//=> REPAIR_INTERVAL
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Keeps it as the configuration says.
+/// Keeps the IPVS timeouts, sync daemons and firewall marks as configured.
+//=> IpvsSettings
 pub(super) struct Surroundings {
-    /// As they were before a process of this daemon changed them.
+    /// The IPVS connection timeouts before this daemon changed them.
     timeouts: Option<Timeouts>,
     synchronisation: Synchronisation,
     marks: Option<Marks>,
-    /// The table of marks of a predecessor, while nobody has looked after it.
+    /// The nftables marks table of a previous checker process, until it has been adopted or removed.
     old_marks: Option<String>,
-    /// The last refusal of marks, which is in the log.
+    /// The last logged error from installing the firewall marks.
     refusal: Option<Refusal>,
+    //=> reconciled_at
     settled_at: Instant,
-    /// When something has to be done.
+    /// When the next retry or repair is due.
     due_at: Option<Instant>,
 }
 
@@ -48,17 +52,21 @@ impl Surroundings {
         }
     }
 
-    /// From now on all is as `model` says. `tell` hears first of what a successor has to know.
-    pub(super) fn keep(&mut self, model: &Model, ipvs: &mut Ipvs, tell: impl FnOnce(&Report)) {
+    /// Applies the settings in `model`. Before a change that a replacement process must be able to undo,
+    /// `send` is called with the message for the supervisor.
+    //=> configure
+    pub(super) fn keep(&mut self, model: &Model, ipvs: &mut Ipvs, send: impl FnOnce(&Report)) {
         let settings = &model.global.balancing;
         ipvs.set_receive_buffer(settings.netlink.requests);
         if self.timeouts.is_none() && settings.timeouts != ConnectionTimeouts::default() {
             match ipvs.timeouts() {
                 Ok(timeouts) => {
-                    tell(&Report::Timeouts(timeouts));
+                    send(&Report::Timeouts(timeouts));
                     self.timeouts = Some(timeouts);
                 }
-                Err(error) => warn!("nobody knows the timeouts of connections, so they stay: {error}"),
+                Err(error) => {
+                    warn!("cannot read the IPVS connection timeouts, so they are not changed: {error}")
+                }
             }
         }
         self.set_timeouts(&settings.timeouts, ipvs);
@@ -68,7 +76,9 @@ impl Surroundings {
         self.settle(ipvs);
     }
 
-    /// The kernel has forgotten everything but marks.
+    /// Applies the settings again after the IPVS module was reloaded, which resets everything but the
+    /// firewall marks.
+    //=> restore_after_module_reload
     pub(super) fn begin_again(&mut self, model: &Model, ipvs: &mut Ipvs) {
         self.synchronisation.forget();
         ipvs.set_receive_buffer(model.global.balancing.netlink.requests);
@@ -76,7 +86,7 @@ impl Surroundings {
         self.settle(ipvs);
     }
 
-    /// Where none is wanted the old one comes back.
+    /// Sets the IPVS connection timeouts. Those that `wanted` leaves unset get their original values.
     fn set_timeouts(&self, wanted: &ConnectionTimeouts, ipvs: &mut Ipvs) {
         let Some(before) = &self.timeouts else { return };
         let timeouts = Timeouts {
@@ -89,6 +99,7 @@ impl Surroundings {
         }
     }
 
+    //=> configure_marks
     fn want_marks(&mut self, model: &Model) {
         let settings = &model.global.balancing.marks;
         if self.marks.is_none() && (!settings.given.is_empty() || self.old_marks.is_some()) {
@@ -105,19 +116,22 @@ impl Surroundings {
         marks.want(model);
     }
 
-    /// The instance that decides about the synchronisation is master now, or is not.
+    /// Switches the sync daemon's role when the instance named in `lvs_sync_daemon` changes state.
+    //=> set_master
     pub(super) fn follow(&mut self, is_master: bool, ipvs: &mut Ipvs) {
         self.synchronisation.follow(is_master);
         self.settle(ipvs);
     }
 
-    /// Tries again what was refused, and puts back what somebody removed, when it is time.
+    /// Retries rejected changes and restores removed ones, if that is due.
+    //=> reconcile_if_due
     pub(super) fn settle_when_due(&mut self, ipvs: &mut Ipvs) {
         if self.due_at.is_some_and(|at| at <= kernel::now()) {
             self.settle(ipvs);
         }
     }
 
+    //=> reconcile
     fn settle(&mut self, ipvs: &mut Ipvs) {
         let synchronises = self.synchronisation.settle(ipvs);
         let refusal = self.marks.as_mut().and_then(|marks| marks.settle().err());
@@ -137,11 +151,14 @@ impl Surroundings {
         }
     }
 
+    //=> schedule_repair
     fn settle_soon(&mut self) {
         self.due_at = Some(kernel::now().max(self.settled_at + PAUSE));
     }
 
-    /// Waits until something has to be put back; for ever without marks. Cancel-safe.
+    /// Waits until another program removes the firewall marks, and schedules their repair. Never completes
+    /// without marks. Cancel-safe.
+    //=> marks_removed
     pub(super) async fn disturbed(&mut self) {
         let Some(marks) = &mut self.marks else { return pending().await };
         match marks.removed().await {
@@ -150,16 +167,19 @@ impl Surroundings {
         }
     }
 
-    /// When [`Self::settle_when_due`] has something to do.
+    /// When [`Self::settle_when_due`] must be called.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.due_at
     }
 
-    /// Leaves the kernel as it was.
+    /// Restores the original timeouts, stops the sync daemons and removes the firewall marks.
+    //=> undo
     pub(super) fn put_back(&mut self, ipvs: &mut Ipvs) {
         self.set_timeouts(&ConnectionTimeouts::default(), ipvs);
         self.synchronisation.set(None);
         self.synchronisation.settle(ipvs);
-        self.marks.iter_mut().for_each(Marks::remove);
+        if let Some(marks) = &mut self.marks {
+            marks.remove();
+        }
     }
 }

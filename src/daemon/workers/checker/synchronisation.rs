@@ -1,4 +1,5 @@
-//! `lvs_sync_daemon`: another balancer hears of connections, so that they go on there.
+//! `lvs_sync_daemon`: the kernel threads that replicate IPVS connections to another load balancer, so that
+//! they survive a failover.
 
 use tracing::{error, info};
 use vrrpd_model::config as model;
@@ -6,25 +7,28 @@ use vrrpd_sys::kernel::{Fact, Ipvs, SyncDaemon, SyncRole};
 
 use super::sync_link::SyncLink;
 
-/// One end of it, and how that talks.
+/// A sync daemon's role (master sends, backup receives) and its parameters.
+//=> RunningDaemon
 type End = (SyncRole, SyncDaemon);
 
-/// The ends that run, and those that should. They are the kernel's, and go on when this process dies.
+/// The running and the configured sync daemons. They are kernel threads, and keep running if this process
+/// dies.
 #[derive(Debug, Default)]
 pub(super) struct Synchronisation {
     settings: Option<model::SyncDaemon>,
-    /// The instance that decides about it is master.
+    /// The instance named in `lvs_sync_daemon` is MASTER.
     is_master: bool,
-    /// `None` until the kernel was asked.
+    /// The running sync daemons; `None` until they have been read from the kernel.
     running: Option<Vec<End>>,
-    /// `net_namespace_ipvs`.
+    /// The network namespace of the IPVS table (`net_namespace_ipvs`).
     namespace: Option<String>,
     /// The interface as it was at the last [`Self::settle`]; `None` if it did not exist.
     link: Option<SyncLink>,
     /// Running sync daemons were started by the previous checker process of this daemon, and need no restart. Those of an
     /// earlier daemon may be bound to an interface that has been recreated since.
     adopts: bool,
-    /// Said already.
+    /// The last logged errors, which are not logged again.
+    //=> last_error
     complaint: String,
 }
 
@@ -62,8 +66,8 @@ impl Synchronisation {
 
     /// Sets the configuration for the next [`Self::settle`].
     pub(super) fn set(&mut self, settings: Option<model::SyncDaemon>) {
-        // Ask the kernel again: a killed daemon may have left sync daemons running, or `ipvsadm` may have stopped ours.
-        // With changed settings they are restarted anyway.
+        // Query the kernel again: a killed daemon may have left sync daemons running, or `ipvsadm` may have
+        // stopped ours. With changed settings they are restarted anyway.
         let is_unchanged = settings == self.settings;
         if settings.is_some() && (is_unchanged || self.running.as_ref().is_some_and(Vec::is_empty)) {
             self.running = None;
@@ -71,32 +75,35 @@ impl Synchronisation {
         self.settings = settings;
     }
 
-    /// Nobody knows which ends run.
+    /// Makes the next [`Self::settle`] read the running sync daemons from the kernel.
+    //=> invalidate
     pub(super) fn forget(&mut self) {
         self.running = None;
     }
 
-    /// The instance that decides about it is master now, or is not.
+    /// Records whether the instance named in `lvs_sync_daemon` is MASTER.
+    //=> set_master
     pub(super) fn follow(&mut self, is_master: bool) {
         self.is_master = is_master;
     }
 
-    /// Starts and ends what is not as it should be; answers whether all is well.
+    /// Starts and stops sync daemons to match the configuration. Returns whether that succeeded.
+    //=> reconcile
     pub(super) fn settle(&mut self, ipvs: &mut Ipvs) -> bool {
         let wanted = self.wanted();
         let mut errors = Vec::new();
         let is_stale = self.update_link();
         let running = self.running.get_or_insert_with(|| known(ipvs, &wanted));
-        if let Some((_, daemon)) = running.iter().find(|end| wanted.contains(end))
+        if let Some((_, daemon)) = running.iter().find(|entry| wanted.contains(entry))
             && is_stale
             && self.link.is_some()
         {
             info!("Restarting the IPVS sync daemon to bind it to the current interface {}", daemon.interface);
         }
-        // First what ends, as keepalived does it.
-        running.retain(|end| {
-            let stays = !is_stale && wanted.contains(end);
-            stays || ipvs.stop_sync_daemon(end.0).map_err(|error| errors.push(error.to_string())).is_err()
+        // Stop before starting, as keepalived does.
+        running.retain(|entry| {
+            let stays = !is_stale && wanted.contains(entry);
+            stays || ipvs.stop_sync_daemon(entry.0).map_err(|error| errors.push(error.to_string())).is_err()
         });
         for (role, daemon) in wanted {
             if !running.iter().any(|(other, _)| *other == role) {
@@ -124,7 +131,8 @@ impl Synchronisation {
         !std::mem::take(&mut self.adopts) && has_changed
     }
 
-    /// One that follows an instance hears until that is master, and tells from then on; any other does both.
+    /// The sync daemons that should run. If they follow an instance, the role matches its state; otherwise
+    /// both roles run.
     fn wanted(&self) -> Vec<End> {
         let Some(settings) = &self.settings else { return Vec::new() };
         let roles: &[SyncRole] = match (&settings.instance, self.is_master) {
@@ -144,7 +152,9 @@ impl Synchronisation {
     }
 }
 
-/// The ends that run already. What the kernel chose is as it should be where nothing else is wanted.
+/// Reads the running sync daemons. Parameters that the kernel chose count as matching where `wanted` leaves
+/// them unset.
+//=> read_running
 fn known(ipvs: &mut Ipvs, wanted: &[End]) -> Vec<End> {
     let running = ipvs.sync_daemons().unwrap_or_default();
     let known = |(role, daemon): End| {

@@ -1,4 +1,4 @@
-//! Whether the kernel's table is still there: `ipvsadm -C` empties it, and with its module it goes as a whole.
+//! Detects that the IPVS table was emptied (`ipvsadm -C`) or that its kernel module was unloaded.
 
 use std::time::Duration;
 
@@ -10,22 +10,23 @@ use vrrpd_sys::kernel::{self, Ipvs};
 use super::surroundings::Surroundings;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 
-/// Looks now and then, more seldom while somebody empties the table again and again.
+/// Polls the IPVS table, and backs off while another program keeps emptying it.
 pub(super) struct TableWatch {
     next: Instant,
+    //=> backoff
     pauses: Backoff,
     /// When a status request may read the whole table again.
     next_refresh: Instant,
 }
 
 impl TableWatch {
-    /// The first look comes after a pause.
+    /// Schedules the first poll for one interval after `now`.
     pub(super) fn new(now: Instant) -> Self {
         let mut pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
         Self { next: now + pauses.next_pause(), pauses, next_refresh: now }
     }
 
-    /// When to look.
+    /// When the next poll is due.
     pub(super) fn deadline(&self) -> Instant {
         self.next
     }
@@ -37,19 +38,22 @@ impl TableWatch {
         if start < self.next_refresh {
             return;
         }
-        // An error means that the module was unloaded, which `look` detects and logs.
+        // An error means that the module was unloaded, which `poll` detects and logs.
         if let Ok(table) = ipvs.table() {
             balancer.observe_table(&table);
         }
         self.next_refresh = start + 10 * kernel::now().since(start);
     }
 
-    /// Asks for one virtual server, which costs the same however many there are. If it is gone, answers the table as it is.
+    /// Queries one virtual server, which takes constant time. If it is missing, returns the whole table for
+    /// repair.
     ///
-    /// `open` opens it again when the module was unloaded, with the configuration to keep by.
+    /// If the module was unloaded, calls `open`, which must reopen IPVS, restore its settings and return the
+    /// table.
     ///
     /// # Errors
-    /// Why there is no table any more.
+    /// IPVS is no longer available.
+    //=> poll
     pub(super) fn look(
         &mut self,
         now: Instant,
@@ -73,7 +77,7 @@ impl TableWatch {
             }),
         };
         if table.is_err() {
-            // Nobody else empties it.
+            // Backing off is only meant for a program that keeps emptying the table.
             self.pauses.reset();
             self.next = now + self.pauses.next_pause();
         }

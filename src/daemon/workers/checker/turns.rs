@@ -1,4 +1,5 @@
-//! Turns of real servers on their way to people who watch. A supervisor who has no time for them keeps nobody waiting.
+//! Queues the up and down transitions of real servers for `vrrpd watch`, so that a busy supervisor never
+//! blocks the checker process.
 
 use std::collections::VecDeque;
 
@@ -7,13 +8,16 @@ use vrrpd_proto::balancer::Turn;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::checker::Report;
 
-/// Turns that may wait; of more the oldest are lost, and who asks why still hears of them.
+/// Maximum number of queued transitions. The oldest are dropped first, but `vrrpd why` still shows them.
+//=> MAX_QUEUED
 const MOST: usize = 1024;
-/// Turns in one message.
+/// Number of transitions in one message.
+//=> PER_MESSAGE
 const AT_A_TIME: usize = 64;
 
-/// Those that wait.
+/// The transitions that have not been sent to the supervisor yet.
 #[derive(Debug, Default)]
+//=> TransitionQueue
 pub(super) struct Turns(VecDeque<Turn>);
 
 impl Turns {
@@ -24,14 +28,15 @@ impl Turns {
         self.0.push_back(turn);
     }
 
-    /// Tells as much as there is room for.
+    /// Sends as many transitions as the socket accepts.
+    //=> send
     pub(super) fn tell(&mut self, supervisor: &mut Sender<Report>) {
         while !supervisor.is_waiting() && !self.0.is_empty() {
             let some = self.0.drain(..self.0.len().min(AT_A_TIME)).collect();
             super::worker::tell(supervisor, &Report::Turns(some));
         }
         if self.0.is_empty() {
-            // There may have been a storm.
+            // Free the memory of a large burst.
             self.0 = VecDeque::new();
         }
     }

@@ -1,4 +1,4 @@
-//! The loop of the process that balances: one thread that runs the rules and carries out what they order.
+//! The event loop of the checker process: one thread that runs the balancer and executes its actions.
 
 use std::collections::VecDeque;
 use std::io;
@@ -36,16 +36,20 @@ use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
 use crate::daemon::process::{heartbeat, role};
 
-/// When a kernel that cannot balance is asked again.
+/// Interval between attempts to open IPVS.
+//=> RETRY_INTERVAL
 const RETRY: Duration = Duration::from_secs(10);
-/// What a process whose supervisor was killed may take to empty the table and to end.
+/// How long to wait for an orphaned checker process to empty the IPVS table and exit.
+//=> ORPHAN_TIMEOUT
 const ORPHAN: Duration = Duration::from_secs(5);
-/// What is told at a time of virtual and real servers.
+/// Maximum number of virtual and real servers in one status message.
+//=> SERVERS_PER_MESSAGE
 const PIECES: usize = 128;
 /// Time at shutdown for FIFO readers, the supervisor and dumps.
+//=> SHUTDOWN_TIMEOUT
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// Balances until the end of its supervisor or of the daemon.
+/// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
     run_child("healthcheck process", name, log, work)
 }
@@ -59,7 +63,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     };
     let mut now = start.config.unpack();
     os::apply("checker", &now.model.global.process.of_checkers());
-    // A disk that hangs must not keep anybody from looking at real servers.
+    // Write the log file on another thread, so that a hanging disk does not stop the health checks.
     let _log_aside = log.as_ref().map(LogHandle::write_aside);
     if let Some(orphan) = start.orphan {
         until_gone(orphan, ORPHAN).await;
@@ -82,7 +86,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
                 known = Some((reason, has_servers));
             }
         }
-        // The module may come, and the supervisor may know of a configuration without virtual servers.
+        // Retry, because the module may be loaded later or a reload may remove the virtual servers.
         sign.alive(kernel::now() + 2 * RETRY);
         let order = async {
             reports.flush().await?;
@@ -117,7 +121,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     Ok(())
 }
 
-/// The kernel's table as it stands, after `lvs_flush` if that counts.
+/// Opens IPVS and reads its table. The daemon's first checker process applies `lvs_flush` first.
 fn open(global: &GlobalDefs, is_first: bool) -> Result<(Ipvs, Vec<TableEntry>), String> {
     let flushes = is_first && global.balancing.flush_at_start;
     within(global.place.net_namespace_ipvs.as_deref(), move || {
@@ -136,31 +140,35 @@ fn open(global: &GlobalDefs, is_first: bool) -> Result<(Ipvs, Vec<TableEntry>), 
 struct Worker {
     balancer: Balancer,
     ipvs: Ipvs,
+    //=> settings
     surroundings: Surroundings,
-    /// By which the supervisor sees that this process does not hang.
+    /// Carries the heartbeat, from which the supervisor detects a hang.
+    //=> heartbeat
     sign: StateWriter,
+    //=> probes
     looks: Looks,
     scripts: Scripts,
     means: Means,
     fifos: FifoWriters,
     dumps: Dumps,
     files: FileWatch,
-    /// How BFD sessions are.
+    /// Receives the states of BFD sessions.
     sessions: Listener,
     monitor: Monitor,
     timer: DeadlineTimer,
     signals: Signals,
     reports: Sender<Report>,
+    //=> transitions
     turns: Turns,
     traffic: TrafficWatch,
     table_watch: TableWatch,
-    /// What the supervisor knows of refusals.
+    /// The rejected virtual servers as last reported to the supervisor.
     refused: Option<Unserved>,
     /// Changes were sent to the kernel since `refused` was computed.
     table_changed: bool,
     /// [`Report::QuorumReported`] has yet to be sent.
     quorum_pending: bool,
-    /// `-I`.
+    /// Leave the IPVS table in place at shutdown (`-I`).
     leaves_table: bool,
     stopped: bool,
 }
@@ -169,7 +177,7 @@ enum Wake {
     Event(Event),
     Sessions(Vec<bfd::News>),
     Order(Option<Order>),
-    /// Time is up, or a look has found something.
+    /// The timer has expired, or a probe has a result.
     Due,
     Fact(Fact),
     Nothing,
@@ -234,7 +242,7 @@ impl Worker {
         // Instances are waiting for this result, and must not claim a virtual IP only to release it after the first retry.
         worker.balancer.confirm_rejections();
         worker.tell_that_it_runs();
-        // What there is to tell comes after the table.
+        // Notifications follow in a second step, after the table is in place.
         worker.handle(Event::Due);
         os::give_memory_back();
         Ok(worker)
@@ -293,9 +301,9 @@ impl Worker {
                 }
                 Wake::Order(Some(Order::Dump(dump))) => self.dumps.write(dump, &self.balancer),
                 Wake::Order(Some(Order::Leave)) => self.stopped = true,
-                // A signal, or the supervisor is gone.
+                // A termination signal arrived, or the supervisor has exited.
                 Wake::Order(None) if self.leaves_table => self.stopped = true,
-                // Nobody sends a second first message.
+                // The supervisor never sends `Run` twice.
                 Wake::Order(Some(Order::Stop | Order::Run(_)) | None) => {
                     self.report_last_status();
                     self.stop();
@@ -339,12 +347,13 @@ impl Worker {
                 self.fifos.flush();
                 Ok(Wake::Nothing)
             }
-            // One that is gone is noticed by its silence.
+            // If the supervisor has exited, the receiver reports that.
             _ = self.reports.flush(), if self.reports.is_waiting() => Ok(Wake::Nothing),
         }
     }
 
     /// Handles a link or address event, which matters to `ha_suspend` and `lvs_sync_daemon`.
+    //=> handle_link_event
     fn see(&mut self, fact: Fact) {
         self.surroundings.handle_link_event(&fact);
         match fact {
@@ -358,7 +367,7 @@ impl Worker {
     }
 
     fn reload(&mut self, config: WorkerConfig, before: &WorkerConfig) {
-        // As at a start, ten thousands of real servers may take their time.
+        // A reload of tens of thousands of real servers may take as long as a start.
         self.sign.alive(kernel::now() + heartbeat::PATIENCE_AT_START);
         let vips = Vips::of(&config.model, config.services());
         let changed = config.changed_servers(before);
@@ -372,7 +381,7 @@ impl Worker {
         let (files, numbers) = FileWatch::start(&model.track_files);
         self.files = files;
         self.surroundings.keep(&model, &mut self.ipvs, |report| tell(&mut self.reports, report));
-        // First, so that no real server gets traffic that a file forbids.
+        // Before the reload, so that no real server gets traffic that a tracked file forbids.
         numbers.into_iter().for_each(|fact| self.handle(of_file(fact)));
         let model = Box::new(model);
         self.handle(match changed {
@@ -387,7 +396,8 @@ impl Worker {
         os::give_memory_back();
     }
 
-    /// Others may have emptied it.
+    /// Checks whether another program has emptied the IPVS table, and repairs it.
+    //=> poll_table
     fn look_at_table(&mut self, now: Instant) {
         let open_again = || {
             let config = self.dumps.config().unpack().whole();
@@ -417,11 +427,11 @@ impl Worker {
         }
     }
 
-    /// Carries everything out in order; changes of the table that stand together go to the kernel together. Answers what
-    /// the kernel refused.
+    /// Executes the actions in order, and sends consecutive table changes to the kernel as one batch. Returns
+    /// an event for each change that the kernel rejected.
     fn perform(&mut self, orders: Vec<Action>) -> Vec<Event> {
         if orders.iter().all(|order| matches!(order, Action::Change(_))) {
-            // In place, for there may be tens of thousands.
+            // Reuse the allocation: there may be tens of thousands of changes.
             return self.change(orders.into_iter().filter_map(change).collect());
         }
         let (mut changes, mut refused) = (Vec::new(), Vec::new());
@@ -459,12 +469,14 @@ impl Worker {
         refused.collect()
     }
 
+    //=> report_applied
     fn tell_that_it_runs(&mut self) {
         self.refused = self.unserved();
         self.report(&Report::Runs(self.refused.clone()));
     }
 
     /// Reports a change in the set of virtual IPs that cannot be served, whose instances must be in FAULT.
+    //=> report_rejections
     fn tell_refusals(&mut self) {
         if !std::mem::take(&mut self.table_changed) {
             return;
@@ -511,7 +523,9 @@ impl Worker {
     }
 }
 
-/// Checks that are due at about the same time begin together: to wake up for each of thousands takes more than the check.
+/// Rounds a deadline up so that checks start in batches. With thousands of checks, a wake-up for each would
+/// cost more than the check.
+//=> round_up
 fn together(at: Instant) -> Instant {
     const STEP: u64 = 50;
     let milliseconds = u64::try_from(at.since(Instant::ZERO).as_millis()).unwrap_or(u64::MAX - STEP);

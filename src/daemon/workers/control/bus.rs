@@ -1,4 +1,5 @@
-//! Between the service on D-Bus and the supervisor, which connects to the bus and carries out what is ordered there.
+//! Connects the D-Bus service task to the supervisor, which opens the bus connection and executes D-Bus
+//! commands.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -14,25 +15,28 @@ use vrrpd_control::{BusAsks, Service, serve_bus};
 
 use crate::daemon::ipc::control::{Peer, Question};
 
-/// For the bus to hear that the daemon ends.
+/// How long a shutdown waits for the last D-Bus signals to be sent.
+//=> SHUTDOWN_TIMEOUT
 const LAST_WORDS: Duration = Duration::from_millis(500);
 
-/// The service, which does nothing while the configuration does not want it.
+/// Handle to the D-Bus service task, which is idle unless the configuration enables D-Bus.
 pub(super) struct Bus {
     asks: mpsc::Receiver<BusAsks>,
+    //=> connections
     made: mpsc::Sender<io::Result<UnixStream>>,
+    //=> task
     serving: JoinHandle<()>,
 }
 
 impl Bus {
-    /// Needs a `LocalSet`.
+    /// Spawns the D-Bus service task. Must be called within a `LocalSet`.
     pub(super) fn serve(service: &Rc<Service>) -> Self {
         let ((ask, asks), (made, connections)) = (mpsc::channel(16), mpsc::channel(1));
         let serving = spawn_local(serve_bus(service.clone(), ask, connections));
         Self { asks, made, serving }
     }
 
-    /// Waits for what it wants of the supervisor. Cancel-safe.
+    /// Waits for the task's next request to the supervisor. Cancel-safe.
     pub(super) async fn asks(&mut self) -> Question {
         match self.asks.recv().await {
             Some(BusAsks::Connect) => Question::Connect(Peer::MessageBus),
@@ -41,16 +45,16 @@ impl Bus {
         }
     }
 
-    /// What came of [`BusAsks::Connect`].
+    /// Passes the result of a connection request to the task.
     pub(super) fn connected(&self, made: Result<OwnedFd, String>) {
         let stream = |socket| UnixStream::from_std(StdUnixStream::from(socket));
-        // It waits for no more than one.
+        // The channel has space, because only one connection is requested at a time.
         let _ = self.made.try_send(made.map_err(io::Error::other).and_then(stream));
     }
 
-    /// The daemon ends, as the service knows.
+    /// Waits for the task to exit. The service must already have been notified of the shutdown.
     pub(super) async fn finish(self) {
-        // What cannot be said in time is not said.
+        // Signals that are not sent in time are dropped.
         let _ = timeout(LAST_WORDS, self.serving).await;
     }
 }

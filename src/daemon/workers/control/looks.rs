@@ -1,7 +1,7 @@
-//! Looks at the instances: at all, or at those that somebody asks for by name.
+//! Queries the VRRP process for the status of all instances, or of those that a client names.
 //!
-//! The worker tells of a few at a time, since adverts are due. It is asked for all of them together: on a busy host each way
-//! there and back takes a millisecond or more, and there are some sixty for four thousand instances.
+//! The VRRP process responds in small slices so that no advert is delayed. All slices are requested at once,
+//! because a round trip takes a millisecond or more on a busy host and 4,000 instances need about 60 slices.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,30 +11,36 @@ use vrrpd_control::{Service, Slice, Sought};
 
 use crate::daemon::ipc::control::Question;
 
-/// After that the answer to a question went down with a worker.
+/// Time after which a query counts as lost, because the VRRP process has died.
+//=> QUERY_TIMEOUT
 const LOST: Duration = Duration::from_secs(1);
 
-/// Those that are under way.
+/// The instance status queries that are in progress.
 #[derive(Debug, Default)]
+//=> InstanceQueries
 pub(super) struct InstanceLooks {
     all: Option<Look>,
     sought: Vec<Sought>,
 }
 
-/// One at all instances.
+/// A query for the status of all instances.
 #[derive(Debug)]
+//=> FullQuery
 struct Look {
     began: Instant,
-    /// When the last answer came: thousands of instances take a while.
+    /// When the last response arrived. The timeout counts from here, because thousands of instances take a
+    /// while.
+    //=> last_response
     heard: Instant,
-    /// The places from which on they are yet to be told of.
+    /// The first index of each slice that has not arrived yet.
     awaited: BTreeSet<usize>,
 }
 
 impl InstanceLooks {
-    /// Begins to look at all of them, as many as the configuration has, unless that is under way; answers what to ask.
+    /// Starts a query for all `count` instances unless one is in progress. Returns the requests to send.
+    //=> query_all
     pub(super) fn begin(&mut self, count: usize) -> Vec<Question> {
-        if self.all.as_ref().is_some_and(|look| look.heard.elapsed() <= LOST) {
+        if self.all.as_ref().is_some_and(|query| query.heard.elapsed() <= LOST) {
             return Vec::new();
         }
         let awaited = (0..=count).step_by(Slice::MOST).collect::<BTreeSet<_>>();
@@ -43,7 +49,8 @@ impl InstanceLooks {
         questions
     }
 
-    /// Looks at these; answers what to ask.
+    /// Starts a query for the instances in `sought`. Returns the requests to send.
+    //=> query
     pub(super) fn seek(&mut self, sought: Vec<Sought>) -> Vec<Question> {
         let places = sought.iter().map(|one| start(one.place)).collect::<BTreeSet<_>>();
         self.sought.retain(|one| !one.is_given_up());
@@ -51,7 +58,8 @@ impl InstanceLooks {
         places.into_iter().map(Question::Instances).collect()
     }
 
-    /// Takes an answer down; answers what to ask next.
+    /// Records a response. Returns a follow-up request if one is needed.
+    //=> record
     pub(super) fn note(&mut self, mut slice: Slice, service: &Service) -> Option<Question> {
         service.update(|board| board.use_described_names(&mut slice));
         for one in self.sought.extract_if(.., |one| start(one.place) == slice.first) {
@@ -61,28 +69,31 @@ impl InstanceLooks {
         let is_last = overall.is_some();
         service.update(|board| {
             board.note(instances);
-            overall.into_iter().for_each(|overall| board.note_overall(overall));
+            if let Some(overall) = overall {
+                board.note_overall(overall);
+            }
         });
-        let look = self.all.as_mut()?;
-        look.heard = Instant::now();
-        if !look.awaited.remove(&first) || !look.awaited.is_empty() {
+        let query = self.all.as_mut()?;
+        query.heard = Instant::now();
+        if !query.awaited.remove(&first) || !query.awaited.is_empty() {
             return None;
         }
         if is_last {
-            service.looked(look.began);
+            service.looked(query.began);
             self.all = None;
             return None;
         }
-        // The worker has more of them: a reload is under way.
+        // The VRRP process has more instances than expected, because a reload is in progress.
         let next = first + Slice::MOST;
-        look.awaited.insert(next);
+        query.awaited.insert(next);
         Some(Question::Instances(next))
     }
 }
 
-/// The place from which on the worker is asked for this one.
-fn start(place: usize) -> usize {
-    place / Slice::MOST * Slice::MOST
+/// The first index of the slice that contains the instance at `index`.
+//=> slice_start
+fn start(index: usize) -> usize {
+    index / Slice::MOST * Slice::MOST
 }
 
 #[cfg(test)]
@@ -97,24 +108,25 @@ mod tests {
     }
 
     #[test]
+    //=> all_slices_are_requested_at_once_and_those_added_by_a_reload_afterwards
     fn all_are_asked_for_at_once_and_those_that_a_reload_brings_after_them() {
-        let (mut looks, service) = (InstanceLooks::default(), Service::default());
-        let note = |looks: &mut InstanceLooks, first, is_last: bool| {
+        let (mut queries, service) = (InstanceLooks::default(), Service::default());
+        let note = |queries: &mut InstanceLooks, first, is_last: bool| {
             let slice = Slice {
                 first,
                 instances: Vec::new(),
                 identities: Vec::new(),
                 overall: is_last.then(Overall::default),
             };
-            places(looks.note(slice, &service))
+            places(queries.note(slice, &service))
         };
-        assert_eq!(places(looks.begin(128)), [0, 64, 128]);
-        assert_eq!(places(looks.begin(128)), [0_usize; 0], "one look is enough");
-        assert_eq!(note(&mut looks, 0, false), [0_usize; 0]);
-        assert_eq!(note(&mut looks, 64, false), [0_usize; 0]);
-        assert_eq!(note(&mut looks, 128, false), [192]);
-        assert_eq!(places(looks.begin(128)), [0_usize; 0], "it goes on");
-        assert_eq!(note(&mut looks, 192, true), [0_usize; 0]);
-        assert_eq!(places(looks.begin(0)), [0]);
+        assert_eq!(places(queries.begin(128)), [0, 64, 128]);
+        assert_eq!(places(queries.begin(128)), [0_usize; 0], "a query is already in progress");
+        assert_eq!(note(&mut queries, 0, false), [0_usize; 0]);
+        assert_eq!(note(&mut queries, 64, false), [0_usize; 0]);
+        assert_eq!(note(&mut queries, 128, false), [192]);
+        assert_eq!(places(queries.begin(128)), [0_usize; 0], "the query is still in progress");
+        assert_eq!(note(&mut queries, 192, true), [0_usize; 0]);
+        assert_eq!(places(queries.begin(0)), [0]);
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps the conversation with the SNMP agent of this host going: it may start later than we do, end, and come back.
+//! Maintains the AgentX session with the host's SNMP master agent, which may start after vrrpd or be
+//! restarted.
 
 use std::io;
 use std::os::unix::net::UnixStream as StdStream;
@@ -12,28 +13,33 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 use vrrpd_control::{Agent, Service};
 
-/// Between attempts; each failure doubles it.
+/// Initial delay between connection attempts. It doubles after each failure.
+//=> MIN_RETRY_INTERVAL
 const SHORTEST: Duration = Duration::from_secs(1);
+//=> MAX_RETRY_INTERVAL
 const LONGEST: Duration = Duration::from_secs(60);
 /// Time for the master agent to accept the shutdown traps.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What came of the wish for a connection. One that leads over TCP is read and written in the same way.
+/// The result of a connection request. A TCP socket is wrapped in the same stream type.
+//=> Connection
 pub(super) type Made = Result<StdStream, String>;
 
-/// The end of it that the loop of this process holds.
+/// Handle to the AgentX subagent task.
 pub(super) struct MasterAgent {
     wanted: Rc<Notify>,
+    //=> connections
     made: mpsc::Sender<Made>,
     task: JoinHandle<()>,
 }
 
 impl MasterAgent {
     /// Starts the subagent task. Needs a `LocalSet`.
+    //=> spawn
     pub(super) fn begin(service: Rc<Service>) -> Self {
         let (made, connections) = mpsc::channel(1);
         let wanted = Rc::new(Notify::new());
-        // At once: changes wait from now on.
+        // Created before the task runs, so that state changes are queued for traps from now on.
         let agent = Agent::new(service);
         let task = spawn_local(keep(agent, wanted.clone(), connections));
         Self { wanted, made, task }
@@ -47,33 +53,34 @@ impl MasterAgent {
         }
     }
 
-    /// Waits until a connection is wanted. Cancel-safe.
+    /// Waits until the task requests a connection. Cancel-safe.
     pub(super) async fn wants_connection(&self) {
         self.wanted.notified().await;
     }
 
-    /// Here it is, or the reason why there is none.
+    /// Passes the result of a connection request to the task.
     pub(super) fn connected(&self, made: Made) {
-        // There is room for the only one that was asked for.
+        // The channel has space, because only one connection is requested at a time.
         drop(self.made.try_send(made));
     }
 }
 
+//=> maintain_session
 async fn keep(mut agent: Agent, wanted: Rc<Notify>, mut connections: mpsc::Receiver<Made>) {
     let mut pause = SHORTEST;
-    let mut is_told = false;
+    let mut is_logged = false;
     loop {
         wanted.notify_one();
         let Some(made) = connections.recv().await else { return };
         let began = Instant::now();
         let ended = match made {
-            Ok(stream) => converse(&mut agent, stream, &mut is_told).await,
+            Ok(stream) => converse(&mut agent, stream, &mut is_logged).await,
             Err(error) => Err(io::Error::other(error)),
         };
         let Err(error) = ended else { continue };
-        if !is_told {
+        if !is_logged {
             warn!("no connection to the AgentX master agent, trying again: {error}");
-            is_told = true;
+            is_logged = true;
         }
         if began.elapsed() > LONGEST {
             pause = SHORTEST;
@@ -86,10 +93,11 @@ async fn keep(mut agent: Agent, wanted: Rc<Notify>, mut connections: mpsc::Recei
     }
 }
 
-async fn converse(agent: &mut Agent, stream: StdStream, is_told: &mut bool) -> io::Result<()> {
+//=> run_session
+async fn converse(agent: &mut Agent, stream: StdStream, is_logged: &mut bool) -> io::Result<()> {
     stream.set_nonblocking(true)?;
     let mut session = agent.open(UnixStream::from_std(stream)?).await?;
     info!("AgentX subagent connected");
-    *is_told = false;
+    *is_logged = false;
     agent.converse(&mut session).await
 }

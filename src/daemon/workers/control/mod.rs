@@ -1,8 +1,7 @@
-//! The process that answers who asks how the node is. It has no privileges, and its death touches no election.
+//! The control process, which serves status requests, metrics, SNMP and D-Bus.
 //!
-//! In: what the supervisor passes on of the configuration and of instances; connections of anybody. Out: answers, and the few
-//! orders that are taken over D-Bus.
-//! Never here: other orders, secrets.
+//! It runs without privileges and never sees secrets, and its death does not affect VRRP. The only commands
+//! that it accepts are those of the D-Bus interface.
 
 mod bus;
 mod embedded;

@@ -1,4 +1,5 @@
-//! A look at the virtual servers, part by part. The process that balances may be gone or busy, so it is one of its own.
+//! Queries the checker process for the status of the virtual servers, part by part. This is independent of
+//! instance queries, because the checker process may be busy or absent.
 
 use std::time::Duration;
 
@@ -8,23 +9,26 @@ use vrrpd_proto::balancer::{Part, Place};
 
 use crate::daemon::ipc::control::Question;
 
-/// After that the answer to a question went down with a process.
+/// Time after which a query counts as lost, because the checker process has died.
+//=> QUERY_TIMEOUT
 const LOST: Duration = Duration::from_secs(1);
 
-/// The look that is under way.
+/// The virtual server status query that is in progress, if any.
 #[derive(Debug, Default)]
+//=> PoolQuery
 pub(super) struct PoolLook(Option<Step>);
 
 #[derive(Debug)]
 struct Step {
-    /// When the look began.
+    /// When the first part was requested.
     began: Instant,
+    //=> requested_at
     asked_at: Instant,
     from: Place,
 }
 
 impl PoolLook {
-    /// Begins one unless one is under way; answers what to ask.
+    /// Starts a query unless one is in progress. Returns the request to send.
     pub(super) fn begin(&mut self) -> Option<Question> {
         if self.0.as_ref().is_some_and(|step| step.asked_at.elapsed() < LOST) {
             return None;
@@ -32,14 +36,16 @@ impl PoolLook {
         Some(self.ask(Instant::now(), Place::default()))
     }
 
+    //=> request
     fn ask(&mut self, began: Instant, from: Place) -> Question {
         self.0 = Some(Step { began, asked_at: Instant::now(), from });
         Question::Servers(from)
     }
 
-    /// Takes an answer down; answers what to ask next.
+    /// Records a response. Returns the request for the next part, if there is one.
+    //=> record
     pub(super) fn note(&mut self, part: Part, service: &Service) -> Option<Question> {
-        // What an earlier look asked for belongs to none.
+        // Ignore responses to an earlier query.
         let step = self.0.take_if(|step| step.from == part.asked)?;
         match service.update(|board| board.pools.note(part)) {
             Some(next) => Some(self.ask(step.began, next)),

@@ -1,4 +1,5 @@
-//! Its loop: takes down what the supervisor tells, asks when somebody wants to know more, and ends when nobody does.
+//! The event loop of the control process: caches the supervisor's updates, requests fresh status for clients,
+//! and exits when idle.
 
 use std::future::pending;
 use std::io;
@@ -27,13 +28,16 @@ use crate::daemon::process::doing::Doing;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 
-/// It ends when nobody has been connected for this long: a little more than the minute in which Prometheus comes again.
+/// The process exits after this time without a client. It is slightly longer than Prometheus's default scrape
+/// interval.
+//=> IDLE_TIMEOUT
 const IDLE: Duration = Duration::from_secs(70);
 
-/// Who it runs as, the first whom this host knows.
+/// The users to run as, in order of preference.
 const USERS: [&str; 2] = ["vrrpd", "nobody"];
 
-/// Answers until nobody asks any more. In its standard output lie the sockets on which it listens.
+/// Runs the control process until it is idle, and returns the exit status. Its listening sockets are passed
+/// over standard output.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
     run_child("control process", name, log, async |_log| {
         give_up_privileges(somebody_known)?;
@@ -85,12 +89,13 @@ async fn work() -> io::Result<()> {
         let listener = TcpListener::from_std(socket.into())?;
         spawn_local(control::serve_remote(service.clone(), listener));
     }
-    // Before anybody is answered.
+    // Load the initial state before the first request is served.
     begin(&service, start);
     let agent = service.update(|board| board.has_objects()).then(|| MasterAgent::begin(service.clone()));
     follow(&service, agent, &mut news, &mut questions).await
 }
 
+//=> load_initial_state
 pub(super) fn begin(service: &Service, start: Start) {
     let Start { description, history, daemon, bfd_problems, .. } = start;
     set_clock(service);
@@ -105,13 +110,14 @@ pub(super) fn begin(service: &Service, start: Start) {
     os::give_memory_back();
 }
 
+//=> serve
 pub(super) async fn follow(
     service: &Rc<Service>,
     agent: Option<MasterAgent>,
     news: &mut Receiver<News>,
     questions: &mut Sender<Question>,
 ) -> io::Result<()> {
-    let mut looks = InstanceLooks::default();
+    let mut queries = InstanceLooks::default();
     let mut pools = PoolLook::default();
     let mut bus = Bus::serve(service);
     loop {
@@ -121,14 +127,14 @@ pub(super) async fn follow(
             news = news.next() => news.doing("hear the supervisor")?,
             () = service.wanted() => {
                 let count = service.update(|board| board.instances_described());
-                looks.begin(count).iter().for_each(|question| ask(questions, question));
-                if service.update(|board| board.balances()) {
-                    pools.begin().iter().for_each(|question| ask(questions, question));
+                queries.begin(count).iter().for_each(|question| ask(questions, question));
+                if service.update(|board| board.balances()) && let Some(question) = pools.begin() {
+                    ask(questions, &question);
                 }
                 continue;
             }
             sought = service.sought() => {
-                looks.seek(sought).iter().for_each(|question| ask(questions, question));
+                queries.seek(sought).iter().for_each(|question| ask(questions, question));
                 continue;
             }
             () = wants_connection(agent.as_ref()) => {
@@ -140,7 +146,7 @@ pub(super) async fn follow(
                 continue;
             }
             _ = questions.flush(), if questions.is_waiting() => continue,
-            // Who comes from now on finds the supervisor at the door.
+            // The supervisor starts a new control process for the next client.
             () = service.unused_for(IDLE), if !always_answers => return Ok(()),
         };
         set_clock(service);
@@ -157,7 +163,9 @@ pub(super) async fn follow(
                 rejections.into_iter().for_each(|rejection| service.rejected(rejection));
             }
             Some(News::Servers(part)) => {
-                pools.note(part, service).iter().for_each(|question| ask(questions, question));
+                if let Some(question) = pools.note(part, service) {
+                    ask(questions, &question);
+                }
             }
             Some(News::BfdProblems(problems)) => service.update(|board| board.set_bfd_problems(problems)),
             Some(News::Turns(turns)) => turns.iter().for_each(|turn| service.turned(turn)),
@@ -167,7 +175,7 @@ pub(super) async fn follow(
                     (Peer::MessageBus, _) => bus.connected(socket),
                     (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),
                     (Peer::MasterAgent, None) => {
-                        warn!("nobody has asked for a connection to the master agent");
+                        warn!("unexpected connection to the AgentX master agent");
                     }
                 }
             }
@@ -183,7 +191,9 @@ pub(super) async fn follow(
                 return Ok(());
             }
             Some(News::Instances(slice)) => {
-                looks.note(slice, service).iter().for_each(|question| ask(questions, question));
+                if let Some(question) = queries.note(slice, service) {
+                    ask(questions, &question);
+                }
             }
         }
     }
@@ -201,12 +211,13 @@ fn socket_from_supervisor() -> io::Result<OwnedFd> {
     socket.ok_or_else(|| io::ErrorKind::NotConnected.into())
 }
 
-/// The wall clock may have been set.
+/// Updates the cached wall clock offset, in case the system time was changed.
 fn set_clock(service: &Service) {
     let since_boot = kernel::now().since(vrrpd_model::units::Instant::ZERO);
     service.update(|board| board.set_clock(kernel::unix_time().saturating_sub(since_boot)));
 }
 
+//=> send
 fn ask(questions: &mut Sender<Question>, question: &Question) {
     if let Err(error) = questions.send(question) {
         warn!("the supervisor does not hear us: {error}");

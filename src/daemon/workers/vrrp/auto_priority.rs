@@ -1,20 +1,24 @@
-//! When a worker that is late is given a higher priority (`max_auto_priority`, `min_auto_priority_delay`).
+//! Raises the real-time priority of the VRRP process when its timers fire late (`max_auto_priority`,
+//! `min_auto_priority_delay`).
 
 use std::time::Duration;
 
 use vrrpd_model::config::ProcessOptions;
 use vrrpd_model::units::Instant;
 
-/// Time to the next step: one must have had its effect before another can be judged.
+/// Minimum time between two priority increases, so that the first can take effect.
+//=> RAISE_INTERVAL
 const PAUSE: Duration = Duration::from_secs(60);
 
-/// How far the worker has been raised.
+/// Decides when to raise the `SCHED_RR` priority of the VRRP process.
 #[derive(Debug)]
 pub(in crate::daemon) struct AutoPriority {
-    /// `None` when it is never raised.
+    /// `max_auto_priority`; `None` disables increases.
+    //=> max
     most: Option<u8>,
     delay: Duration,
-    /// SCHED_RR priority now; 0 when it does not run in real time.
+    /// The current `SCHED_RR` priority; 0 under normal scheduling.
+    //=> current
     now_at: u8,
     not_before: Instant,
 }
@@ -29,14 +33,16 @@ impl AutoPriority {
         }
     }
 
-    /// What was due at `due` is done at `now`: the priority to take on, if it is to rise.
+    /// Records that a timer due at `due` was handled at `now`. Returns the new priority if it must be raised.
+    //=> record_timer
     pub(in crate::daemon) fn late(&mut self, due: Instant, now: Instant) -> Option<u8> {
         let higher = self.now_at + 1;
         let rises = self.most.is_some_and(|most| higher <= most);
         if !rises || now < self.not_before || now.since(due) < self.delay {
             return None;
         }
-        (self.now_at, self.not_before) = (higher, now + PAUSE);
+        self.now_at = higher;
+        self.not_before = now + PAUSE;
         Some(higher)
     }
 }
@@ -55,16 +61,18 @@ mod tests {
     }
 
     #[test]
+    //=> a_late_timer_raises_the_priority_by_one_at_most_once_a_minute
     fn a_late_worker_rises_by_one_and_then_not_for_a_minute() {
         let mut priority = AutoPriority::new(&options(None, Some(2)));
         assert_eq!(priority.late(at(1_000), at(1_499)), None);
         assert_eq!(priority.late(at(1_000), at(1_500)), Some(1));
         assert_eq!(priority.late(at(2_000), at(9_000)), None);
         assert_eq!(priority.late(at(60_000), at(62_000)), Some(2));
-        assert_eq!(priority.late(at(200_000), at(300_000)), None, "2 is the most");
+        assert_eq!(priority.late(at(200_000), at(300_000)), None, "2 is the maximum");
     }
 
     #[test]
+    //=> the_priority_rises_from_its_configured_value_and_only_if_enabled
     fn it_rises_from_where_it_is_and_without_the_keyword_never() {
         assert_eq!(AutoPriority::new(&options(Some(20), Some(25))).late(at(0), at(9_000)), Some(21));
         assert_eq!(AutoPriority::new(&options(Some(20), Some(20))).late(at(0), at(9_000)), None);

@@ -1,8 +1,9 @@
-//! Work on addresses, routes and rules that waits for its turn: thousands of them must not hold up an advert that is due.
+//! The queue of address, route, rule and notification jobs, which are done in slices so that thousands of
+//! them delay no advert.
 //!
-//! What one instance ordered first is done first, a slice at a time; between two slices the worker looks at its sockets
-//! and timers, and other instances get their turn (`turns`). Addresses are announced as soon as they are there. An
-//! instance whose addresses are to be blocked waits until they are, and the others do not wait for it.
+//! The jobs of one instance run in order. Between two slices the event loop handles packets and timers, and
+//! other instances get a turn (`round_robin`). Addresses are announced as soon as they are added. An instance
+//! with `no_accept` waits for its firewall rules without blocking the other instances.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -21,39 +22,49 @@ use super::pointless::GivenUp;
 use super::turns::Turns;
 use super::work::{ANNOUNCEMENTS, News, Order, Slice, Work, whole};
 
-/// Addresses, routes or rules added or removed in a slice: some 0.1 ms each.
+/// Number of addresses, routes or rules that one slice adds or removes. Each takes about 0.1 ms.
+//=> CHANGES_PER_SLICE
 const CHANGES: usize = 16;
-/// Orders for which there is room all the time; that of more is given back when all are done.
+/// Queue capacity that is kept when the queue becomes empty.
+//=> RETAINED_CAPACITY
 const ROOM: usize = 64;
 
-/// Orders that are not carried out yet.
+/// The jobs that have not been completed yet.
 #[derive(Debug, Default)]
 pub(in crate::daemon) struct Backlog {
     waiting: VecDeque<Order>,
-    /// Orders that have ever been given.
+    /// Total number of jobs queued so far; the source of their sequence numbers.
+    //=> last_sequence
     ordered: u64,
-    /// What is left of it of those who have had their turn.
+    /// The remaining jobs of the instances that have had a turn in this round.
+    //=> round_robin
     turns: Turns,
-    /// How many notices the hooks of an instance have yet to hear.
+    /// Number of queued notifications per instance.
     notices: HashMap<InstanceId, usize>,
-    /// By instance, what comes after the rules that it waits for.
+    /// The instances that wait for firewall rules, with the jobs that follow those rules.
+    //=> suspended
     held_up: HashMap<InstanceId, HeldUp>,
-    /// The first order waits for instances that are held up.
+    /// The first job in the queue depends on an instance that waits for firewall rules.
+    //=> is_blocked
     stuck: bool,
-    /// Who may have something to take or to announce in it.
+    /// The owners that may have a queued addition or announcement, which a removal would cancel.
+    //=> adding
     taking: HashSet<Holder>,
 }
 
 #[derive(Debug)]
+//=> Suspended
 struct HeldUp {
     until: Ordered,
-    /// When it waits no longer, whatever becomes of the rules.
+    /// When the instance continues even without its firewall rules.
+    //=> timeout_at
     patience_ends: Instant,
+    //=> jobs
     work: Vec<Order>,
 }
 
 impl Backlog {
-    /// Takes an order; gives an advert back, which waits for nothing.
+    /// Queues the job for `action`. An advert is never queued: it is returned, to be sent at once.
     pub(in crate::daemon) fn push(&mut self, id: InstanceId, action: Action) -> Option<Transmission> {
         self.forget_if_done();
         let work = match action {
@@ -81,28 +92,34 @@ impl Backlog {
                 *self.notices.entry(id).or_default() += 1;
                 Work::Notify(notice)
             }
-            // For the supervisor; there is nothing to do here.
+            // These are reported to the supervisor and change nothing in the kernel.
             Action::Remember(..) | Action::Reject(_) => return None,
         };
         self.put(Some(id), work);
         None
     }
 
-    /// With its memory: thousands of instances may have changed their state at once.
+    /// Frees the memory of an empty queue, which grows large when thousands of instances change state at
+    /// once.
+    //=> shrink_if_empty
     fn forget_if_done(&mut self) {
         if self.is_empty() {
             self.waiting.shrink_to(ROOM);
             self.notices.shrink_to(ROOM);
-            (self.taking, self.turns) = Default::default();
+            self.taking = HashSet::new();
+            self.turns = Turns::default();
         }
     }
 
+    //=> enqueue
     fn put(&mut self, of: Option<InstanceId>, work: Work) {
         self.ordered += 1;
         self.waiting.push_back(Order { number: self.ordered, of, work });
     }
 
-    /// `of` gives these addresses up: it need neither take nor announce what is left of them.
+    /// Cancels the queued additions and announcements of the addresses `gone`, which the owner `of` is
+    /// releasing.
+    //=> cancel_addresses
     fn forget_addresses(&mut self, of: Holder, gone: &[InterfaceAddress]) {
         if !self.taking.contains(&of) {
             return;
@@ -110,25 +127,30 @@ impl Backlog {
         self.forget(of, &GivenUp::addresses(gone));
         let Some(id) = of else { return };
         let Some(held_up) = self.held_up.get(&id) else { return };
-        let takes = |order: &Order| order.of == of && matches!(order.work, Work::Add(..));
-        if !held_up.work.iter().chain(self.orders()).any(takes) {
-            // It takes nothing that rules would be for, and who gives up must not wait: another router serves.
+        let adds = |order: &Order| order.of == of && matches!(order.work, Work::Add(..));
+        if !held_up.work.iter().chain(self.orders()).any(adds) {
+            // No addition is left that needs the rules, and a release must not wait: another router is
+            // already MASTER.
             self.release(|of, _| of == id);
         }
     }
 
+    //=> cancel
     fn forget(&mut self, of: Holder, gone: &GivenUp<'_>) {
         if !self.taking.contains(&of) {
             return;
         }
-        let mut has_a_point = |order: &mut Order| order.of != of || gone.cut(&mut order.work);
-        self.waiting.retain_mut(&mut has_a_point);
-        self.turns.later_mut().retain_mut(&mut has_a_point);
+        let mut is_needed = |order: &mut Order| order.of != of || gone.cut(&mut order.work);
+        self.waiting.retain_mut(&mut is_needed);
+        self.turns.later_mut().retain_mut(&mut is_needed);
         let held_up = of.and_then(|id| self.held_up.get_mut(&id));
-        held_up.into_iter().for_each(|held_up| held_up.work.retain_mut(&mut has_a_point));
+        if let Some(held_up) = held_up {
+            held_up.work.retain_mut(&mut is_needed);
+        }
     }
 
-    /// What is left to do for an announcement: some of it may go with other work.
+    /// Merges the first round of announcements into the preceding addition, if there is one. Returns a job
+    /// for the remaining rounds.
     fn announce(&mut self, id: InstanceId, of: Arc<[Announcement]>, repeat: u32) -> Option<Work> {
         let mut rounds = repeat;
         match self.waiting.back_mut() {
@@ -142,39 +164,43 @@ impl Backlog {
         (rounds > 0).then_some(Work::Announce { addresses: of, rounds, done: 0 })
     }
 
-    /// Takes the order to remove an interface after the addresses.
+    /// Queues the removal of a VMAC or ipvlan interface, which follows the removal of its addresses.
     pub(in crate::daemon) fn push_removal(&mut self, own: Arc<OwnInterface>) {
         self.push_for_all([Work::RemoveInterface(own)]);
     }
 
-    /// Static entries come to stand.
+    /// Queues the addition of static addresses, routes and rules.
+    //=> add_statics
     pub(in crate::daemon) fn keep(&mut self, places: HeldResources) {
         self.taking.insert(None);
         self.push_for_all([Work::Add(places.addresses, 0, None), Work::AddRouting(places.routing, 0)]);
     }
 
-    /// Static entries go.
+    /// Queues the removal of static addresses, routes and rules.
+    //=> remove_statics
     pub(in crate::daemon) fn drop_all(&mut self, places: HeldResources) {
         self.forget(None, &GivenUp::routing(&places.routing));
         self.forget_addresses(None, &places.addresses);
         self.push_for_all([Work::RemoveRouting(places.routing, 0), Work::Remove(places.addresses, 0)]);
     }
 
-    /// When everything so far is done, firewall tables of a predecessor that nobody wants are to go.
+    /// Queues the removal of unused firewall tables that a previous VRRP process left.
     pub(in crate::daemon) fn sweep_firewall(&mut self) {
         self.push_for_all([Work::SweepFirewall]);
     }
 
+    //=> push_global
     fn push_for_all(&mut self, work: impl IntoIterator<Item = Work>) {
         work.into_iter().for_each(|work| self.put(None, work));
     }
 
-    /// Those that nobody holds up, in the order in which they were given.
+    /// The queued jobs in order, except those set aside to wait for firewall rules.
+    //=> jobs
     fn orders(&self) -> impl Iterator<Item = &Order> {
         self.turns.later().iter().chain(&self.waiting)
     }
 
-    /// What will be blocked.
+    /// The addresses for which `no_accept` firewall rules are queued.
     pub(in crate::daemon) fn blocks(&self) -> impl Iterator<Item = (InstanceId, Arc<[InterfaceAddress]>)> {
         self.orders().filter_map(|order| match order {
             Order { of: Some(id), work: Work::Block(addresses), .. } => Some((*id, addresses.clone())),
@@ -182,7 +208,8 @@ impl Backlog {
         })
     }
 
-    /// What the same one will put in place.
+    /// The routes and rules whose addition is queued for the owner `of`.
+    //=> pending_routing
     pub(in crate::daemon) fn routing_to_come(
         &self,
         of: Option<InstanceId>,
@@ -194,52 +221,59 @@ impl Backlog {
         to_come.flatten()
     }
 
-    /// What `id` has ordered, and will order, waits for its rules.
+    /// Suspends all present and future jobs of instance `id` until the firewall has completed the change
+    /// `until`.
+    //=> suspend
     pub(in crate::daemon) fn hold_up(&mut self, id: InstanceId, until: Ordered, patience_ends: Instant) {
         self.held_up.insert(id, HeldUp { until, patience_ends, work: Vec::new() });
     }
 
-    /// When the first of those held up has waited for too long: a master without addresses serves nobody.
+    /// The earliest timeout of a wait for firewall rules. The wait is limited because a MASTER without its
+    /// VIPs is useless.
+    //=> firewall_timeout
     pub(in crate::daemon) fn patience_ends(&self) -> Option<Instant> {
         self.held_up.values().map(|held_up| held_up.patience_ends).min()
     }
 
-    /// Rules did not come to stand in time: who waited for them goes on without.
+    /// Resumes the instances whose wait for firewall rules has timed out.
+    //=> resume_timed_out
     pub(in crate::daemon) fn lose_patience(&mut self, now: Instant) {
         self.release(|_, held_up| held_up.patience_ends <= now);
     }
 
-    /// Rules have come to stand: whoever waited for them goes on.
-    pub(in crate::daemon) fn go_on(&mut self, stand: impl Fn(Ordered) -> bool) {
-        self.release(|_, held_up| stand(held_up.until));
+    /// Resumes the instances whose firewall rules have been installed.
+    //=> resume_ready
+    pub(in crate::daemon) fn go_on(&mut self, is_installed: impl Fn(Ordered) -> bool) {
+        self.release(|_, held_up| is_installed(held_up.until));
     }
 
-    /// Whoever `may` is held up no more. Its orders go where they would be without the wait: one instance may give up what
-    /// another one takes.
-    fn release(&mut self, may: impl Fn(InstanceId, &HeldUp) -> bool) {
+    /// Resumes the suspended instances for which `select` returns true. Their jobs return to their original positions,
+    /// because one instance may release an address that another one adds.
+    //=> resume
+    fn release(&mut self, select: impl Fn(InstanceId, &HeldUp) -> bool) {
         self.turns.begin_anew(&mut self.waiting);
-        let released = self.held_up.extract_if(|id, held_up| may(*id, held_up));
+        let released = self.held_up.extract_if(|id, held_up| select(*id, held_up));
         self.waiting.extend(released.flat_map(|(_, held_up)| held_up.work));
         self.waiting.make_contiguous().sort_unstable_by_key(|order| order.number);
         self.stuck = false;
     }
 
-    /// Whether the hooks of this instance have yet to hear of something.
+    /// Whether a notification of this instance is still queued.
     pub(in crate::daemon) fn has_notice(&self, instance: InstanceId) -> bool {
         self.notices.contains_key(&instance)
     }
 
-    /// Whether everything is done.
+    /// Whether all jobs are complete.
     pub(in crate::daemon) fn is_empty(&self) -> bool {
         self.orders().next().is_none() && self.held_up.is_empty()
     }
 
-    /// Whether there is nothing to do before [`Self::go_on`].
+    /// Whether no job can run at the moment: the queue is empty or waits for firewall rules.
     pub(in crate::daemon) fn is_idle(&self) -> bool {
         self.orders().next().is_none() || self.stuck
     }
 
-    /// What to do next.
+    /// Takes the next slice of work from the queue.
     pub(in crate::daemon) fn next(&mut self) -> Option<Slice> {
         while self.set_aside() || self.turns.give_way(&mut self.waiting) {}
         self.stuck = self.waiting.front().is_some_and(|order| self.comes_after_those_held_up(order));
@@ -292,16 +326,17 @@ impl Backlog {
                 return whole(id, order.work);
             }
         };
-        let owes_news = matches!((&slice, &work), (Slice::Add(..), Work::Add(_, _, Some(_))));
+        let must_announce = matches!((&slice, &work), (Slice::Add(..), Work::Add(_, _, Some(_))));
         if finished {
             self.waiting.pop_front();
-        } else if !owes_news {
+        } else if !must_announce {
             self.turns.pass(&mut self.waiting);
         }
         Some(slice)
     }
 
-    /// One notice less is to come.
+    /// Updates the count of queued notifications after a job has left the queue.
+    //=> record_dequeued
     fn note(&mut self, done: &Order) {
         if let Order { of: Some(id), work: Work::Notify(_), .. } = done
             && let Entry::Occupied(mut left) = self.notices.entry(*id)
@@ -313,7 +348,7 @@ impl Backlog {
         }
     }
 
-    /// Puts the first order to those of its instance, if that is held up.
+    /// Sets the first job aside if its instance waits for firewall rules. Returns whether it did.
     fn set_aside(&mut self) -> bool {
         let first = self.waiting.front().and_then(|order| order.of);
         let Some(held_up) = first.and_then(|id| self.held_up.get_mut(&id)) else { return false };
@@ -321,8 +356,10 @@ impl Backlog {
         true
     }
 
-    /// What concerns all comes after everything that was ordered before it. And what somebody still has to give up may be
-    /// the same as what another takes. A group's hooks are told after those of its members.
+    /// Whether a job must wait for the suspended instances. A global job follows all earlier jobs, an
+    /// addition follows suspended removals (which may be of the same address or route), and the notification
+    /// of a sync group follows those of its members.
+    //=> depends_on_suspended
     fn comes_after_those_held_up(&self, order: &Order) -> bool {
         let any = |is: fn(&Work) -> bool| {
             self.held_up.values().flat_map(|held_up| &held_up.work).any(|order| is(&order.work))
@@ -340,10 +377,10 @@ impl Backlog {
     }
 }
 
-/// The next at most `most` places after `done`, which moves on.
-fn advance(done: &mut usize, len: usize, most: usize) -> Range<usize> {
+/// Returns the next range of at most `max` indexes, and advances `done` past it.
+fn advance(done: &mut usize, len: usize, max: usize) -> Range<usize> {
     let from = *done;
-    *done = len.min(from + most);
+    *done = len.min(from + max);
     from..*done
 }
 

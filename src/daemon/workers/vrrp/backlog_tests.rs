@@ -1,4 +1,4 @@
-//! The order in which work is done: in slices, in turns, and after rules that somebody waits for.
+//! Tests of the order in which the backlog runs jobs: in slices, round-robin, and after firewall rules.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -9,6 +9,7 @@ use vrrpd_proto::vrrp::{Notice, NoticeKind, Reason, State};
 use super::*;
 
 const ID: InstanceId = InstanceId(0);
+//=> FIREWALL_TIMEOUT
 const PATIENCE_ENDS: Instant = Instant::from_nanos(1_000_000_000);
 
 fn addresses(count: u32) -> Arc<[InterfaceAddress]> {
@@ -44,6 +45,7 @@ fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
 }
 
 #[test]
+//=> jobs_run_in_order_and_in_slices
 fn orders_are_done_in_order_and_in_slices() {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::RemoveAddresses(addresses(1)));
@@ -65,7 +67,7 @@ fn orders_are_done_in_order_and_in_slices() {
     assert!(backlog.is_empty());
 }
 
-/// The next slices as whose they are, by the number of their addresses.
+/// Drains the backlog. Each slice is identified by the total number of addresses in its job.
 fn sizes(backlog: &mut Backlog) -> Vec<usize> {
     let size = |slice: Slice| match slice {
         Slice::Add(_, of, _) | Slice::Remove(_, of, _) => of.len(),
@@ -86,6 +88,7 @@ fn an_instance_with_many_addresses_lets_the_others_go_first() {
 }
 
 #[test]
+//=> an_address_is_removed_by_one_instance_before_another_adds_it
 fn an_address_is_given_up_by_one_instance_before_another_takes_it() {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::RemoveAddresses(addresses(40)));
@@ -94,6 +97,7 @@ fn an_address_is_given_up_by_one_instance_before_another_takes_it() {
 }
 
 #[test]
+//=> a_removal_cancels_the_addition_and_the_announcements
 fn what_is_given_up_is_neither_taken_nor_announced_any_more() {
     let mut backlog = Backlog::default();
     let (all, announced) = (addresses(40), announcements(40));
@@ -104,36 +108,38 @@ fn what_is_given_up_is_neither_taken_nor_announced_any_more() {
     assert_eq!(ranges(&mut backlog), [("remove", 0..16), ("remove", 16..32), ("remove", 32..40)]);
 }
 
-/// A reload that keeps a few of thousands does not wait for the others to come.
+/// A reload that keeps a few of thousands of addresses does not wait for the others to be added.
 #[test]
+//=> a_partial_removal_leaves_the_other_additions_and_announcements
 fn what_stays_is_still_taken_and_announced_when_the_rest_is_given_up() {
     let (all, announced) = (addresses(40), announcements(40));
     for slices in 0..4 {
         let mut backlog = Backlog::default();
         backlog.push(ID, Action::AddAddresses(all.clone()));
         backlog.push(ID, Action::Announce { addresses: announced.clone(), repeat: 2 });
-        let (mut taken, mut told) = (Vec::new(), Vec::new());
-        let mut note = |slice: Slice| match slice {
+        let (mut added, mut notified) = (Vec::new(), Vec::new());
+        let mut record = |slice: Slice| match slice {
             Slice::Add(_, of, range) => {
-                taken.extend(of[range].iter().map(|one| one.address.prefix.address()))
+                added.extend(of[range].iter().map(|one| one.address.prefix.address()))
             }
-            Slice::Announce(of, range) => told.extend(of[range].iter().map(|one| one.address)),
+            Slice::Announce(of, range) => notified.extend(of[range].iter().map(|one| one.address)),
             Slice::Remove(..) => {}
             other => panic!("{other:?}"),
         };
-        (0..slices).for_each(|_| note(backlog.next().unwrap()));
-        // The first and the last stay.
+        (0..slices).for_each(|_| record(backlog.next().unwrap()));
+        // The first and the last address are kept.
         backlog.push(ID, Action::RemoveAddresses(all[1..39].into()));
-        std::iter::from_fn(|| backlog.next()).for_each(&mut note);
+        std::iter::from_fn(|| backlog.next()).for_each(&mut record);
         let times =
             |list: &[IpAddr], one: usize| list.iter().filter(|ip| **ip == announced[one].address).count();
-        assert_eq!([times(&taken, 0), times(&taken, 39)], [1, 1], "after {slices}");
-        assert_eq!([times(&told, 0), times(&told, 39)], [2, 2], "after {slices}");
-        assert_eq!(times(&taken, 38), 0, "after {slices}");
+        assert_eq!([times(&added, 0), times(&added, 39)], [1, 1], "after {slices}");
+        assert_eq!([times(&notified, 0), times(&notified, 39)], [2, 2], "after {slices}");
+        assert_eq!(times(&added, 38), 0, "after {slices}");
     }
 }
 
 #[test]
+//=> a_route_removal_cancels_the_addition
 fn routes_that_are_given_up_are_not_put_in_place_any_more() {
     let rule = |priority| Routing::Rule(Box::new(Rule::plain(Family::V4, priority, RuleAction::Nop)));
     let all: Arc<[Routing]> = (0..40).map(rule).collect();
@@ -146,6 +152,7 @@ fn routes_that_are_given_up_are_not_put_in_place_any_more() {
 }
 
 #[test]
+//=> a_removal_that_cancels_all_additions_does_not_wait_for_the_firewall
 fn who_gives_up_what_it_has_not_taken_does_not_wait_for_rules() {
     let mut backlog = held_up();
     backlog.push(ID, Action::AddAddresses(addresses(1)));
@@ -155,6 +162,7 @@ fn who_gives_up_what_it_has_not_taken_does_not_wait_for_rules() {
 }
 
 #[test]
+//=> the_wait_for_the_firewall_times_out
 fn rules_that_do_not_come_are_not_waited_for_for_ever() {
     let mut backlog = held_up();
     backlog.push(ID, Action::AddAddresses(addresses(1)));
@@ -166,6 +174,7 @@ fn rules_that_do_not_come_are_not_waited_for_for_ever() {
 }
 
 #[test]
+//=> a_group_is_notified_after_its_members
 fn a_group_is_told_after_its_members() {
     let notice = |subject| {
         Action::Notify(Notice {
@@ -181,14 +190,15 @@ fn a_group_is_told_after_its_members() {
     backlog.push(InstanceId(7), notice(Subject::Group));
     assert_eq!(ranges(&mut backlog), []);
     backlog.go_on(|_| true);
-    let told = std::iter::from_fn(|| backlog.next()).map(|slice| match slice {
+    let notified = std::iter::from_fn(|| backlog.next()).map(|slice| match slice {
         Slice::Notify(id, _) => id,
         other => panic!("{other:?}"),
     });
-    assert_eq!(told.collect::<Vec<_>>(), [ID, InstanceId(7)]);
+    assert_eq!(notified.collect::<Vec<_>>(), [ID, InstanceId(7)]);
 }
 
 #[test]
+//=> routes_and_rules_are_added_after_addresses_and_removed_in_reverse
 fn routes_and_rules_come_after_their_addresses_and_go_before_them_the_last_first() {
     let rule = Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)));
     let places = HeldResources { addresses: addresses(1), routing: vec![rule; 20].into() };
@@ -200,6 +210,7 @@ fn routes_and_rules_come_after_their_addresses_and_go_before_them_the_last_first
 }
 
 #[test]
+//=> queued_firewall_rules_can_be_listed_in_advance
 fn what_will_be_blocked_is_known_before_its_turn() {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::BlockPackets(addresses(257)));
@@ -209,7 +220,8 @@ fn what_will_be_blocked_is_known_before_its_turn() {
     assert_eq!(ahead, [(ID, 257), (InstanceId(1), 2)]);
 }
 
-/// Blocks the address of one instance, which waits for it from then on.
+/// Returns a backlog in which instance `ID` waits for the firewall rules of one address.
+//=> with_suspended_instance
 fn held_up() -> Backlog {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::BlockPackets(addresses(1)));
@@ -235,6 +247,7 @@ fn an_address_comes_after_its_rules_and_others_do_not_wait() {
 }
 
 #[test]
+//=> an_address_addition_waits_for_suspended_removals
 fn an_address_is_taken_after_whoever_gives_one_up_has_done_so() {
     let mut backlog = held_up();
     backlog.push(ID, Action::AddAddresses(addresses(2)));
@@ -248,11 +261,13 @@ fn an_address_is_taken_after_whoever_gives_one_up_has_done_so() {
     assert_eq!(ranges(&mut backlog), done);
 }
 
-/// Two instances that wait for rules swap an address each; a reload gives everything up before anything is taken.
+/// Two instances that wait for firewall rules swap their addresses. A reload removes all addresses before it
+/// adds any.
 #[test]
+//=> suspended_instances_that_swap_addresses_remove_before_they_add
 fn instances_that_were_held_up_together_do_not_take_from_each_other() {
     let (one, other) = (InstanceId(1), InstanceId(2));
-    // Which of the two goes on first must not matter, nor how far it has come by then.
+    // It must not matter which instance resumes first, or how far it gets before the other one does.
     for (first, slices) in
         [one, other].into_iter().flat_map(|first| (0..4).map(move |slices| (first, slices)))
     {
@@ -269,17 +284,17 @@ fn instances_that_were_held_up_together_do_not_take_from_each_other() {
         backlog.push(other, Action::AddAddresses(addresses(1)));
         assert_eq!(ranges(&mut backlog), []);
         let mut done = Vec::new();
-        let mut note = |slice: Option<Slice>| match slice {
+        let mut record = |slice: Option<Slice>| match slice {
             Some(Slice::Remove(_, of, _)) => done.push(("remove", of.len())),
             Some(Slice::Add(_, of, _)) => done.push(("add", of.len())),
             None => {}
             Some(other) => panic!("{other:?}"),
         };
         backlog.release(|id, _| id == first);
-        (0..slices).for_each(|_| note(backlog.next()));
+        (0..slices).for_each(|_| record(backlog.next()));
         backlog.release(|_, _| true);
         while !backlog.is_empty() {
-            note(backlog.next());
+            record(backlog.next());
         }
         let place = |what| done.iter().position(|one| *one == what).unwrap();
         for address in [1, 2] {
@@ -289,6 +304,7 @@ fn instances_that_were_held_up_together_do_not_take_from_each_other() {
 }
 
 #[test]
+//=> a_route_addition_waits_for_suspended_removals
 fn a_route_is_taken_after_whoever_gives_one_up_has_done_so() {
     let rule: Arc<[Routing]> = [Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)))].into();
     let mut backlog = held_up();
@@ -310,10 +326,10 @@ fn thousands_of_instances_take_their_turns_without_delay() {
     }
     let began = std::time::Instant::now();
     let done = ranges(&mut backlog);
-    // Looking at all orders after each slice takes more than a minute.
+    // Scanning all jobs after each slice would take more than a minute.
     assert!(began.elapsed() < std::time::Duration::from_secs(5), "{:?}", began.elapsed());
     let firsts = done.iter().take(2 * COUNT as usize).filter(|(_, range)| *range == (0..16));
-    assert_eq!(firsts.count(), 2 * COUNT as usize, "everybody has a first turn before anybody has a second");
+    assert_eq!(firsts.count(), 2 * COUNT as usize, "no instance gets a second turn early");
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! The instances of a configuration on their way to the worker: there may be thousands, of which a reload changes a few.
+//! The VRRP instances of a configuration in serialized form. There may be thousands, of which a reload
+//! changes a few.
 
 use std::sync::Arc;
 
@@ -9,12 +10,13 @@ use vrrpd_model::config::{Model, NotifyScripts, VrrpInstance};
 use crate::daemon::ipc::state_file::number;
 use crate::daemon::process::packed::{PackedList, unpack};
 
-/// Each one packed by itself, so that its bytes say whether it has changed. Copies share them.
+/// A list of individually serialized instances, so that a change is detected by comparing bytes. Clones share
+/// the bytes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(in crate::daemon) struct Instances(PackedList<VrrpInstance>);
 
 impl Instances {
-    /// Takes them out of a Model.
+    /// Moves the instances out of `model`.
     pub(in crate::daemon) fn take(model: &mut Model) -> Self {
         Self(PackedList::of(std::mem::take(&mut model.instances)))
     }
@@ -23,17 +25,19 @@ impl Instances {
         self.0.each().next().is_none()
     }
 
-    /// All of them again.
+    /// Deserializes all instances.
     pub(in crate::daemon) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
         self.unpack_unknown(std::iter::repeat(None))
     }
 
-    /// By which the next reload knows each of them. Another one has the same by a chance of 1 to 2^64.
+    /// A hash of each instance, by which the next reload recognizes unchanged ones. The chance of a collision
+    /// is 1 in 2^64.
     pub(super) fn fingerprints(&self) -> Vec<u64> {
         self.0.each().map(|bytes| number(&bytes)).collect()
     }
 
-    /// All of them and their fingerprints, for who has some by theirs: what has not changed is not there twice.
+    /// Returns all instances and their fingerprints. Those found in `known` are shared instead of being
+    /// deserialized again.
     pub(super) fn unpack_after(
         &self,
         known: &FxHashMap<u64, Arc<VrrpInstance>>,
@@ -49,7 +53,7 @@ impl Instances {
         let mut hooks = Arc::<NotifyScripts>::default();
         let mut new = |bytes| {
             let mut instance: VrrpInstance = unpack(bytes);
-            // Neighbours mostly have the same, or none.
+            // Adjacent instances usually have identical notify scripts, or none, so they share them.
             if instance.notify == hooks {
                 instance.notify = hooks.clone();
             }
@@ -59,7 +63,7 @@ impl Instances {
         self.0.each().zip(known).map(|(bytes, known)| known.unwrap_or_else(|| new(bytes))).collect()
     }
 
-    /// Those that differ from all `before`.
+    /// Deserializes only the instances that are not in `before`.
     pub(in crate::daemon) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
         let mut known = FxHashSet::default();
         known.reserve(before.0.each().count());
@@ -84,6 +88,7 @@ mod tests {
     }
 
     #[test]
+    //=> an_unchanged_instance_is_shared_even_if_it_moves
     fn an_instance_that_has_not_changed_is_not_there_twice_wherever_it_stands() {
         let packed = |all: &[_]| Instances::take(&mut Model { instances: all.to_vec(), ..Model::default() });
         let old = [instance(1, false), instance(2, false), instance(3, true)];

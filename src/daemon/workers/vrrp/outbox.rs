@@ -1,5 +1,5 @@
-//! What the worker has yet to tell its supervisor, which may be busy reading a configuration: of each kind the last word
-//! counts, so nothing is lost and nothing piles up.
+//! Messages that wait for the supervisor, which may be busy. Messages of one kind are merged, so the queue is
+//! bounded.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -12,13 +12,15 @@ use vrrpd_sys::kernel::ChangedSetting;
 
 use crate::daemon::ipc::vrrp::{MAX_SEEN_INTERFACES, Report};
 
-/// Notices that may wait, and rejections; of more the oldest are lost.
+/// Maximum number of queued notifications, and of queued packet rejections. The oldest are dropped first.
+//=> MAX_NOTICES
 const NOTICES: usize = 1024;
 
-/// The same of changes.
+/// Maximum number of queued state changes. The oldest are dropped first.
+//=> MAX_CHANGES
 const CHANGES: usize = 16_384;
 
-/// Reports that wait.
+/// The messages that have not been sent to the supervisor yet.
 #[derive(Debug, Default)]
 pub(in crate::daemon) struct Outbox {
     ready: bool,
@@ -39,10 +41,10 @@ pub(in crate::daemon) struct Outbox {
 }
 
 impl Outbox {
-    /// Takes a report, in the place of one that it makes pointless.
+    /// Queues a message, merging it with a queued message of the same kind or replacing that.
     pub(in crate::daemon) fn put(&mut self, report: Report) {
         match report {
-            // Whoever cannot begin has no outbox.
+            // A startup failure is sent directly, before the outbox exists.
             Report::CannotBegin(_) => {}
             Report::Ready => self.ready = true,
             Report::Reloaded => self.reloaded = true,
@@ -55,7 +57,7 @@ impl Outbox {
             Report::Unmanaged(services) => self.unmanaged = Some(services),
             Report::Steered(steered) => self.steered.extend(steered),
             Report::Instances(slice) => {
-                self.instances.retain(|waits| waits.first != slice.first);
+                self.instances.retain(|queued| queued.first != slice.first);
                 self.instances.push_back(slice);
             }
             Report::Interfaces(names) => {
@@ -81,7 +83,8 @@ impl Outbox {
         }
     }
 
-    /// What to tell next: what a successor needs comes before what the supervisor answers with new orders.
+    /// Takes the next message. State that a replacement process needs is sent before messages that trigger
+    /// new commands.
     pub(in crate::daemon) fn take(&mut self) -> Option<Report> {
         if let Some(settings) = self.settings.take() {
             return Some(Report::Settings(settings));
@@ -119,12 +122,12 @@ impl Outbox {
         if let Some(reason) = self.not_reloaded.take() {
             return Some(Report::NotReloaded(reason));
         }
-        let told = [
+        let pending = [
             (&mut self.ready, Report::Ready),
             (&mut self.reloaded, Report::Reloaded),
             (&mut self.reload_wanted, Report::ReloadWanted),
         ];
-        told.into_iter().find_map(|(waits, report)| std::mem::take(waits).then_some(report))
+        pending.into_iter().find_map(|(queued, report)| std::mem::take(queued).then_some(report))
     }
 }
 
@@ -136,6 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> messages_are_merged_while_the_supervisor_is_busy
     fn nothing_is_lost_and_nothing_piles_up_while_the_supervisor_is_busy() {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
         let key = VrrpInstance::with_defaults("one", Vrid::new(1).unwrap(), interval).key();
@@ -146,10 +150,10 @@ mod tests {
             outbox.put(Report::ReloadWanted);
         }
         outbox.put(Report::Reloaded);
-        let told: Vec<String> =
+        let pending: Vec<String> =
             std::iter::from_fn(|| outbox.take()).map(|report| format!("{report:?}")).collect();
-        assert_eq!(told.len(), 4, "{told:?}");
-        assert!(told[0].starts_with("Memories"));
-        assert_eq!(told[1..], ["Ready", "Reloaded", "ReloadWanted"]);
+        assert_eq!(pending.len(), 4, "{pending:?}");
+        assert!(pending[0].starts_with("Memories"));
+        assert_eq!(pending[1..], ["Ready", "Reloaded", "ReloadWanted"]);
     }
 }

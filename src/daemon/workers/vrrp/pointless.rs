@@ -1,4 +1,4 @@
-//! What is left of an order when its instance gives up some of what it is about: nobody is to wait for the rest.
+//! Cancels queued additions and announcements of addresses and routes that their instance is releasing.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -8,10 +8,11 @@ use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Routing};
 
 use super::work::{News, Work};
 
-/// What is given up.
+/// The addresses, or the routes and rules, that an instance is releasing.
+//=> Released
 pub(in crate::daemon) enum GivenUp<'a> {
     Addresses(HashSet<(IfIndex, IpAddr)>),
-    /// In the order in which it was taken.
+    /// Routes and rules, in the order in which they were added.
     Routing(&'a [Routing]),
 }
 
@@ -24,8 +25,9 @@ impl<'a> GivenUp<'a> {
         Self::Routing(gone)
     }
 
-    /// Takes out of `work` what need not be done any more: to take this, and to announce it. Answers whether anything is
+    /// Removes the additions and announcements of the released items from `work`. Returns whether any work is
     /// left.
+    //=> cancel_in
     pub(in crate::daemon) fn cut(&self, work: &mut Work) -> bool {
         match (self, work) {
             (Self::Addresses(gone), Work::Add(addresses, done, news)) => {
@@ -39,7 +41,9 @@ impl<'a> GivenUp<'a> {
                 *done = before;
                 if let Some(News { of, told, seen }) = news {
                     let left = of[*told..].iter().filter(|one| !gone.contains(&(one.interface, one.address)));
-                    (*of, *told, *seen) = (left.copied().collect(), 0, 0);
+                    *of = left.copied().collect();
+                    *told = 0;
+                    *seen = 0;
                 }
                 !addresses.is_empty()
             }
@@ -66,7 +70,8 @@ impl<'a> GivenUp<'a> {
     }
 }
 
-/// What tells addresses apart here.
+/// The identity of an address in the backlog: its interface and its IP address.
+//=> address_key
 pub(in crate::daemon) fn place(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
     (placed.interface, placed.address.prefix.address())
 }

@@ -1,4 +1,5 @@
-//! The processes that ask stores for leases, one for each takeover that has one: a store that hangs holds up no advert.
+//! Starts and supervises the etcd client processes of each takeover. They are separate processes so that a
+//! hanging etcd delays no advert.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -24,25 +25,32 @@ use crate::daemon::process::child::{Child, ChildEvent};
 use crate::daemon::process::role::Role;
 use crate::daemon::workers::etcd::cache::StoreCache;
 
-/// Between two starts.
+/// Delay before a client process is started after one has crashed.
+//=> RESTART_DELAY
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long the end of the daemon waits for a store to hear that a lease is returned. A mark that goes with it is worth the time
-/// of the lease.
+/// How long a shutdown waits for etcd to confirm that a lease is revoked. If a fencing record must be deleted
+/// with the lease, the shutdown waits for the lease TTL instead.
+//=> SHUTDOWN_TIMEOUT
 const LAST_WORDS: Duration = Duration::from_secs(1);
-/// From an answer that does not help to the next try then.
+/// Delay between attempts to revoke a lease during shutdown.
+//=> SHUTDOWN_RETRY_INTERVAL
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// Those of the moment.
+/// The running etcd client processes and their pending queries.
+//=> EtcdClients
 pub(super) struct Stores {
     clients: Vec<Client>,
-    /// Leases that are returned when their addresses are gone.
+    /// Lease revocations that wait until the VIPs have been removed.
+    //=> held_revocations
     returned: Vec<ToStore>,
-    /// Leases of which the store has yet to hear that they are returned with the mark of this node, for which others would
-    /// switch it off.
+    /// Unconfirmed revocations that also delete this node's fencing record. Peers would fence this node if
+    /// the record remained.
+    //=> record_deletions
     marked: Vec<ToStore>,
-    /// For want of a process.
+    /// Failure responses for queries that no client process could send.
+    //=> failed
     unasked: VecDeque<Answer>,
-    /// No process is started before.
+    /// No client process is started before this time.
     start_at: Instant,
     pub(super) tokens: Tokens,
     pub(super) cache: StoreCache,
@@ -89,17 +97,19 @@ struct Client {
     store: Arc<LeaseStore>,
     /// The process has answered at least one query.
     has_answered: bool,
-    /// Beside the adverts: to start a process takes the longer the more this one has in memory.
+    /// The process is spawned on a pool thread, because spawning takes longer the more memory this process
+    /// has.
     starting: Option<Task<io::Result<Process>>>,
     process: Option<Process>,
-    /// Questions for one that has not started yet.
+    /// Requests that wait for the process to start.
     waiting: Vec<Request>,
-    /// What it has yet to answer.
+    /// The unanswered queries, with the times at which they were sent.
+    //=> unanswered
     open: Vec<(ToStore, Instant)>,
 }
 
 impl Client {
-    /// Needs the runtime.
+    /// Starts a client process for `question`. Must be called within the tokio runtime.
     fn start(question: &ToStore) -> Self {
         let start = || Child::start("store", &Role::Store, Stdio::null());
         Self {
@@ -114,6 +124,7 @@ impl Client {
         }
     }
 
+    //=> send
     fn ask(&mut self, request: Request) {
         self.store = request.query.store.clone();
         self.open.push((request.query.clone(), kernel::now()));
@@ -123,7 +134,8 @@ impl Client {
         }
     }
 
-    /// Fails if the process cannot be started. Cancel-safe.
+    /// Waits for the next message or the exit of the client process. Fails if it cannot be started.
+    /// Cancel-safe.
     async fn next(&mut self) -> io::Result<ChildEvent<Report>> {
         if let Some(starting) = &mut self.starting {
             let started = starting.await;
@@ -139,10 +151,12 @@ impl Client {
 }
 
 impl Stores {
-    /// Asks; that a lease is returned is said by [`Self::addresses_are_gone`]. Needs the runtime.
+    /// Sends a query to etcd. A lease revocation is held back until [`Self::addresses_are_gone`]. Must be
+    /// called within the tokio runtime.
+    //=> query
     pub(super) fn ask(&mut self, question: ToStore) {
         if matches!(question.question, Question::Return(_)) {
-            // It is asked again and again for as long as an address stays.
+            // The engine repeats the revocation for as long as a VIP remains.
             self.returned.retain(|one| one.question != question.question);
             self.returned.push(question);
         } else {
@@ -150,7 +164,9 @@ impl Stores {
         }
     }
 
-    /// Everything that was ordered of addresses is done.
+    /// Sends the held-back lease revocations. To be called once all queued address removals are complete and
+    /// verified.
+    //=> send_revocations
     pub(super) fn addresses_are_gone(&mut self) {
         std::mem::take(&mut self.returned).into_iter().for_each(|question| self.send(question));
     }
@@ -173,19 +189,22 @@ impl Stores {
 
     fn client(&mut self, now: Instant, question: &ToStore) -> io::Result<&mut Client> {
         let (takeover, access) = (&question.takeover, &question.store.access);
-        // What it was asked last by other settings will not be answered; it ends by itself.
+        // Drop the clients with outdated access settings. Their pending queries stay unanswered, and they
+        // exit by themselves.
         self.clients.retain(|client| client.takeover != *takeover || client.store.access == *access);
         let is_overdue = |(query, sent): &(ToStore, Instant)| now.since(*sent) >= query.timeouts.hang();
         let hangs = |client: &Client| client.open.first().is_some_and(is_overdue);
         let purpose = Purpose::of(question.question);
-        let is_it = |client: &Client| client.takeover == *takeover && client.purpose == purpose;
-        if let Some(place) = self.clients.iter().position(is_it) {
-            if !hangs(&self.clients[place]) {
-                return Ok(&mut self.clients[place]);
+        let is_match = |client: &Client| client.takeover == *takeover && client.purpose == purpose;
+        if let Some(index) = self.clients.iter().position(is_match) {
+            if !hangs(&self.clients[index]) {
+                return Ok(&mut self.clients[index]);
             }
-            warn!("({takeover}) the process that asks the store hangs; killing it");
-            // Without the right to kill it: it ends when it finds its socket closed.
-            self.clients.remove(place).process.iter_mut().for_each(Child::kill);
+            warn!("({takeover}) the etcd client process hangs; killing it");
+            // If the kill is not permitted, the process exits when it finds its socket closed.
+            if let Some(mut process) = self.clients.remove(index).process {
+                process.kill();
+            }
         }
         if now < self.start_at {
             return Err(io::Error::other("the last one has just died"));
@@ -194,7 +213,7 @@ impl Stores {
         self.clients.last_mut().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    /// Waits for an answer; for ever while nothing was asked. Cancel-safe.
+    /// Waits for the next response; never completes while no query is pending. Cancel-safe.
     pub(super) async fn next(&mut self) -> Answer {
         loop {
             if let Some(answer) = self.unasked.pop_front() {
@@ -204,22 +223,22 @@ impl Stores {
                 return pending().await;
             }
             let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
-            let (event, place, _) = select_all(next).await;
+            let (event, index, _) = select_all(next).await;
             match event {
                 Ok(ChildEvent::Report(report)) => {
-                    if let Some(answer) = self.handle_report(place, report) {
+                    if let Some(answer) = self.handle_report(index, report) {
                         return answer;
                     }
                 }
-                Ok(ChildEvent::Ended(status)) => self.has_ended(place, status),
-                Err(error) => self.start_failed(place, &error),
+                Ok(ChildEvent::Ended(status)) => self.has_ended(index, status),
+                Err(error) => self.start_failed(index, &error),
             }
         }
     }
 
     /// Returns the answer to a query, if the report is one.
-    fn handle_report(&mut self, place: usize, report: Report) -> Option<Answer> {
-        let Client { takeover, store, open, has_answered, .. } = &mut self.clients[place];
+    fn handle_report(&mut self, index: usize, report: Report) -> Option<Answer> {
+        let Client { takeover, store, open, has_answered, .. } = &mut self.clients[index];
         match report {
             Report::Answer(answer, token) => {
                 if let Some(token) = token {
@@ -240,18 +259,19 @@ impl Stores {
     }
 
     /// Fails the pending requests. The next request tries to start the process again.
-    fn start_failed(&mut self, place: usize, error: &io::Error) {
-        let Client { takeover, open, .. } = self.clients.remove(place);
+    fn start_failed(&mut self, index: usize, error: &io::Error) {
+        let Client { takeover, open, .. } = self.clients.remove(index);
         shortage::report(format_args!("({takeover}) Cannot start the etcd client process, retrying"), error);
         let reason = format!("cannot start the etcd client process: {}", shortage::describe(error));
         self.fail(open, &reason);
     }
 
     /// Handles the exit of a process. It exits by itself when it is idle or its files have changed.
-    fn has_ended(&mut self, place: usize, status: ExitStatus) {
-        let Client { takeover, open, has_answered, .. } = self.clients.remove(place);
+    //=> handle_exit
+    fn has_ended(&mut self, index: usize, status: ExitStatus) {
+        let Client { takeover, open, has_answered, .. } = self.clients.remove(index);
         if !status.success() {
-            warn!("({takeover}) the process that asks the store has died: {status}");
+            warn!("({takeover}) the etcd client process has died: {status}");
             self.start_at = kernel::now() + PAUSE;
         } else if has_answered {
             // These queries were sent while it was exiting, so it never read them.
@@ -270,19 +290,19 @@ impl Stores {
         }
     }
 
-    /// At the end of the daemon: lets stores know what is returned.
+    /// Revokes the leases at shutdown, and waits a limited time for etcd to confirm that.
     pub(super) async fn finish(&mut self) {
         self.addresses_are_gone();
-        let patience = self.marked.iter().map(|one| one.store.ttl).max().unwrap_or(LAST_WORDS);
+        let limit = self.marked.iter().map(|one| one.store.ttl).max().unwrap_or(LAST_WORDS);
         let hang_timeout = self.marked.iter().map(|one| one.timeouts.hang()).max().unwrap_or(Duration::MAX);
         let all = async {
-            // One that hangs is replaced when it is asked again.
+            // Sending a query again replaces a client process that hangs.
             while timeout(hang_timeout, self.last_answers()).await.is_err() || !self.marked.is_empty() {
                 sleep(AGAIN).await;
                 std::mem::take(&mut self.marked).into_iter().for_each(|question| self.send(question));
             }
         };
-        if timeout(patience, all).await.is_err() {
+        if timeout(limit, all).await.is_err() {
             warn!("the store does not answer: others can take over when the lease has ended by itself");
         }
         for ToStore { takeover, mark, .. } in &self.marked {
@@ -294,7 +314,9 @@ impl Stores {
         }
     }
 
-    /// Those on which it depends when others can take over: a lease may have been granted that nobody wants any more.
+    /// Waits for the responses that decide when a peer can take over: revocations, and acquisitions that may
+    /// yet be granted.
+    //=> await_lease_responses
     async fn last_answers(&mut self) {
         let matters = |question: &Question| matches!(question, Question::Take(_) | Question::Return(_));
         while self.clients.iter().flat_map(|client| &client.open).any(|(query, _)| matters(&query.question)) {
@@ -311,6 +333,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    //=> shutdown_waits_only_for_responses_that_affect_peers
     async fn the_end_of_the_daemon_waits_only_for_answers_that_matter_to_others() {
         for (question, is_awaited) in [(Question::Look, false), (Question::Return(LeaseId(7)), true)] {
             let (ttl, on_loss, access) = (Duration::from_secs(6), StoreLoss::Release, StoreAccess::default());

@@ -1,5 +1,5 @@
-//! Whose turn it is in the backlog: an instance with thousands of addresses lets the others go first between its slices,
-//! and what has become pointless is left undone.
+//! Round-robin scheduling in the backlog: an instance with thousands of addresses yields to the others after
+//! each slice.
 
 use std::collections::{HashSet, VecDeque};
 use std::net::IpAddr;
@@ -11,29 +11,36 @@ use vrrpd_proto::vrrp::Subject;
 use super::pointless::place;
 use super::work::{Order, Work};
 
-/// Those who have had their turn and are not ready: what they have yet to do waits here until everybody else has had one.
+/// Holds the remaining jobs of the instances that have had a turn, until all other instances have had one.
 #[derive(Debug, Default)]
+//=> RoundRobin
 pub(in crate::daemon) struct Turns {
+    //=> served
     had: HashSet<InstanceId>,
-    /// In the order in which it was ordered.
+    /// The deferred jobs, in queue order.
+    //=> deferred
     later: Vec<Order>,
-    /// Which addresses are given up by what has ever waited here, and by which orders.
+    /// The addresses removed by any job that has been deferred, and the sequence numbers of those jobs.
+    //=> removed_addresses
     given_up: HashSet<(IfIndex, IpAddr)>,
+    //=> removal_jobs
     giving_up: HashSet<u64>,
 }
 
 impl Turns {
-    /// What waits here.
+    /// The jobs that are deferred to the next round.
+    //=> deferred
     pub(in crate::daemon) fn later(&self) -> &[Order] {
         &self.later
     }
 
-    /// The same, to be changed.
+    //=> deferred_mut
     pub(in crate::daemon) fn later_mut(&mut self) -> &mut Vec<Order> {
         &mut self.later
     }
 
-    /// The instance whose order stands first in `waiting` lets the others go first; what concerns all keeps its place.
+    /// Ends the turn of the instance whose job is first in `waiting`. A global job keeps its position.
+    //=> end_turn
     pub(in crate::daemon) fn pass(&mut self, waiting: &mut VecDeque<Order>) {
         if let Some(id) = waiting.front().and_then(|order| order.of) {
             self.had.insert(id);
@@ -41,7 +48,8 @@ impl Turns {
         }
     }
 
-    /// Whether the first order in `waiting` gives way to another one, whose turn it is.
+    /// Defers the first job in `waiting` or starts a new round, if that job may not run now. Returns whether
+    /// it did either.
     pub(in crate::daemon) fn give_way(&mut self, waiting: &mut VecDeque<Order>) -> bool {
         match waiting.front() {
             _ if self.had.is_empty() => return false,
@@ -52,12 +60,14 @@ impl Turns {
         true
     }
 
-    /// Everybody may have a turn again.
+    /// Starts a new round: moves the deferred jobs back to the front of `waiting`.
+    //=> start_round
     pub(in crate::daemon) fn begin_anew(&mut self, waiting: &mut VecDeque<Order>) {
         self.had.clear();
         self.later.drain(..).rev().for_each(|order| waiting.push_front(order));
     }
 
+    //=> defer
     fn put_off(&mut self, waiting: &mut VecDeque<Order>) {
         let Some(order) = waiting.pop_front() else { return };
         if let Work::Remove(addresses, _) = &order.work
@@ -68,14 +78,17 @@ impl Turns {
         self.later.push(order);
     }
 
-    /// The hooks of a group are told after those of its members, one of which may be waiting.
+    /// Whether the job's instance has had its turn. A sync group's notification is always deferred, because
+    /// it must follow those of its members.
+    //=> has_had_turn
     fn had_theirs(&self, order: &Order) -> bool {
         let is_of_a_group = matches!(&order.work, Work::Notify(notice) if notice.subject == Subject::Group);
         order.of.is_some_and(|id| self.had.contains(&id) || is_of_a_group)
     }
 
-    /// Whether this comes after everything that waits here: what concerns all does, and what takes something that has yet to
-    /// be given up, for a reload may move it from one instance to another.
+    /// Whether a job must follow all deferred jobs. A global job must, and so must the addition of something
+    /// whose removal is deferred: a reload may move it from one instance to another.
+    //=> depends_on_deferred
     fn comes_after_them(&self, order: &Order) -> bool {
         match (order.of, &order.work) {
             (None, _) => true,

@@ -1,4 +1,5 @@
-//! Tracked files and processes, and links that are asked for their state, as events.
+//! Watches tracked files and processes and polls `linkbeat` interfaces, and turns their changes into engine
+//! events.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,22 +9,26 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Event;
 use vrrpd_sys::kernel::{self, Fact, FileFact, FileWatch, Linkbeats, ProcessFact, ProcessWatch};
 
-/// How often links are asked.
+/// How often `linkbeat` interfaces are polled.
+//=> POLL_INTERVAL
 const BEAT: Duration = Duration::from_secs(1);
 
-/// What is watched for one configuration.
+/// The file watches, process watches and polled links of one configuration.
 pub(in crate::daemon) struct Watches {
     files: FileWatch,
     processes: ProcessWatch,
     linkbeats: Linkbeats,
-    /// When links are asked next.
+    /// When the `linkbeat` interfaces are polled next.
+    //=> next_poll
     next_beat: Instant,
-    /// Answers of links that wait to be told.
+    /// Results of the last poll that have not been returned yet.
+    //=> polled
     answers: VecDeque<Fact>,
 }
 
 impl Watches {
-    /// Begins to watch what `model` tracks; answers how everything stands, to be told before the configuration is run.
+    /// Starts watching what `model` tracks. Also returns the initial values, which the engine needs before it
+    /// starts.
     pub(in crate::daemon) fn start(model: &Model) -> (Self, Vec<Event<'static>>) {
         Self::with_files(model, FileWatch::start(&model.track_files))
     }
@@ -39,27 +44,31 @@ impl Watches {
         (Self { files, processes, linkbeats, next_beat, answers }, events.collect())
     }
 
-    /// The same for another configuration, whose files have been read.
+    /// Switches to a new configuration whose tracked files have already been read. Returns the initial values
+    /// of new watches.
     pub(in crate::daemon) fn restart(
         &mut self,
         model: &Model,
         files: (FileWatch, Vec<FileFact>),
     ) -> Vec<Event<'static>> {
-        // What is watched already has been told, and is newer than what was read while the reload waited.
+        // Files that are already watched have reported values that are newer than those read during the
+        // reload.
         let (watch, mut numbers) = files;
         numbers.retain(|fact| !self.files.follows(&fact.path));
         let (begun, mut events) = Self::with_files(model, (watch, numbers));
-        (self.files, self.processes) = (begun.files, begun.processes);
+        self.files = begun.files;
+        self.processes = begun.processes;
         events.extend(self.linkbeats.set(&model.linkbeats).into_iter().map(of_link));
         events
     }
 
-    /// What is to be told of a fact of the kernel.
+    /// Converts a link or address event for the engine, applying the polled state of `linkbeat` interfaces.
+    //=> link_event
     pub(in crate::daemon) fn seen(&mut self, fact: Fact) -> Event<'static> {
         of_link(self.linkbeats.seen(fact))
     }
 
-    /// Waits for what changes next. Cancel-safe.
+    /// Waits for the next change of a tracked file, process or polled link. Cancel-safe.
     pub(in crate::daemon) async fn next(&mut self) -> Event<'static> {
         loop {
             if let Some(fact) = self.answers.pop_front() {

@@ -1,4 +1,4 @@
-//! What an instance orders of addresses, routes and rules, how far that has come, and the parts in which it is done.
+//! The jobs in the backlog, their progress, and the slices in which they are executed.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,30 +8,34 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing};
 use vrrpd_sys::kernel::Holder;
 
-/// Announcements in a slice: a few µs each.
+/// Number of gratuitous ARP or neighbour advertisement packets in one slice. Each takes a few µs.
+//=> ANNOUNCEMENTS_PER_SLICE
 pub(super) const ANNOUNCEMENTS: usize = 64;
 
-/// What is to be done.
+/// One entry of the backlog.
 #[derive(Debug)]
+//=> Job
 pub(in crate::daemon) struct Order {
-    /// Its place among all that were ever given.
+    /// Sequence number, which gives the original position in the queue.
+    //=> sequence
     pub(in crate::daemon) number: u64,
-    /// For whom; `None` for what concerns all.
+    /// The instance that the job belongs to; `None` for a global job.
+    //=> owner
     pub(in crate::daemon) of: Option<InstanceId>,
     pub(in crate::daemon) work: Work,
 }
 
-/// An order and how far it has come.
+/// What a job does. Each `usize` counts the items that are already done.
 #[derive(Debug)]
 pub(in crate::daemon) enum Work {
     Block(Arc<[InterfaceAddress]>),
     Unblock(Arc<[InterfaceAddress]>),
     SweepFirewall,
-    /// With the first round of announcements, if nothing comes between.
+    /// Adds addresses. Includes their first round of announcements if that was queued directly afterwards.
     Add(Arc<[InterfaceAddress]>, usize, Option<News>),
     Remove(Arc<[InterfaceAddress]>, usize),
     AddRouting(Arc<[Routing]>, usize),
-    /// Counts from the last one.
+    /// Removes routes and rules in reverse order.
     RemoveRouting(Arc<[Routing]>, usize),
     Announce {
         addresses: Arc<[Announcement]>,
@@ -42,19 +46,23 @@ pub(in crate::daemon) enum Work {
     Notify(Notice),
 }
 
-/// A round of announcements that keeps step with the addresses.
+/// The first round of announcements, which is sent slice by slice as the addresses are added.
 #[derive(Debug)]
+//=> FirstRound
 pub(in crate::daemon) struct News {
+    //=> announcements
     pub(in crate::daemon) of: Arc<[Announcement]>,
-    /// How many of them have been made.
+    /// Number of announcements sent.
+    //=> sent
     pub(in crate::daemon) told: usize,
-    /// How many of the addresses have been looked at.
+    /// Number of added addresses that have been matched against the announcements.
+    //=> matched
     pub(in crate::daemon) seen: usize,
 }
 
 impl News {
-    /// The announcements of the addresses up to `done` that have not been made. Both lists have the same order; not every
-    /// address can be announced.
+    /// Returns the unsent announcements for the first `done` addresses. Both lists are in the same order, but
+    /// some addresses have no announcement.
     pub(super) fn next(&mut self, addresses: &[InterfaceAddress], done: usize) -> Range<usize> {
         let from = self.told;
         for placed in addresses.get(self.seen..done).unwrap_or_default() {
@@ -70,37 +78,41 @@ impl News {
         from..self.told
     }
 
+    //=> is_complete
     pub(super) fn is_told(&self) -> bool {
         self.told >= self.of.len()
     }
 }
 
-/// A part of an order, small enough to be done at once.
+/// A part of a job that is small enough to execute without delaying adverts.
 #[derive(Debug, PartialEq)]
 pub(in crate::daemon) enum Slice {
-    /// Block packets to these, and tell [`Backlog::hold_up`].
+    /// Install firewall rules that drop packets to these addresses. The caller must suspend the instance
+    /// until they are in place.
     Block(InstanceId, Arc<[InterfaceAddress]>),
-    /// Take that back.
+    /// Remove the firewall rules for these addresses.
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
-    /// Look for firewall tables that nobody wants.
+    /// Remove unused firewall tables of a previous process.
     SweepFirewall,
-    /// Add these.
+    /// Add this range of the addresses.
     Add(Holder, Arc<[InterfaceAddress]>, Range<usize>),
-    /// Remove these.
+    /// Remove this range of the addresses.
     Remove(Holder, Arc<[InterfaceAddress]>, Range<usize>),
-    /// Put these in place.
+    /// Add this range of the routes and rules.
     AddRouting(Holder, Arc<[Routing]>, Range<usize>),
-    /// Take these away, the last first; [`Backlog::routing_to_come`] has what may take their place.
+    /// Remove this range of the routes and rules, in reverse order. A queued addition may replace one of them
+    /// instead.
     RemoveRouting(Holder, Arc<[Routing]>, Range<usize>),
-    /// Announce each of these once.
+    /// Send one gratuitous ARP or neighbour advertisement for each address in the range.
     Announce(Arc<[Announcement]>, Range<usize>),
-    /// Remove it; the addresses on it are gone.
+    /// Remove a VMAC or ipvlan interface whose addresses have been removed.
     RemoveInterface(Arc<OwnInterface>),
-    /// Tell the hooks, whose addresses are in place now.
+    /// Run the notify scripts of a state change whose address changes are complete.
     Notify(InstanceId, Notice),
 }
 
-/// Work that has no parts.
+/// Converts a job that is executed in one piece into its slice. Returns `None` for other jobs.
+//=> single_slice
 pub(super) fn whole(id: Option<InstanceId>, work: Work) -> Option<Slice> {
     match work {
         Work::Block(addresses) => id.map(|id| Slice::Block(id, addresses)),

@@ -1,11 +1,12 @@
 //! Control messages for `sendmsg`, laid out in a buffer of fixed size so that sending allocates nothing.
 
-/// `struct cmsghdr` as the kernel has it: a length of the machine's word, level, type.
+/// Size of `struct cmsghdr`: a word-sized length, the level and the type.
 const HEADER: usize = size_of::<usize>() + 2 * size_of::<i32>();
-/// Room for the packet information of IPv6 and one number.
+/// Buffer size, enough for an `in6_pktinfo` and one integer.
+//=> CAPACITY
 const ROOM: usize = 2 * HEADER + 24 + 8;
 
-/// Control messages of one packet.
+/// The control messages of one outgoing packet.
 pub(super) struct Control {
     bytes: [u8; ROOM],
     used: usize,
@@ -16,11 +17,11 @@ impl Control {
         Self { bytes: [0; ROOM], used: 0 }
     }
 
-    /// Appends a message; one that does not fit is a fault of this room and left out.
+    /// Appends a control message. One that does not fit is a bug in the caller, and is omitted.
     pub(super) fn push(&mut self, level: i32, kind: i32, data: &[u8]) {
         let length = HEADER + data.len();
         let space = length.next_multiple_of(size_of::<usize>());
-        debug_assert!(self.used + space <= ROOM, "control messages exceed their room");
+        debug_assert!(self.used + space <= ROOM, "control messages exceed the buffer");
         let Some(message) = self.bytes.get_mut(self.used..self.used + space) else { return };
         let (header, body) = message.split_at_mut(HEADER);
         let (size, rest) = header.split_at_mut(size_of::<usize>());
@@ -41,6 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> the_layout_matches_the_cmsg_macros
     fn messages_lie_as_the_c_macros_lay_them() {
         let mut control = Control::new();
         control.push(libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, &[7; 20]);

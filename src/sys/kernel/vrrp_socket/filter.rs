@@ -1,4 +1,4 @@
-//! The programs by which the kernel keeps packets from a receive socket (classic BPF).
+//! Classic BPF programs that drop unwanted packets before they reach a VRRP receive socket.
 
 use socket2::SockFilter;
 use vrrpd_model::units::Family;
@@ -9,26 +9,37 @@ use super::unwanted::{Wanted, judges_checksums};
 
 const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
 const LOAD_BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
+//=> LOAD_BYTE_INDEXED
 const LOAD_BEHIND: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
+//=> LOAD_HEADER_LENGTH
 const LENGTH_OF_HEADER: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
+//=> JUMP_EQ
 const SKIP_UNLESS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
 const LOAD_HALF: u16 = (libc::BPF_LD | libc::BPF_H | libc::BPF_ABS) as u16;
 const LOAD_LENGTH: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_LEN) as u16;
 const ADD: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_K) as u16;
+//=> MULTIPLY
 const TIMES: u16 = (libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K) as u16;
 const SHIFT_RIGHT: u16 = (libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K) as u16;
 const MODULO: u16 = (libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K) as u16;
+//=> JUMP
 const SKIP: u16 = (libc::BPF_JMP | libc::BPF_JA) as u16;
-// With the second register.
+// Instructions that use the index register X.
+//=> COPY_TO_X
 const KEEP: u16 = (libc::BPF_MISC | libc::BPF_TAX) as u16;
+//=> LOAD_X
 const KEEP_NUMBER: u16 = (libc::BPF_LDX | libc::BPF_IMM) as u16;
+//=> COPY_FROM_X
 const LOAD_KEPT: u16 = (libc::BPF_MISC | libc::BPF_TXA) as u16;
+//=> ADD_X
 const ADD_KEPT: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X) as u16;
+//=> JUMP_EQ_X
 const SKIP_UNLESS_KEPT: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u16;
 const PASS: SockFilter = SockFilter::new(RETURN, 0, 0, u32::MAX);
 const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
 
-/// What the kernel lets through to a socket: everything, or what these virtual routers may take.
+/// Builds the filter for a receive socket. With `only`, it passes just the packets for those VRIDs and drops
+/// wrong checksums.
 pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
     let mut program = Vec::new();
     if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
@@ -50,25 +61,29 @@ pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
     program
 }
 
-/// A raw IPv6 socket without an address hears every group that anybody on this host has joined, whatever it was told.
+/// Drops multicast packets. An unbound raw IPv6 socket receives every group that any socket on the host has
+/// joined.
+//=> drop_multicast
 fn no_group() -> [SockFilter; 3] {
-    /// Where the destination begins in the IPv6 header.
+    /// Offset of the destination address in the IPv6 header.
     const DESTINATION: u32 = (libc::SKF_NET_OFF + 24).cast_unsigned();
-    /// Of every multicast address (RFC 4291 §2.7).
+    /// First byte of every IPv6 multicast address (RFC 4291 §2.7).
     const FIRST_BYTE: u32 = 0xff;
     [SockFilter::new(LOAD_BYTE, 0, 0, DESTINATION), SockFilter::new(SKIP_UNLESS, 0, 1, FIRST_BYTE), DROP]
 }
 
-/// Drops an IPv4 packet that [`is_garbled`](vrrpd_proto::packet::vrrp::is_garbled), and goes on behind its end with every other one. So
-/// it does with what it cannot be sure of: IP options, padding, a trailer, more addresses than it sums up.
+/// Drops an IPv4 packet with a wrong VRRP checksum, and falls through for all others. It also falls through
+/// for packets that it cannot verify: those with IP options, padding, a trailer or too many addresses.
 ///
-/// It is put together from its end, since each jump has to know how far that is.
+/// The program is built from its end, because each jump needs the distance to its target.
+//=> drop_wrong_checksum
 fn not_garbled() -> Vec<SockFilter> {
-    /// Bytes of an IP header without options.
+    /// Length of an IPv4 header without options.
     const HEADER: u32 = 20;
-    /// Bytes of a message with 20 addresses: there are no loops, and no jumps over more than 255 steps.
+    /// Length of an advert with 20 addresses. Classic BPF has no loops, and a conditional jump spans at most
+    /// 255 instructions.
     const LONGEST: u32 = 96;
-    /// A sum of words that holds its own checksum is a multiple of this (RFC 1071).
+    /// A sum of 16-bit words that includes a correct checksum is a multiple of this value (RFC 1071).
     const ONES: u32 = 0xffff;
     let step = |code, value| SockFilter::new(code, 0, 0, value);
     let add_word = |at| {
@@ -77,7 +92,7 @@ fn not_garbled() -> Vec<SockFilter> {
     let over = |steps: &[SockFilter]| u8::try_from(steps.len()).expect("`LONGEST` is short enough");
     let is_right = |skipped| [step(MODULO, ONES), SockFilter::new(SKIP_UNLESS, skipped, 0, 0)];
 
-    // Source, destination, length and protocol.
+    // The pseudo-header: source, destination, length and protocol.
     let mut with_pseudo_header: Vec<_> = add_word(12).chain(add_word(16)).collect();
     with_pseudo_header.extend([
         step(LOAD_LENGTH, 0),
@@ -96,14 +111,14 @@ fn not_garbled() -> Vec<SockFilter> {
     program.insert(0, step(KEEP_NUMBER, 0));
     program.extend(verdict);
 
-    let is_as_long_as_it_says = [
+    let length_matches = [
         step(KEEP_NUMBER, HEADER + 8),
-        // Version 2 ends with a password.
+        // A VRRPv2 advert ends with 8 bytes of authentication data.
         step(LOAD_BYTE, HEADER),
         step(SHIFT_RIGHT, 4),
         SockFilter::new(SKIP_UNLESS, 0, 1, 2),
         step(KEEP_NUMBER, HEADER + 16),
-        // The addresses.
+        // Add 4 bytes per address.
         step(LOAD_BYTE, HEADER + 3),
         step(TIMES, 4),
         step(ADD_KEPT, 0),
@@ -111,7 +126,7 @@ fn not_garbled() -> Vec<SockFilter> {
         step(LOAD_LENGTH, 0),
         SockFilter::new(SKIP_UNLESS_KEPT, 0, over(&program), 0),
     ];
-    program.splice(..0, is_as_long_as_it_says);
+    program.splice(..0, length_matches);
     let has_no_options = [step(LOAD_BYTE, 0), SockFilter::new(SKIP_UNLESS, 0, over(&program), 0x45)];
     program.splice(..0, has_no_options);
     program

@@ -1,8 +1,5 @@
-//! The raw sockets on which adverts come and go.
-//!
-//! Owns one receive socket for each [`Listen`], all of them in one epoll descriptor, and one send socket a family.
-//! In: where to listen, adverts to send. Out: received packets, each with the [`Listen`] it came in by.
-//! Never here: what a packet says, who it is for, timers.
+//! The raw sockets that send and receive VRRP adverts: one receive socket per [`Listen`], and one send socket
+//! per address family.
 
 mod control;
 mod filter;
@@ -33,41 +30,40 @@ const VRRP: i32 = 112;
 /// IP protocol number of the authentication header (RFC 2402 §2).
 const AUTHENTICATION_HEADER: i32 = authentication_header::PROTOCOL as i32;
 
-/// TOS and traffic class of adverts: internetwork control, as keepalived marks them.
+/// TOS and traffic class of adverts: internetwork control, as in keepalived.
 const INTERNETWORK_CONTROL: u8 = 0xc0;
 
-/// All sockets for adverts.
+/// All sockets that send and receive adverts.
 pub struct VrrpSockets {
     receive: ReceiveSet,
     ipv4: SendIpv4,
     ipv6: Option<SendIpv6>,
 }
 
-/// A packet, and where it came in.
+/// A received packet.
 #[derive(Debug)]
 pub struct Received<'a> {
-    /// The socket that it came in by.
+    /// The socket that received the packet.
     pub listen: Listen,
-    /// What the socket delivered.
     pub contents: Contents<'a>,
-    /// How long it waited in the socket.
+    /// How long the packet was queued in the socket.
     pub waited: Duration,
 }
 
-/// What a raw socket delivers, which is not the same in the two families.
+/// The data that a raw socket delivers, which differs between IPv4 and IPv6.
 #[derive(Debug)]
 pub enum Contents<'a> {
     /// The packet with its IPv4 header.
     Ipv4(&'a [u8]),
-    /// The message, and what the control messages say of its header.
+    /// The VRRP message, with the IPv6 header fields from the control messages.
     Ipv6(Datagram<'a>),
 }
 
 impl<'a> Received<'a> {
-    /// The VRRP message with what its IP header said.
+    /// Returns the VRRP message with its IP header fields.
     ///
     /// # Errors
-    /// That of [`ipv4_datagram`].
+    /// See [`ipv4_datagram`].
     #[inline]
     pub fn datagram(&self) -> Result<Datagram<'a>, DecodeError> {
         let datagram = match self.contents {
@@ -79,10 +75,10 @@ impl<'a> Received<'a> {
 }
 
 impl VrrpSockets {
-    /// Opens the send sockets. Needs the runtime of this thread.
+    /// Opens the send sockets. Must be called within the tokio runtime.
     ///
     /// # Errors
-    /// The kernel's refusal: no CAP_NET_RAW, no descriptor left. A host without IPv6 is no error.
+    /// The process lacks `CAP_NET_RAW` or is out of file descriptors. A host without IPv6 is not an error.
     pub fn new() -> io::Result<Self> {
         let ipv6 = match SendIpv6::new() {
             Err(error) if error.raw_os_error() == Some(libc::EAFNOSUPPORT) => None,
@@ -91,38 +87,40 @@ impl VrrpSockets {
         Ok(Self { receive: ReceiveSet::new()?, ipv4: SendIpv4::new()?, ipv6 })
     }
 
-    /// Starts to receive there; a second time changes nothing.
+    /// Opens the receive socket for `listen`, unless it is already open.
     ///
     /// # Errors
-    /// The kernel's refusal: the interface is gone, the group cannot be joined on it, no descriptor left.
+    /// The interface is gone, the multicast group cannot be joined, or the process is out of file
+    /// descriptors.
     pub fn listen(&mut self, listen: &Listen) -> io::Result<()> {
         self.receive.listen(listen)
     }
 
-    /// Sets the room for packets that wait there; where nothing is received it changes nothing.
+    /// Sets the buffer size of the receive socket for `listen`, if it is open.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// `setsockopt` failed.
     pub fn set_receive_buffer(&self, listen: &Listen, bytes: u32) -> io::Result<()> {
         self.receive.set_buffer(listen, bytes)
     }
 
-    /// The virtual routers that somebody here takes part in: a flood of others' packets need not be heard. While that may
-    /// change it is `None`, and everything is heard.
+    /// Sets the local VRIDs, so that a flood for any other VRID can be filtered. `None` disables filtering,
+    /// as during a reload.
+    //=> set_local_vrids
     pub fn want(&mut self, vrids: Option<BTreeSet<Vrid>>) {
         self.receive.want(vrids.map(unwanted::Wanted::of));
     }
 
-    /// Stops to receive there. Packets that wait in that socket are lost.
+    /// Closes the receive socket for `listen`. Its queued packets are lost.
     pub fn unlisten(&mut self, listen: &Listen) {
         self.receive.unlisten(listen);
     }
 
-    /// Sends one advert, without ever waiting.
+    /// Sends one advert without blocking.
     ///
     /// # Errors
-    /// The kernel's refusal, [`io::ErrorKind::WouldBlock`] among them when a queue is full;
-    /// [`io::ErrorKind::InvalidInput`] for addresses of two families or more than fits a packet.
+    /// The kernel's error, including [`io::ErrorKind::WouldBlock`] for a full queue.
+    /// [`io::ErrorKind::InvalidInput`] for mixed address families or an oversized advert.
     #[inline]
     pub fn send(&mut self, transmission: &Transmission) -> io::Result<()> {
         match (transmission.source, transmission.destination) {
@@ -163,26 +161,27 @@ impl VrrpSockets {
         self.receive.receive_found()
     }
 
-    /// The next packet that waits in any socket, without waiting for one. Sockets take turns.
+    /// Reads the next queued packet without blocking. The sockets are read round-robin.
     ///
-    /// `None` means that nothing waits anywhere: everything that arrived before the call has been handed out.
+    /// `None` means that every packet that arrived before the call has been returned.
     pub fn try_receive(&mut self) -> Option<Received<'_>> {
         self.receive.try_receive()
     }
 
-    /// Somewhere where nothing is received any more although nobody asked for that; told once.
+    /// Takes the next receive socket that was closed because of repeated errors.
     pub fn take_broken(&mut self) -> Option<Listen> {
         self.receive.take_broken()
     }
 }
 
-/// Lets a send socket receive nothing; without that its buffer fills once.
+/// Attaches a filter that drops everything, so that the receive buffer of a send socket does not fill up.
 fn receive_nothing(socket: &Socket) -> io::Result<()> {
     const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
     if_known("SO_ATTACH_FILTER", socket.attach_filter(&[SockFilter::new(RETURN, 0, 0, 0)]))
 }
 
-/// What came of an option that we can do without: a kernel which does not know it is no error.
+/// Ignores the error from an optional socket option that this kernel does not support.
+//=> ignore_unsupported
 fn if_known(option: &str, set: io::Result<()>) -> io::Result<()> {
     match set {
         Err(error) if matches!(error.raw_os_error(), Some(libc::ENOPROTOOPT | libc::EOPNOTSUPP)) => {

@@ -1,4 +1,4 @@
-//! One receive socket: what is bound, and what one packet of it is.
+//! One raw socket that receives VRRP packets, with its options, group membership and flood filter.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
@@ -20,42 +20,46 @@ use super::{AUTHENTICATION_HEADER, Contents, Received, VRRP, if_known};
 use crate::kernel::sys::{Message, receive};
 use crate::kernel::{clock, device};
 
-/// Packets thrown away at most before a new socket is bound.
+/// Maximum number of packets to discard that a new socket received before it was bound.
+//=> MAX_STRAYS
 const STRAYS_MOST: usize = 1000;
 
-/// A raw socket that hears what one [`Listen`] describes.
+/// A raw socket that receives the packets described by one [`Listen`].
 pub(super) struct ReceiveSocket {
     socket: Socket,
     pub(super) listen: Listen,
-    /// Errors in a row, for [`super::receive_set`] to give up on it.
+    /// Number of consecutive receive errors. The socket is closed after too many.
     pub(super) errors: u32,
+    //=> flood
     unwanted: Unwanted,
-    /// The kernel keeps packets away that nobody here wants.
+    /// The flood filter is attached.
+    //=> is_filtered
     is_guarded: bool,
 }
 
-/// What was received, apart from its bytes.
+/// The metadata of a received packet.
 #[derive(Clone, Copy)]
 pub(super) struct Arrival {
-    /// How many bytes.
+    /// Length of the packet in bytes.
     pub(super) length: usize,
-    /// From the kernel's time stamp until it was read.
+    /// Time between the kernel's receive timestamp and the read.
     pub(super) waited: Duration,
     pub(super) header: Header,
 }
 
-/// What is known of its IP header.
+/// Where the IP header fields of a received packet are found.
 #[derive(Clone, Copy)]
 pub(super) enum Header {
-    /// The bytes hold it.
+    /// The received bytes start with the IPv4 header.
     Ipv4,
-    /// From the control messages.
+    /// The IPv6 header fields, taken from control messages.
     Ipv6 { source: Ipv6Addr, destination: Ipv6Addr, hop_limit: Option<u8> },
 }
 
 impl Arrival {
-    /// Together with its bytes.
+    /// Combines the metadata with the packet's bytes.
     #[inline]
+    //=> with_bytes
     pub(super) fn of(self, listen: Listen, bytes: &[u8]) -> Received<'_> {
         let contents = match self.header {
             Header::Ipv4 => Contents::Ipv4(bytes),
@@ -88,7 +92,7 @@ impl ReceiveSocket {
         if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
             socket.attach_filter(&filter(listen, None))?;
         }
-        // Without a time stamp a packet counts from its reading.
+        // Without kernel timestamps, a packet counts as having arrived when it is read.
         let stamped = setsockopt(&socket, sockopt::ReceiveTimestampns, &true);
         if_known("SO_TIMESTAMPNS", stamped.map_err(io::Error::from))?;
         bind(&socket, address, listen.interface)?;
@@ -98,7 +102,7 @@ impl ReceiveSocket {
         Ok(socket)
     }
 
-    /// One packet, if there is one.
+    /// Reads one packet into `buffer` without blocking.
     #[inline]
     pub(super) fn receive(&self, buffer: &mut [u8]) -> nix::Result<Arrival> {
         let Message { length, source, destination, hop_limit, came_at, .. } = receive(&self.socket, buffer)?;
@@ -114,9 +118,10 @@ impl ReceiveSocket {
         Ok(Arrival { length, waited, header })
     }
 
-    /// Looks at a packet that was received: a flood of those that none of `wanted` would take is kept away from now on. Answers
-    /// whether that has just begun.
+    /// Counts a received packet if it is unwanted, and attaches the flood filter if there are too many.
+    /// Returns whether it has just been attached.
     #[inline]
+    //=> detect_flood
     pub(super) fn guard(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
         let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_guarded) else {
             return false;
@@ -128,24 +133,26 @@ impl ReceiveSocket {
         self.is_guarded
     }
 
-    /// Hears everything again.
+    /// Removes the flood filter.
+    //=> remove_flood_filter
     pub(super) fn open_up(&mut self) {
         if self.is_guarded {
             self.is_guarded = !self.let_through(None);
         }
     }
 
+    //=> set_filter
     fn let_through(&self, only: Option<&Wanted>) -> bool {
         let set = self.socket.attach_filter(&filter(self.listen, only));
         set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot change what is heard")).is_ok()
     }
 
-    /// Room for what waits; the kernel has its own idea of the least, and doubles it for its bookkeeping.
+    /// Sets `SO_RCVBUF`. The kernel enforces a minimum and doubles the value for its bookkeeping.
     pub(super) fn set_buffer(&self, bytes: u32) -> io::Result<()> {
         self.socket.set_recv_buffer_size(usize::try_from(bytes).unwrap_or(usize::MAX))
     }
 
-    /// What came before the socket was bound belongs to nobody.
+    /// Discards the packets that arrived before the socket was bound, which may be from any interface.
     fn discard_strays(&self) {
         for _ in 0..STRAYS_MOST {
             if recv(self.socket.as_raw_fd(), &mut [0; 1], MsgFlags::MSG_DONTWAIT) == Err(Errno::EAGAIN) {
@@ -173,16 +180,16 @@ impl AsFd for ReceiveSocket {
 }
 
 fn prepare_v4(socket: &Socket) -> io::Result<()> {
-    // Else it would hear groups that other sockets joined, if it were bound to none.
+    // Otherwise an unbound socket would receive the groups that other sockets have joined.
     if_known("IP_MULTICAST_ALL", socket.set_multicast_all_v4(false))?;
     if_known("IP_FREEBIND", socket.set_freebind_v4(true))
 }
 
 fn prepare_v6(socket: &Socket) -> io::Result<()> {
-    // Since Linux 4.20 and 4.15.
+    // These options need Linux 4.20 and 4.15.
     if_known("IPV6_MULTICAST_ALL", socket.set_multicast_all_v6(false))?;
     if_known("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
-    // Without these two nobody could tell an advert from a forged one.
+    // The hop limit and the destination address are needed to validate adverts.
     socket.set_recv_hoplimit_v6(true)?;
     setsockopt(socket, sockopt::Ipv6RecvPacketInfo, &true)?;
     Ok(())
@@ -199,7 +206,8 @@ fn bind(socket: &Socket, address: IpAddr, interface: Option<IfIndex>) -> io::Res
     socket.bind(&address.into())
 }
 
-/// The kernel binds by name, and names can change hands: binds until the name is the same afterwards.
+/// Binds the socket to an interface. `SO_BINDTODEVICE` takes a name, so this repeats if the interface was
+/// renamed meanwhile.
 fn bind_device(socket: &Socket, interface: IfIndex) -> io::Result<()> {
     let mut name = device::name(interface)?;
     loop {

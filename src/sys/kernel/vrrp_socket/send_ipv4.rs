@@ -1,4 +1,4 @@
-//! Sending over IPv4, with a header of our own so that the source need not be an address of this host.
+//! Sends IPv4 adverts. The IP header is built here, so that the source need not be a local address.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
@@ -12,17 +12,18 @@ use super::control::Control;
 use super::{INTERNETWORK_CONTROL, VRRP, receive_nothing};
 use crate::kernel::sys::set_multicast_interface;
 
-/// Bytes of a header without options.
+/// Length of an IPv4 header without options.
 const HEADER: usize = 20;
-/// TTL unless told otherwise (RFC 9568 §5.1.1.3).
+/// Default TTL of adverts (RFC 9568 §5.1.1.3).
 const TTL: u8 = 255;
 
-/// The IPv4 send socket; it serves every interface.
+/// The IPv4 send socket, which is shared by all interfaces.
 pub(super) struct SendIpv4 {
     socket: Socket,
-    /// Where multicasts leave without being told one by one, which most often is the same for the next.
+    /// The socket's current `IP_MULTICAST_IF`. Consecutive adverts usually leave by the same interface.
+    //=> multicast_interface
     multicast_by: Option<IfIndex>,
-    /// The same of the destination.
+    /// The last destination, with its cached socket address.
     to: (Ipv4Addr, SockAddr),
     packet: Vec<u8>,
 }
@@ -47,7 +48,7 @@ impl SendIpv4 {
         if self.to.0 != destination {
             self.to = address(destination);
         }
-        // A multicast goes to the link itself, whatever the routes say; a unicast peer may be behind a router.
+        // A multicast bypasses the routing table, but a unicast peer may be behind a router.
         let flags = if destination.is_multicast() { libc::MSG_DONTROUTE } else { 0 };
         if destination.is_multicast() && self.multicasts_leave_by(transmission.interface) {
             return self.socket.send_to_with_flags(&self.packet, &self.to.1, flags).map(|_| ());
@@ -61,7 +62,8 @@ impl SendIpv4 {
         self.socket.sendmsg(&message, flags).map(|_| ())
     }
 
-    /// Sees to that; answers whether it is so.
+    /// Sets `IP_MULTICAST_IF` to `interface` if necessary. Returns whether the socket now has that setting.
+    //=> select_multicast_interface
     fn multicasts_leave_by(&mut self, interface: Option<IfIndex>) -> bool {
         if self.multicast_by != interface && set_multicast_interface(&self.socket, interface).is_ok() {
             self.multicast_by = interface;
@@ -69,7 +71,7 @@ impl SendIpv4 {
         self.multicast_by == interface
     }
 
-    /// Header and message in `packet`.
+    /// Builds the IP header and the VRRP message in `self.packet`.
     fn build(
         &mut self,
         transmission: &Transmission,
@@ -84,7 +86,7 @@ impl SendIpv4 {
             Some(_) => (authentication_header::PROTOCOL, HEADER + authentication_header::LEN),
             None => (VRRP as u8, HEADER),
         };
-        // The IP header is written over as a whole.
+        // The IP header need not be cleared, because it is overwritten completely.
         self.packet.truncate(HEADER);
         self.packet.resize(headers, 0);
         transmission.advert.encode(
@@ -109,7 +111,8 @@ fn address(destination: Ipv4Addr) -> (Ipv4Addr, SockAddr) {
     (destination, SocketAddrV4::new(destination, 0).into())
 }
 
-/// The header as keepalived sends it: no fragmentation flags; the kernel fills in the checksum.
+/// Builds the IPv4 header as keepalived sends it, without fragmentation flags. The kernel fills in the
+/// checksum.
 fn header(
     total: u16,
     id: u16,
@@ -130,7 +133,7 @@ fn header(
     header
 }
 
-/// `struct in_pktinfo`: the interface to leave by, and no address.
+/// Builds a `struct in_pktinfo` with the outgoing interface and no address.
 fn packet_info(interface: IfIndex) -> [u8; 12] {
     let mut info = [0; 12];
     info[..4].copy_from_slice(&interface.get().to_ne_bytes());
@@ -142,6 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> the_header_matches_keepalived_except_for_the_checksum
     fn the_header_is_keepalived_s_but_for_the_checksum() {
         let got = header(40, 1, TTL, VRRP as u8, Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(224, 0, 0, 18));
         let captured =

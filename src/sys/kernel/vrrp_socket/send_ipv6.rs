@@ -1,4 +1,4 @@
-//! Sending over IPv6: the kernel builds the header from control messages.
+//! Sends IPv6 adverts. The kernel builds the IP header from control messages.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv6Addr, SocketAddrV6};
@@ -10,10 +10,10 @@ use vrrpd_proto::vrrp::Transmission;
 use super::control::Control;
 use super::{INTERNETWORK_CONTROL, VRRP, if_known, receive_nothing};
 
-/// Hop limit of multicast unless told otherwise (RFC 9568 §5.1.2.3).
+/// Default hop limit of multicast adverts (RFC 9568 §5.1.2.3).
 const MULTICAST_HOPS: u32 = 255;
 
-/// The IPv6 send socket; it serves every interface.
+/// The IPv6 send socket, which is shared by all interfaces.
 pub(super) struct SendIpv6 {
     socket: Socket,
     message: Vec<u8>,
@@ -27,7 +27,7 @@ impl SendIpv6 {
         if_known("IPV6_TCLASS", socket.set_tclass_v6(INTERNETWORK_CONTROL.into()))?;
         socket.set_multicast_hops_v6(MULTICAST_HOPS)?;
         socket.set_multicast_loop_v6(false)?;
-        // As over IPv4, the source need not be an address of this host: since Linux 4.15.
+        // Allow a source that is not a local address, as for IPv4. Needs Linux 4.15.
         if_known("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
         Ok(Self { socket, message: Vec::new() })
     }
@@ -39,7 +39,7 @@ impl SendIpv6 {
         destination: Ipv6Addr,
     ) -> io::Result<()> {
         self.message.clear();
-        // The checksum is there already: IPV6_CHECKSUM stays unset.
+        // The encoder computes the checksum, so `IPV6_CHECKSUM` stays unset.
         transmission.advert.encode(
             &transmission.authentication,
             transmission.checksum,
@@ -62,7 +62,7 @@ impl SendIpv6 {
     }
 }
 
-/// `struct in6_pktinfo`: the source and the interface to leave by.
+/// Builds a `struct in6_pktinfo` with the source address and the outgoing interface.
 fn packet_info(source: Ipv6Addr, interface: Option<IfIndex>) -> [u8; 20] {
     let mut info = [0; 20];
     info[..16].copy_from_slice(&source.octets());
@@ -70,7 +70,7 @@ fn packet_info(source: Ipv6Addr, interface: Option<IfIndex>) -> [u8; 20] {
     info
 }
 
-/// The zone of an address that is only unique on its link.
+/// The scope ID for `address`: the interface index for link-local and multicast addresses, otherwise 0.
 pub(super) fn scope(address: Ipv6Addr, interface: Option<IfIndex>) -> u32 {
     let on_link = address.is_multicast() || address.is_unicast_link_local();
     interface.filter(|_| on_link).map_or(0, IfIndex::get)

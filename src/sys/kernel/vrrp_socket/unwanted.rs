@@ -1,6 +1,7 @@
-//! Packets that no instance here wants. Those of other virtual routers are heard, since they may have our addresses, and those
-//! with a wrong checksum are counted; but a flood of them is kept away by the kernel, for which each costs a tenth of what it
-//! costs us.
+//! Detects floods of packets that have an unknown VRID or a wrong checksum.
+//!
+//! Such packets are normally received: another virtual router may advertise our VIPs, and checksum errors are
+//! counted. During a flood a socket filter drops them, which costs a tenth as much.
 
 use std::time::Duration;
 
@@ -10,14 +11,17 @@ use vrrpd_proto::packet::vrrp::is_garbled;
 
 use super::Received;
 
-/// What is heard of them within a [`WINDOW`]: more than all virtual routers of a link say at the usual interval.
+/// Number of unwanted packets per [`WINDOW`] that counts as a flood: more than all 255 virtual routers of a
+/// link send at the default interval.
+//=> FLOOD_THRESHOLD
 const MOST: u32 = 1_000;
-/// How long the kernel keeps them away, and how long they are counted.
+/// The period over which unwanted packets are counted, and for which the flood filter then stays attached.
 pub(super) const WINDOW: Duration = Duration::from_secs(1);
-/// One checksum of so many is looked at: nearly all are right, and a flood shows in a sample too.
+/// The checksum is verified for one packet in this many. Nearly all are correct, and a flood shows in a
+/// sample too.
 const SAMPLE: u32 = 16;
 
-/// The virtual routers of this host.
+/// The set of VRIDs that are configured on this host.
 pub(super) struct Wanted([bool; 256]);
 
 impl Wanted {
@@ -32,20 +36,24 @@ impl Wanted {
     }
 }
 
-/// Those that one socket has heard.
+/// Counts the unwanted packets of one socket.
 #[derive(Debug)]
+//=> FloodDetector
 pub(super) struct Unwanted {
     since: Instant,
     count: u32,
-    /// Packets since the last sample.
+    /// Number of packets since the last checksum sample.
+    //=> unsampled
     unseen: u32,
 }
 
 impl Unwanted {
     pub(super) const NONE: Self = Self { since: Instant::ZERO, count: 0, unseen: 0 };
 
-    /// For how many with a wrong checksum this packet stands.
+    /// Samples the checksum. Returns the estimated number of packets with a wrong checksum that this packet
+    /// represents.
     #[inline]
+    //=> sample_checksum
     pub(super) fn garbled<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
         self.unseen = (self.unseen + 1) % SAMPLE;
         let is_one = |packet: Received<'_>| {
@@ -54,27 +62,30 @@ impl Unwanted {
         if self.unseen == 0 && is_one(packet()) { SAMPLE } else { 0 }
     }
 
-    /// So many more, at `now`; answers whether that is a flood.
+    /// Counts `more` unwanted packets. Returns whether they amount to a flood.
+    //=> record
     pub(super) fn is_flood(&mut self, now: Instant, more: u32) -> bool {
         if now.since(self.since) >= WINDOW {
-            (self.since, self.count) = (now, 0);
+            self.since = now;
+            self.count = 0;
         }
         self.count += more;
         let is_flood = self.count >= MOST;
-        // A kernel that refuses the filter is not asked again for each packet.
+        // Restart the count, so that a filter that the kernel rejects is not retried for every packet.
         self.count %= MOST;
         is_flood
     }
 }
 
-/// Whether the filter of this socket does. A unicast may have the checksum for a group that only its instance knows, and IPv6
-/// addresses are too long for a sum without loops.
+/// Whether the flood filter of this socket can verify checksums. A unicast advert may have a checksum over a
+/// multicast group that only its instance knows, and IPv6 addresses are too long to sum without a loop.
+//=> verifies_checksums
 pub(super) fn judges_checksums(listen: Listen) -> bool {
     listen.family == Family::V4 && listen.to != ListenTo::Unicast
 }
 
-/// The number of the virtual router that a packet of this socket is about, as far as the kernel can tell it as well: it does
-/// not look behind an authentication header.
+/// Reads the VRID of a packet as the socket filter would. Returns `None` behind an authentication header,
+/// which the filter does not parse.
 pub(super) fn vrid(listen: Listen, packet: &[u8]) -> Option<u8> {
     let header = match listen.family {
         _ if listen.sealed => return None,
