@@ -17,7 +17,7 @@ use vrrpd_sys::script::ScriptPermissions;
 
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::workers::vrrp::instances::Instances;
+use crate::daemon::ipc::instances::Instances;
 use crate::dump::Dump;
 
 /// How many names from [`Report::Interfaces`] are kept. A container host creates new ones without end.

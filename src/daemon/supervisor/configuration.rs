@@ -26,7 +26,7 @@ use vrrpd_sys::script::ScriptPermissions;
 use super::command_line::CommandLine;
 use crate::cli::{MessageFormat, Options, exit, told};
 use crate::daemon::ipc::vrrp::{Pool, Pools, StoredConfig};
-use crate::daemon::workers::vrrp::instances::Instances;
+use crate::daemon::ipc::instances::Instances;
 
 /// How long a file must have been left alone.
 const QUIET: Duration = Duration::from_millis(100);

@@ -9,7 +9,7 @@ use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::bfd::{Arrival, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT, Scope, Session, Sessions};
 use vrrpd_sys::kernel::{BfdEndpoint, BfdReceiver, BfdSender};
 
-use super::keepsakes::Deposit;
+use super::session_store::Deposit;
 
 /// One send socket per session, and the receive sockets that the sessions share.
 pub(super) struct Sockets {

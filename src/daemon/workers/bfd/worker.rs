@@ -20,12 +20,12 @@ use vrrpd_sys::kernel;
 use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::os;
 
-use super::keepsakes::{Deposit, Left, Memory};
+use super::session_store::{Deposit, Left, Memory};
 use super::reporter::Reporter;
 use super::scopes::Scopes;
 use super::sockets::Sockets;
-use super::teller::Teller;
-use super::waiting::wait;
+use super::publisher::Teller;
+use super::poll::wait;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd::{Config, ENCLOSED, Order, WAITS};
 use crate::daemon::ipc::channel;

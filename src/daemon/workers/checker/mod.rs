@@ -4,15 +4,15 @@
 //! decides which real servers get traffic.
 
 mod dumps;
-mod looks;
+mod probes;
 mod namespace;
 mod scripts;
-mod surroundings;
+mod settings;
 mod sync_link;
-mod synchronisation;
+mod sync_daemon;
 mod table_watch;
 mod traffic;
-mod turns;
+mod transitions;
 mod worker;
 
 pub(in crate::daemon) use worker::run;

@@ -7,7 +7,7 @@ use vrrpd_model::units::{Backoff, Instant};
 use vrrpd_proto::balancer::{Balancer, Event, TableEntry};
 use vrrpd_sys::kernel::{self, Ipvs};
 
-use super::surroundings::Surroundings;
+use super::settings::Surroundings;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 
 /// Polls the IPVS table, and backs off while another program keeps emptying it.

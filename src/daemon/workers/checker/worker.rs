@@ -17,13 +17,13 @@ use vrrpd_sys::notify::{Alert, FifoWriters};
 use vrrpd_sys::os;
 
 use super::dumps::Dumps;
-use super::looks::Looks;
+use super::probes::Looks;
 use super::namespace::within;
 use super::scripts::Scripts;
-use super::surroundings::Surroundings;
+use super::settings::Surroundings;
 use super::table_watch::TableWatch;
 use super::traffic::TrafficWatch;
-use super::turns::Turns;
+use super::transitions::Turns;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};

@@ -5,9 +5,9 @@
 
 mod bus;
 mod embedded;
-mod looks;
+mod instance_queries;
 mod master_agent;
-mod pools;
+mod pool_query;
 mod worker;
 
 pub(in crate::daemon) use embedded::EmbeddedServer;

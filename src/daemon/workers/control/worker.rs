@@ -18,9 +18,9 @@ use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::os;
 
 use super::bus::Bus;
-use super::looks::InstanceLooks;
+use super::instance_queries::InstanceLooks;
 use super::master_agent::MasterAgent;
-use super::pools::PoolLook;
+use super::pool_query::PoolLook;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{News, Peer, Question, Start};

@@ -18,9 +18,9 @@ use vrrpd_proto::vrrp::{
 };
 use vrrpd_sys::kernel::{Holder, Ordered};
 
-use super::pointless::GivenUp;
-use super::turns::Turns;
-use super::work::{ANNOUNCEMENTS, News, Order, Slice, Work, whole};
+use super::cancel::GivenUp;
+use super::round_robin::Turns;
+use super::job::{ANNOUNCEMENTS, News, Order, Slice, Work, whole};
 
 /// Number of addresses, routes or rules that one slice adds or removes. Each takes about 0.1 ms.
 //=> CHANGES_PER_SLICE

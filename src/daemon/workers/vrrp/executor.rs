@@ -19,8 +19,8 @@ use vrrpd_sys::script::{Agents, Runner, ScriptPermissions};
 
 use super::backlog::Backlog;
 use super::complaints::{Complaints, complain, complain_of};
-use super::stores::Stores;
-use super::work::Slice;
+use super::etcd_clients::Stores;
+use super::job::Slice;
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::doing::Doing;
 

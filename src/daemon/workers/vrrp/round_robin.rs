@@ -8,8 +8,8 @@ use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::Subject;
 
-use super::pointless::place;
-use super::work::{Order, Work};
+use super::cancel::place;
+use super::job::{Order, Work};
 
 /// Holds the remaining jobs of the instances that have had a turn, until all other instances have had one.
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel::{self, Fact, Ipvs, Marks, Refusal, Timeouts};
 
 use super::namespace::within;
-use super::synchronisation::Synchronisation;
+use super::sync_daemon::Synchronisation;
 use crate::daemon::ipc::checker::{Report, Traces};
 
 /// Delay before a rejected change is retried.

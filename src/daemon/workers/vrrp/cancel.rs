@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Routing};
 
-use super::work::{News, Work};
+use super::job::{News, Work};
 
 /// The addresses, or the routes and rules, that an instance is releasing.
 //=> Released
