@@ -41,7 +41,6 @@ pub fn run(options: &Options, warnings: &[String]) -> u8 {
     if let Some(status) = init::look_after_daemon() {
         return status;
     }
-    os::keep_no_large_pieces();
     let heritage = Heritage::left();
     let log = |ident: &str| LogSettings {
         ident: ident.to_owned(),

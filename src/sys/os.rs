@@ -256,49 +256,14 @@ pub fn take_descriptors(socket: impl AsFd) -> io::Result<Vec<OwnedFd>> {
     Ok(found)
 }
 
-/// Has each large piece of memory go back to the kernel as soon as it is free. glibc stops to do so after the first one, and
-/// would keep for ever what thousands of instances took to change their state.
-pub fn keep_no_large_pieces() {
-    #[cfg(target_env = "gnu")]
-    // SAFETY: the call takes integers only.
-    unsafe {
-        libc::mallopt(libc::M_MMAP_THRESHOLD, 64 * 1024);
-    }
-}
-
-/// Gives back what nobody uses any more: glibc would keep what reading a configuration took, and the kernel maps the whole
-/// program, of which a start needs much that never runs again.
+/// Returns free heap memory to the kernel. glibc would otherwise keep what loading a configuration has used.
+//=> trim_heap
 pub fn give_memory_back() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the call takes an integer only.
     unsafe {
         libc::malloc_trim(0);
     }
-    // SAFETY: the function is of the type that is asked for, and needs no data.
-    unsafe {
-        libc::dl_iterate_phdr(Some(unmap_program), std::ptr::null_mut());
-    }
-}
-
-/// Forgets where the pages of the program itself are, of which `info` tells first. Those that are needed come back one by one
-/// from the file, which nobody can change while it runs; locked ones stay.
-unsafe extern "C" fn unmap_program(info: *mut libc::dl_phdr_info, _: usize, _: *mut libc::c_void) -> i32 {
-    const PAGE: usize = 4096;
-    // SAFETY: the loader lends a whole `dl_phdr_info` for the time of this call, with as many headers as it says.
-    let (base, segments) = unsafe {
-        let info = &*info;
-        (info.dlpi_addr, std::slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()))
-    };
-    let constant =
-        |segment: &&libc::Elf64_Phdr| segment.p_type == libc::PT_LOAD && segment.p_flags & libc::PF_W == 0;
-    for segment in segments.iter().filter(constant) {
-        let from = (base + segment.p_vaddr) as usize;
-        let (first, end) = (from.next_multiple_of(PAGE), (from + segment.p_memsz as usize) / PAGE * PAGE);
-        // SAFETY: these whole pages are the program's and cannot be written to, so the file has what they hold.
-        unsafe { libc::madvise(first as *mut libc::c_void, end.saturating_sub(first), libc::MADV_DONTNEED) };
-    }
-    // The libraries are everybody's.
-    1
 }
 
 fn complain(keyword: &str, result: io::Result<()>) {

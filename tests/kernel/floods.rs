@@ -48,9 +48,10 @@ fn a_flood_of_an_unknown_virtual_router_is_kept_away_for_a_moment_and_hides_no_o
                 assert_eq!(heard(&mut sockets), BURST);
                 sockets.want(wanted());
                 assert!((0..1_000).any(|_| heard(&mut sockets) == 0), "{group_address}");
-                let until = kernel::now() + Duration::from_millis(1_100);
-                while kernel::now() < until {
-                    sockets.wait(kernel::now(), until).unwrap();
+                if let Some(deadline) = sockets.deadline() {
+                    assert!(deadline <= kernel::now() + Duration::from_secs(1));
+                    kernel::rest_until(deadline).await;
+                    assert!(sockets.try_receive().is_none());
                 }
                 assert_eq!(heard(&mut sockets), BURST, "a second later");
             });

@@ -1,13 +1,15 @@
 //! Sending and receiving adverts through raw sockets.
 
 use std::net::IpAddr;
+use std::os::fd::AsFd;
 use std::time::Duration;
 
+use nix::poll::{PollFd, PollFlags, poll};
 use vrrpd::packet::{Addresses, Advert, Authentication, ChecksumForm};
 use vrrpd::units::{AdvertInterval, Centiseconds, Family, IfIndex, Seconds, Vrid, WirePriority};
 use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::vrrp::Transmission;
-use vrrpd_sys::kernel::{self, Contents, VrrpSockets};
+use vrrpd_sys::kernel::{Contents, VrrpSockets};
 
 use crate::fixtures::{Namespace, alone, index, ip, wait, with_link, with_peer};
 use crate::wire::{Wire, bytes, is_vrrp};
@@ -96,42 +98,19 @@ pub(crate) fn hear(sockets: &mut VrrpSockets) -> Heard {
         if let Some(incoming) = try_hear(sockets) {
             return incoming;
         }
-        wait_for_one(sockets);
+        let ready = poll(&mut [PollFd::new(sockets.as_fd(), PollFlags::POLLIN)], 20_000_u16);
+        assert_eq!(ready, Ok(1), "no packet has arrived");
     }
 }
 
-/// Waits for a packet, for at most 20 s.
-fn wait_for_one(sockets: &mut VrrpSockets) {
-    let now = kernel::now();
-    sockets.wait(now, now + Duration::from_secs(20)).unwrap();
-}
-
-/// Counts the wake-ups during 50 ms in which no packet arrives.
-//=> spurious_wake_ups
-fn wake_ups_in_vain(sockets: &mut VrrpSockets) -> u32 {
-    let (mut woken, until) = (0, kernel::now() + Duration::from_millis(50));
-    while kernel::now() < until {
-        sockets.wait(kernel::now(), until).unwrap();
+/// Counts how often the sockets become readable during 50 ms in which nothing arrives.
+async fn spurious_wake_ups(sockets: &mut VrrpSockets) -> u32 {
+    let (mut woken, until) = (0, tokio::time::Instant::now() + Duration::from_millis(50));
+    while tokio::time::timeout_at(until, sockets.readable()).await.is_ok() {
         assert_eq!(try_hear(sockets), None);
         woken += 1;
     }
     woken
-}
-
-#[test]
-fn a_wait_vouches_for_its_deadline_only_when_it_has_lasted_until_then() {
-    wait(async {
-        let mut sockets = VrrpSockets::new().unwrap();
-        let soon = kernel::now() + Duration::from_millis(20);
-        while sockets.looked() < soon {
-            sockets.wait(kernel::now(), soon).unwrap();
-            assert!(sockets.looked() <= kernel::now());
-        }
-        // Pending work in the runtime ends the next wait immediately.
-        let (_writable, began) = (tokio::net::UnixStream::pair().unwrap(), kernel::now());
-        assert!(sockets.wait(began, began + Duration::from_secs(20)).unwrap());
-        assert_eq!(sockets.looked(), began);
-    });
 }
 
 #[test]
@@ -207,7 +186,7 @@ fn an_ipv4_packet_is_handed_out_with_its_header() {
             let mut sockets = VrrpSockets::new().unwrap();
             sockets.listen(&group("hv0", GROUP4)).unwrap();
             send(&peer, || transmission(Some("peer0"), "10.0.0.1", GROUP4));
-            wait_for_one(&mut sockets);
+            sockets.readable().await.unwrap();
             let received = sockets.try_receive().expect("a packet waits");
             let Contents::Ipv4(packet) = received.contents else { panic!("{received:?}") };
             let captured = "45c0002800010000ff70d0910a000001e00000122133960100013e660a0000640000000000000000";
@@ -362,7 +341,7 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
                     Some("10.0.0.3")
                 );
                 assert_eq!(try_hear(&mut sockets), None);
-                let woken = wake_ups_in_vain(&mut sockets);
+                let woken = spurious_wake_ups(&mut sockets).await;
                 assert!(woken < 5, "round {round}: woken {woken} times for nothing");
             }
         });
@@ -403,7 +382,7 @@ fn a_link_that_vanishes_keeps_nobody_awake_and_cannot_be_listened_to() {
                 sockets.listen(listen).unwrap();
             }
             ip("link del hv0");
-            let woken = wake_ups_in_vain(&mut sockets);
+            let woken = spurious_wake_ups(&mut sockets).await;
             assert!(woken < 100, "woken {woken} times for nothing");
             for listen in &listen {
                 sockets.unlisten(listen);

@@ -1,13 +1,17 @@
 //! Messages between the supervisor and the VRRP process.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::Fingerprint;
 use vrrpd_control::{Changed, Description, Slice};
 use vrrpd_model::config::virtual_server::Service;
-use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpTakeover};
+use vrrpd_model::config::{
+    Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance, VrrpTakeover,
+};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{Balanced, InstanceId, Ordered, Steer, Steered, Unmanaged};
 use vrrpd_proto::vrrp::{Memory, Notice, Past, Rejection};
@@ -15,9 +19,9 @@ use vrrpd_sys::kernel::{self, ChangedSetting};
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
 
+use crate::daemon::ipc::instances::Instances;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::ipc::instances::Instances;
 use crate::dump::Dump;
 
 /// How many names from [`Report::Interfaces`] are kept. A container host creates new ones without end.
@@ -168,6 +172,17 @@ pub(in crate::daemon) struct PackedConfig {
 }
 
 impl PackedConfig {
+    /// Deserializes the configuration, sharing the instances found in `known`. Also returns the instances' fingerprints.
+    pub(in crate::daemon) fn unpack_after(
+        &self,
+        known: &FxHashMap<u64, Arc<VrrpInstance>>,
+    ) -> (WorkerConfig<Service>, Vec<u64>) {
+        let mut config = self.without_instances();
+        let (instances, fingerprints) = self.instances.unpack_after(known);
+        config.model.instances = instances;
+        (config, fingerprints)
+    }
+
     /// The Model with those instances that differ from all `before`.
     pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
         Model { instances: self.instances.new_after(&before.instances), ..self.without_instances().model }

@@ -25,8 +25,8 @@ use vrrpd_sys::script::ScriptPermissions;
 
 use super::command_line::CommandLine;
 use crate::cli::{MessageFormat, Options, exit, told};
-use crate::daemon::ipc::vrrp::{Pool, Pools, StoredConfig};
 use crate::daemon::ipc::instances::Instances;
+use crate::daemon::ipc::vrrp::{Pool, Pools, StoredConfig};
 
 /// How long a file must have been left alone.
 const QUIET: Duration = Duration::from_millis(100);

@@ -4,13 +4,14 @@
 
 use std::io;
 use std::net::IpAddr;
-use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::epoll::Epoll;
 use nix::sys::inotify::Inotify;
-use nix::sys::timerfd::{ClockId, TimerFd, TimerFlags};
+use nix::sys::timerfd::TimerFd;
 use socket2::{SockAddr, SockAddrStorage, Socket};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -89,6 +90,11 @@ impl<T: Owner> Watched<T> {
         Ok(())
     }
 
+    /// Polls for readability. Cheaper than [`Self::readable`], but wakes only the last task that called it.
+    pub(super) fn poll_readable(&self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.0.poll_read_ready(context).map_ok(|mut guard| guard.retain_ready())
+    }
+
     /// Clears the readiness after a read returned EAGAIN, so that [`Self::readable`] waits for new data.
     pub(super) fn drained(&self) {
         // Only the side effect of clearing the readiness matters.
@@ -100,41 +106,6 @@ impl<T: Owner> Watched<T> {
 pub(super) fn timer_of(descriptor: OwnedFd) -> TimerFd {
     // SAFETY: it is open and nobody else's, and what it refers to only matters to the kernel, which refuses a wrong one.
     unsafe { TimerFd::from_owned_fd(descriptor) }
-}
-
-/// Descriptors among which the runtime's is looked for: it was opened at the start, among the first.
-const DESCRIPTORS: RawFd = 65_536;
-
-/// A copy of the epoll descriptor with which the runtime of this thread waits: it is readable while the runtime has
-/// something to do. No crate tells it, but among all descriptors it is the one that knows what was registered there.
-///
-/// # Errors
-/// No descriptor left.
-///
-/// # Panics
-/// As [`Watched::new`].
-pub(super) fn runtime_descriptor() -> io::Result<OwnedFd> {
-    let known = Watched::new(TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC)?)?;
-    let known = known.get().descriptor();
-    for number in 0..DESCRIPTORS {
-        let mut event = libc::epoll_event { events: 0, u64: 0 };
-        // SAFETY: both numbers are integers to the kernel, which refuses what is not open or no epoll descriptor, and
-        // `event` outlives the call.
-        let added = unsafe { libc::epoll_ctl(number, libc::EPOLL_CTL_ADD, known, &raw mut event) };
-        if added == 0 {
-            // SAFETY: as above; this takes back what was just added to somebody else's.
-            unsafe { libc::epoll_ctl(number, libc::EPOLL_CTL_DEL, known, &raw mut event) };
-        } else if io::Error::last_os_error().raw_os_error() == Some(libc::EEXIST) {
-            // SAFETY: the call takes integers only.
-            let copy = unsafe { libc::fcntl(number, libc::F_DUPFD_CLOEXEC, 0) };
-            if copy < 0 {
-                return Err(io::Error::last_os_error());
-            }
-            // SAFETY: the kernel has just opened it for us.
-            return Ok(unsafe { OwnedFd::from_raw_fd(copy) });
-        }
-    }
-    Err(io::Error::other("the runtime does not wait by epoll"))
 }
 
 /// The `sockaddr_ll` for sending a complete Ethernet frame through `interface`.

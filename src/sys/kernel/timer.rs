@@ -1,6 +1,7 @@
 //! Timers based on timerfd. tokio's timer wheel fires 1 to 2 ms late, which is too much for adverts.
 
 use std::cell::Cell;
+use std::future::poll_fn;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
@@ -49,13 +50,28 @@ impl DeadlineTimer {
         Ok(())
     }
 
+    /// Like [`Self::set`], but keeps an earlier deadline until less than a third of the time to `deadline` is left.
+    ///
+    /// This saves most system calls for a deadline that each advert postpones. A BACKUP waits for three intervals, so the
+    /// timer still never expires early while adverts arrive on time.
+    ///
+    /// # Errors
+    /// `timerfd_settime` failed.
+    pub fn set_no_later_than(&mut self, now: Instant, deadline: Instant) -> io::Result<()> {
+        let left = |at: Instant| at.as_nanos().saturating_sub(now.as_nanos());
+        match self.armed {
+            Some(armed) if armed <= deadline && left(armed) >= left(deadline) / 3 => Ok(()),
+            _ => self.set(Some(deadline)),
+        }
+    }
+
     /// Waits until the deadline has passed, and disarms the timer. Cancel-safe.
     ///
     /// # Errors
     /// The runtime is shutting down.
     pub async fn expired(&mut self) -> io::Result<()> {
         loop {
-            self.timer.readable().await?;
+            poll_fn(|context| self.timer.poll_readable(context)).await?;
             // Checking the clock saves the system call of reading the timerfd. Its expiry count is reset when
             // it is set again.
             self.timer.drained();
@@ -121,47 +137,6 @@ impl OthersAlarm {
             let _ = self.timer.set(at, TimerSetTimeFlags::TFD_TIMER_ABSTIME);
             self.at.set(until);
         }
-    }
-}
-
-/// The same for who waits without the runtime. It may ring early, but never late.
-pub(super) struct Alarm {
-    timer: TimerFd,
-    armed: Option<Instant>,
-}
-
-impl Alarm {
-    /// One that is not set.
-    pub(super) fn new() -> io::Result<Self> {
-        let flags = TimerFlags::TFD_NONBLOCK | TimerFlags::TFD_CLOEXEC;
-        Ok(Self { timer: TimerFd::new(ClockId::CLOCK_MONOTONIC, flags)?, armed: None })
-    }
-
-    /// Becomes readable at the deadline at the latest. One that moves on with each advert costs a system call only when two
-    /// thirds of the time to it are gone. That is less than the three intervals for which a backup waits: where adverts come in
-    /// time, it never rings for nothing.
-    pub(super) fn set(&mut self, now: Instant, deadline: Instant) -> io::Result<()> {
-        let left = |at: Instant| at.as_nanos().saturating_sub(now.as_nanos());
-        if let Some(armed) = self.armed
-            && armed <= deadline
-            && left(armed) >= left(deadline) / 3
-        {
-            return Ok(());
-        }
-        self.timer.set(Expiration::OneShot(absolute(deadline)), TimerSetTimeFlags::TFD_TIMER_ABSTIME)?;
-        self.armed = Some(deadline);
-        Ok(())
-    }
-
-    /// It has become readable; answers for when it was set.
-    pub(super) fn rang(&mut self) -> Option<Instant> {
-        self.armed.take()
-    }
-}
-
-impl AsFd for Alarm {
-    fn as_fd(&self) -> BorrowedFd<'_> {
-        self.timer.as_fd()
     }
 }
 
@@ -241,6 +216,18 @@ mod tests {
             other.put_off(later);
             timer.expired().await.unwrap();
             assert!(now() >= later);
+        });
+    }
+
+    #[test]
+    fn a_lazily_set_timer_may_expire_early_but_never_late() {
+        run(async {
+            let mut timer = DeadlineTimer::new().unwrap();
+            let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+            for (now, deadline, armed) in [(0, 30, 30), (10, 40, 30), (21, 51, 51), (22, 25, 25)] {
+                timer.set_no_later_than(at(now), at(deadline)).unwrap();
+                assert_eq!(timer.armed, Some(at(armed)), "at {now} s");
+            }
         });
     }
 

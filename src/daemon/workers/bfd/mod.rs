@@ -4,12 +4,12 @@
 //! Its sockets and session states are kept where a standby process finds them. It publishes session states
 //! directly to the VRRP and checker processes, without involving the supervisor.
 
-mod session_store;
+mod poll;
+mod publisher;
 mod reporter;
 mod scopes;
+mod session_store;
 mod sockets;
-mod publisher;
-mod poll;
 mod worker;
 
 pub(in crate::daemon) use worker::run;

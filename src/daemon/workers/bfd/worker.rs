@@ -20,12 +20,12 @@ use vrrpd_sys::kernel;
 use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::os;
 
-use super::session_store::{Deposit, Left, Memory};
+use super::poll::wait;
+use super::publisher::Teller;
 use super::reporter::Reporter;
 use super::scopes::Scopes;
+use super::session_store::{Deposit, Left, Memory};
 use super::sockets::Sockets;
-use super::publisher::Teller;
-use super::poll::wait;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd::{Config, ENCLOSED, Order, WAITS};
 use crate::daemon::ipc::channel;

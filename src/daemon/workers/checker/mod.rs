@@ -4,12 +4,12 @@
 //! decides which real servers get traffic.
 
 mod dumps;
-mod probes;
 mod namespace;
+mod probes;
 mod scripts;
 mod settings;
-mod sync_link;
 mod sync_daemon;
+mod sync_link;
 mod table_watch;
 mod traffic;
 mod transitions;

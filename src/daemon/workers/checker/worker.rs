@@ -17,8 +17,8 @@ use vrrpd_sys::notify::{Alert, FifoWriters};
 use vrrpd_sys::os;
 
 use super::dumps::Dumps;
-use super::probes::Looks;
 use super::namespace::within;
+use super::probes::Looks;
 use super::scripts::Scripts;
 use super::settings::Surroundings;
 use super::table_watch::TableWatch;

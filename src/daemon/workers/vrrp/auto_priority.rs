@@ -12,7 +12,7 @@ const PAUSE: Duration = Duration::from_secs(60);
 
 /// Decides when to raise the `SCHED_RR` priority of the VRRP process.
 #[derive(Debug)]
-pub(in crate::daemon) struct AutoPriority {
+pub(super) struct AutoPriority {
     /// `max_auto_priority`; `None` disables increases.
     //=> max
     most: Option<u8>,
@@ -24,7 +24,7 @@ pub(in crate::daemon) struct AutoPriority {
 }
 
 impl AutoPriority {
-    pub(in crate::daemon) fn new(options: &ProcessOptions) -> Self {
+    pub(super) fn new(options: &ProcessOptions) -> Self {
         Self {
             most: options.max_auto_priority,
             delay: options.min_auto_priority_delay.unwrap_or(ProcessOptions::MIN_AUTO_PRIORITY_DELAY),
@@ -35,7 +35,7 @@ impl AutoPriority {
 
     /// Records that a timer due at `due` was handled at `now`. Returns the new priority if it must be raised.
     //=> record_timer
-    pub(in crate::daemon) fn late(&mut self, due: Instant, now: Instant) -> Option<u8> {
+    pub(super) fn late(&mut self, due: Instant, now: Instant) -> Option<u8> {
         let higher = self.now_at + 1;
         let rises = self.most.is_some_and(|most| higher <= most);
         if !rises || now < self.not_before || now.since(due) < self.delay {

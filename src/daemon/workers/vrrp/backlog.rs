@@ -19,8 +19,8 @@ use vrrpd_proto::vrrp::{
 use vrrpd_sys::kernel::{Holder, Ordered};
 
 use super::cancel::GivenUp;
-use super::round_robin::Turns;
 use super::job::{ANNOUNCEMENTS, News, Order, Slice, Work, whole};
+use super::round_robin::Turns;
 
 /// Number of addresses, routes or rules that one slice adds or removes. Each takes about 0.1 ms.
 //=> CHANGES_PER_SLICE
@@ -31,7 +31,7 @@ const ROOM: usize = 64;
 
 /// The jobs that have not been completed yet.
 #[derive(Debug, Default)]
-pub(in crate::daemon) struct Backlog {
+pub(super) struct Backlog {
     waiting: VecDeque<Order>,
     /// Total number of jobs queued so far; the source of their sequence numbers.
     //=> last_sequence
@@ -65,7 +65,7 @@ struct HeldUp {
 
 impl Backlog {
     /// Queues the job for `action`. An advert is never queued: it is returned, to be sent at once.
-    pub(in crate::daemon) fn push(&mut self, id: InstanceId, action: Action) -> Option<Transmission> {
+    pub(super) fn push(&mut self, id: InstanceId, action: Action) -> Option<Transmission> {
         self.forget_if_done();
         let work = match action {
             Action::Send(transmission) => return Some(transmission),
@@ -165,27 +165,27 @@ impl Backlog {
     }
 
     /// Queues the removal of a VMAC or ipvlan interface, which follows the removal of its addresses.
-    pub(in crate::daemon) fn push_removal(&mut self, own: Arc<OwnInterface>) {
+    pub(super) fn push_removal(&mut self, own: Arc<OwnInterface>) {
         self.push_for_all([Work::RemoveInterface(own)]);
     }
 
     /// Queues the addition of static addresses, routes and rules.
     //=> add_statics
-    pub(in crate::daemon) fn keep(&mut self, places: HeldResources) {
+    pub(super) fn keep(&mut self, places: HeldResources) {
         self.taking.insert(None);
         self.push_for_all([Work::Add(places.addresses, 0, None), Work::AddRouting(places.routing, 0)]);
     }
 
     /// Queues the removal of static addresses, routes and rules.
     //=> remove_statics
-    pub(in crate::daemon) fn drop_all(&mut self, places: HeldResources) {
+    pub(super) fn drop_all(&mut self, places: HeldResources) {
         self.forget(None, &GivenUp::routing(&places.routing));
         self.forget_addresses(None, &places.addresses);
         self.push_for_all([Work::RemoveRouting(places.routing, 0), Work::Remove(places.addresses, 0)]);
     }
 
     /// Queues the removal of unused firewall tables that a previous VRRP process left.
-    pub(in crate::daemon) fn sweep_firewall(&mut self) {
+    pub(super) fn sweep_firewall(&mut self) {
         self.push_for_all([Work::SweepFirewall]);
     }
 
@@ -201,7 +201,7 @@ impl Backlog {
     }
 
     /// The addresses for which `no_accept` firewall rules are queued.
-    pub(in crate::daemon) fn blocks(&self) -> impl Iterator<Item = (InstanceId, Arc<[InterfaceAddress]>)> {
+    pub(super) fn blocks(&self) -> impl Iterator<Item = (InstanceId, Arc<[InterfaceAddress]>)> {
         self.orders().filter_map(|order| match order {
             Order { of: Some(id), work: Work::Block(addresses), .. } => Some((*id, addresses.clone())),
             _ => None,
@@ -210,10 +210,7 @@ impl Backlog {
 
     /// The routes and rules whose addition is queued for the owner `of`.
     //=> pending_routing
-    pub(in crate::daemon) fn routing_to_come(
-        &self,
-        of: Option<InstanceId>,
-    ) -> impl Iterator<Item = &Routing> {
+    pub(super) fn routing_to_come(&self, of: Option<InstanceId>) -> impl Iterator<Item = &Routing> {
         let to_come = self.orders().filter_map(move |order| match order {
             Order { of: id, work: Work::AddRouting(routing, _), .. } if *id == of => Some(&**routing),
             _ => None,
@@ -224,26 +221,26 @@ impl Backlog {
     /// Suspends all present and future jobs of instance `id` until the firewall has completed the change
     /// `until`.
     //=> suspend
-    pub(in crate::daemon) fn hold_up(&mut self, id: InstanceId, until: Ordered, patience_ends: Instant) {
+    pub(super) fn hold_up(&mut self, id: InstanceId, until: Ordered, patience_ends: Instant) {
         self.held_up.insert(id, HeldUp { until, patience_ends, work: Vec::new() });
     }
 
     /// The earliest timeout of a wait for firewall rules. The wait is limited because a MASTER without its
     /// VIPs is useless.
     //=> firewall_timeout
-    pub(in crate::daemon) fn patience_ends(&self) -> Option<Instant> {
+    pub(super) fn patience_ends(&self) -> Option<Instant> {
         self.held_up.values().map(|held_up| held_up.patience_ends).min()
     }
 
     /// Resumes the instances whose wait for firewall rules has timed out.
     //=> resume_timed_out
-    pub(in crate::daemon) fn lose_patience(&mut self, now: Instant) {
+    pub(super) fn lose_patience(&mut self, now: Instant) {
         self.release(|_, held_up| held_up.patience_ends <= now);
     }
 
     /// Resumes the instances whose firewall rules have been installed.
     //=> resume_ready
-    pub(in crate::daemon) fn go_on(&mut self, is_installed: impl Fn(Ordered) -> bool) {
+    pub(super) fn go_on(&mut self, is_installed: impl Fn(Ordered) -> bool) {
         self.release(|_, held_up| is_installed(held_up.until));
     }
 
@@ -259,22 +256,22 @@ impl Backlog {
     }
 
     /// Whether a notification of this instance is still queued.
-    pub(in crate::daemon) fn has_notice(&self, instance: InstanceId) -> bool {
+    pub(super) fn has_notice(&self, instance: InstanceId) -> bool {
         self.notices.contains_key(&instance)
     }
 
     /// Whether all jobs are complete.
-    pub(in crate::daemon) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.orders().next().is_none() && self.held_up.is_empty()
     }
 
     /// Whether no job can run at the moment: the queue is empty or waits for firewall rules.
-    pub(in crate::daemon) fn is_idle(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.orders().next().is_none() || self.stuck
     }
 
     /// Takes the next slice of work from the queue.
-    pub(in crate::daemon) fn next(&mut self) -> Option<Slice> {
+    pub(super) fn next(&mut self) -> Option<Slice> {
         while self.set_aside() || self.turns.give_way(&mut self.waiting) {}
         self.stuck = self.waiting.front().is_some_and(|order| self.comes_after_those_held_up(order));
         if self.stuck {

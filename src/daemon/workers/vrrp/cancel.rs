@@ -10,25 +10,25 @@ use super::job::{News, Work};
 
 /// The addresses, or the routes and rules, that an instance is releasing.
 //=> Released
-pub(in crate::daemon) enum GivenUp<'a> {
+pub(super) enum GivenUp<'a> {
     Addresses(HashSet<(IfIndex, IpAddr)>),
     /// Routes and rules, in the order in which they were added.
     Routing(&'a [Routing]),
 }
 
 impl<'a> GivenUp<'a> {
-    pub(in crate::daemon) fn addresses(gone: &[InterfaceAddress]) -> Self {
+    pub(super) fn addresses(gone: &[InterfaceAddress]) -> Self {
         Self::Addresses(gone.iter().map(place).collect())
     }
 
-    pub(in crate::daemon) fn routing(gone: &'a [Routing]) -> Self {
+    pub(super) fn routing(gone: &'a [Routing]) -> Self {
         Self::Routing(gone)
     }
 
     /// Removes the additions and announcements of the released items from `work`. Returns whether any work is
     /// left.
     //=> cancel_in
-    pub(in crate::daemon) fn cut(&self, work: &mut Work) -> bool {
+    pub(super) fn cut(&self, work: &mut Work) -> bool {
         match (self, work) {
             (Self::Addresses(gone), Work::Add(addresses, done, news)) => {
                 let told = news.as_ref().map_or(*done, |news| news.seen);
@@ -72,6 +72,6 @@ impl<'a> GivenUp<'a> {
 
 /// The identity of an address in the backlog: its interface and its IP address.
 //=> address_key
-pub(in crate::daemon) fn place(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
+pub(super) fn place(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
     (placed.interface, placed.address.prefix.address())
 }

@@ -52,8 +52,8 @@ pub(super) struct Stores {
     unasked: VecDeque<Answer>,
     /// No client process is started before this time.
     start_at: Instant,
-    pub(super) tokens: Tokens,
-    pub(super) cache: StoreCache,
+    tokens: Tokens,
+    cache: StoreCache,
 }
 
 impl Default for Stores {
@@ -151,6 +151,14 @@ impl Client {
 }
 
 impl Stores {
+    pub(super) fn tokens(&mut self) -> &mut Tokens {
+        &mut self.tokens
+    }
+
+    pub(super) fn cache(&mut self) -> &mut StoreCache {
+        &mut self.cache
+    }
+
     /// Sends a query to etcd. A lease revocation is held back until [`Self::addresses_are_gone`]. Must be
     /// called within the tokio runtime.
     //=> query

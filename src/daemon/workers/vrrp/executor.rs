@@ -1,135 +1,174 @@
-//! Everything that acts on the host, under one roof: an action goes in, what came of it comes out as an event.
+//! Executes the engine's actions on the host: addresses, routes, interfaces, the firewall, scripts and etcd queries.
 
+use std::fmt::Display;
 use std::io;
 use std::time::Duration;
 
 use tracing::{error, info, warn};
-use vrrpd_model::config::{FirewallTable, Model, NetlinkBuffers, OwnInterface};
-use vrrpd_model::units::{IfName, Instant};
+use vrrpd_model::config::{Model, OwnInterface};
+use vrrpd_model::units::{IfName, Instant, LogLimit};
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, Listen, Make};
 use vrrpd_proto::notify::fifo_line;
-use vrrpd_proto::track::ScriptAction;
-use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind, Transmission};
+use vrrpd_proto::takeover::services::CallId;
+use vrrpd_proto::track::{LinkAddress, ScriptAction};
+use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind};
 use vrrpd_sys::kernel::{
-    self, AddressChange, Addresses, Announcer, ChangedSetting, Claims, Fact, Firewall, OwnInterfaces,
-    OwnRemovals, Removal, RoutingTables, VrrpSockets,
+    self, AddressChange, AddressError, Addresses, Announcer, ChangedSetting, Claims, Fact, Firewall, Monitor,
+    OwnInterfaces, Removal, RoutingTables, VrrpSockets,
 };
 use vrrpd_sys::notify::{FifoWriters, Hooks};
-use vrrpd_sys::script::{Agents, Runner, ScriptPermissions};
+use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions};
 
 use super::backlog::Backlog;
-use super::complaints::{Complaints, complain, complain_of};
+use super::driver::Driver;
 use super::etcd_clients::Stores;
 use super::job::Slice;
 use crate::daemon::ipc::state_file::StateWriter;
+use crate::daemon::ipc::vrrp::{Report, listeners};
 use crate::daemon::process::doing::Doing;
 
-/// How long an address waits for the rules that keep packets from it: as long as a peer would wait for a silent master.
-const BLOCK_PATIENCE: Duration = Duration::from_secs(3);
+/// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
+const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a shutdown waits for FIFO readers to accept the last lines.
+pub(super) const FIFO_TIMEOUT: Duration = Duration::from_secs(1);
+/// Minimum interval between log messages about an interface or a receive socket that cannot be created.
+const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Everything that acts on the host.
-pub(in crate::daemon) struct Executor {
-    pub(in crate::daemon) sockets: VrrpSockets,
-    pub(in crate::daemon) addresses: Addresses,
-    pub(in crate::daemon) own_interfaces: OwnInterfaces,
-    pub(in crate::daemon) routing: RoutingTables,
-    pub(in crate::daemon) firewall: Firewall,
-    announcer: Announcer,
-    /// Others that claim addresses which we serve.
-    pub(in crate::daemon) claims: Claims,
-    /// Addresses came or went since [`Self::listen_for_claims`].
-    addresses_changed: bool,
-    pub(in crate::daemon) scripts: Runner,
-    pub(in crate::daemon) agents: Agents,
-    /// Who asks stores for leases.
-    pub(super) stores: Stores,
-    pub(in crate::daemon) hooks: Hooks,
-    /// What a successor finds when this process is killed.
-    pub(in crate::daemon) states: StateWriter,
-    pub(in crate::daemon) fifos: FifoWriters,
-    /// Those of which the supervisor is to hear.
-    notices: Vec<(InstanceId, Notice)>,
-    pub(super) complaints: Complaints,
+/// Owns everything through which the VRRP process changes the host.
+pub(super) struct Executor {
     backlog: Backlog,
+    addresses: Addresses,
+    own_interfaces: OwnInterfaces,
+    routing: RoutingTables,
+    firewall: Firewall,
+    announcer: Announcer,
+    /// Detects other hosts that announce our VIPs by ARP or neighbour discovery.
+    claims: Claims,
+    /// VIPs were added or removed since the filter of `claims` was updated.
+    addresses_changed: bool,
+    scripts: Runner,
+    agents: Agents,
+    etcd: Stores,
+    hooks: Hooks,
+    fifos: FifoWriters,
+    /// Notifications for which the supervisor must send mail.
+    mails: Vec<(InstanceId, Notice)>,
+    interface_errors: LogLimit<IfName>,
+    listen_errors: LogLimit<Listen>,
+    /// The shutdown leaves the VIPs in place (`-V`).
     leaves_everything: bool,
 }
 
+/// Something that has completed or changed on the host.
+pub(super) enum Outcome {
+    /// An event for the engine.
+    Event(Event<'static>),
+    /// The agent for a call has been started with this PID.
+    AgentStarted(CallId, i32),
+    /// The executor has handled it, and may have new work or a new deadline.
+    Handled,
+}
+
 impl Executor {
-    /// Opens what needs opening. Needs the runtime.
+    /// Opens the kernel sockets. `changed` lists the sysctls that a previous process did not restore.
     ///
-    /// # Errors
-    /// The kernel's refusal of a socket, for want of CAP_NET_RAW or CAP_NET_ADMIN among others.
-    pub(in crate::daemon) fn new(
-        permissions: ScriptPermissions,
+    /// Must be called within the tokio runtime.
+    pub(super) fn new(
+        addresses: Addresses,
         changed: Vec<ChangedSetting>,
-        own: OwnRemovals,
-        firewall: FirewallTable,
-        states: StateWriter,
+        model: &Model,
+        permissions: ScriptPermissions,
+        fifos: &[String],
     ) -> io::Result<Self> {
-        let mut addresses = Addresses::new(own).doing("ask the kernel for addresses")?;
-        addresses.check_permission().doing("change addresses, which takes CAP_NET_ADMIN")?;
-        Ok(Self {
-            sockets: VrrpSockets::new().doing("open a socket for adverts, which takes CAP_NET_RAW")?,
+        let mut executor = Self {
+            backlog: Backlog::default(),
             addresses,
             own_interfaces: OwnInterfaces::new(changed).doing("ask the kernel for interfaces")?,
             routing: RoutingTables::new().doing("ask the kernel for routes")?,
-            firewall: Firewall::new(firewall),
+            firewall: Firewall::new(model.global.firewall.clone()),
             announcer: Announcer::new().doing("open a socket for gratuitous ARP")?,
             claims: Claims::default(),
             addresses_changed: false,
+            scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
-            stores: Stores::default(),
-            hooks: Hooks::new(permissions.clone()),
-            states,
-            scripts: Runner::new(permissions),
+            etcd: Stores::default(),
+            hooks: Hooks::new(permissions),
             fifos: FifoWriters::default(),
-            notices: Vec::new(),
-            complaints: Complaints::default(),
-            backlog: Backlog::default(),
+            mails: Vec::new(),
+            interface_errors: LogLimit::new(ERROR_LOG_INTERVAL),
+            listen_errors: LogLimit::new(ERROR_LOG_INTERVAL),
             leaves_everything: false,
-        })
+        };
+        executor.configure(model, fifos);
+        Ok(executor)
     }
 
-    /// Looks after routes and rules as `model` wants it. Needs the runtime.
-    pub(in crate::daemon) fn watch_routing(&mut self, model: &Model) {
-        let statics = &model.statics;
-        let routes = model.instances.iter().flat_map(|instance| &instance.routes).chain(&statics.routes);
-        let rules = model.instances.iter().flat_map(|instance| &instance.rules).chain(&statics.rules);
-        let any =
-            routes.into_iter().any(|route| !route.no_track) || rules.into_iter().any(|rule| !rule.no_track);
-        if let Err(error) = self.routing.watch(any) {
-            error!("routes and rules that others remove will not be noticed: {error}");
-        }
+    /// Switches from the configuration `before` to `model`.
+    pub(super) fn reload(
+        &mut self,
+        before: &Model,
+        model: &Model,
+        permissions: ScriptPermissions,
+        fifos: &[String],
+    ) {
+        self.hooks.set_permissions(permissions.clone());
+        self.scripts.set_permissions(permissions);
+        self.firewall.reconfigure(&model.global.firewall);
+        self.promote_secondaries(before, Some(model));
+        self.configure(model, fifos);
     }
 
-    /// Room for what the kernel tells of all this.
-    pub(in crate::daemon) fn set_receive_buffer(&mut self, buffers: &NetlinkBuffers) {
+    fn configure(&mut self, model: &Model, fifos: &[String]) {
+        self.etcd.tokens().follow(&model.takeovers);
+        self.fifos.reopen(&listeners(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
+        self.watch_routing(model);
+        let buffers = &model.global.netlink;
         self.addresses.set_receive_buffer(buffers.requests);
         self.own_interfaces.set_receive_buffer(buffers.requests);
         self.routing.set_receive_buffer(buffers);
     }
 
-    /// What is held stays where it is, and nobody is told that we go (`-V`).
-    pub(in crate::daemon) fn leave_everything(&mut self) {
+    /// Subscribes to route and rule events if `model` tracks any route or rule.
+    fn watch_routing(&mut self, model: &Model) {
+        let statics = &model.statics;
+        let mut routes = model.instances.iter().flat_map(|instance| &instance.routes).chain(&statics.routes);
+        let mut rules = model.instances.iter().flat_map(|instance| &instance.rules).chain(&statics.rules);
+        let is_tracked = routes.any(|route| !route.no_track) || rules.any(|rule| !rule.no_track);
+        if let Err(error) = self.routing.watch(is_tracked) {
+            error!("routes and rules that others remove will not be noticed: {error}");
+        }
+    }
+
+    pub(super) fn firewall(&mut self) -> &mut Firewall {
+        &mut self.firewall
+    }
+
+    pub(super) fn agents(&mut self) -> &mut Agents {
+        &mut self.agents
+    }
+
+    pub(super) fn etcd(&mut self) -> &mut Stores {
+        &mut self.etcd
+    }
+
+    /// Makes the shutdown leave the VIPs in place and send no priority 0 advert (`-V`).
+    pub(super) fn leave_everything(&mut self) {
         self.leaves_everything = true;
     }
 
-    /// Lets the first address of a subnet go without the others where `model` asks for it, and no longer where only
-    /// `before` did.
-    pub(in crate::daemon) fn promote_secondaries(&mut self, before: &Model, model: Option<&Model>) {
+    /// Enables the `promote_secondaries` sysctl on the interfaces of `model`, and restores it on those that only `before` had.
+    pub(super) fn promote_secondaries(&mut self, before: &Model, model: Option<&Model>) {
         let stays = |name: &IfName| model.is_some_and(|model| model.promoted().any(|other| other == name));
-        before
-            .promoted()
-            .filter(|name| !stays(name))
-            .for_each(|name| self.own_interfaces.demote_secondaries(name));
-        model
-            .into_iter()
-            .flat_map(Model::promoted)
-            .for_each(|name| self.own_interfaces.promote_secondaries(name));
+        for name in before.promoted().filter(|name| !stays(name)) {
+            self.own_interfaces.demote_secondaries(name);
+        }
+        for name in model.into_iter().flat_map(Model::promoted) {
+            self.own_interfaces.promote_secondaries(name);
+        }
     }
 
-    /// The kernel has told of this: what it may have dropped with it is looked after.
-    pub(in crate::daemon) fn seen(&mut self, fact: &Fact) {
+    /// Handles a link or address event. The kernel may have removed routes along with an address.
+    pub(super) fn handle_link_event(&mut self, fact: &Fact, model: &Model) {
         let change = match fact {
             Fact::LinkGone(gone) => {
                 self.addresses.forget_interface(*gone);
@@ -140,129 +179,167 @@ impl Executor {
                 self.addresses.clear_missing(added.interface, added.address);
                 AddressChange::Came
             }
-            Fact::Link(_) => return,
+            Fact::Link(link) => {
+                // The interface may have just been created.
+                if model.promoted().any(|name| *name == link.name) {
+                    self.own_interfaces.promote_secondaries(&link.name);
+                }
+                return;
+            }
         };
         self.routing.addresses_changed(kernel::now(), change);
     }
 
-    /// Prepares for the scripts of a new configuration.
-    pub(in crate::daemon) fn reload(&mut self, permissions: ScriptPermissions) {
-        self.hooks.set_permissions(permissions.clone());
-        self.scripts.set_permissions(permissions);
+    /// Records that another program has removed a VIP, so that it is not announced until it is back.
+    pub(super) fn mark_missing(&mut self, gone: &LinkAddress) {
+        self.addresses.mark_missing(gone.interface, gone.address);
     }
 
-    /// Where changes are told beside the hooks, from now on.
-    pub(in crate::daemon) fn tell_through(&mut self, fifos: &[String]) {
-        self.fifos.reopen(fifos);
-    }
-
-    /// Does what `action` says, or puts it on the list of [`Self::work`]: addresses and what follows them.
-    pub(in crate::daemon) fn perform(&mut self, action: Action) -> Option<Event<'static>> {
-        match action {
-            action if self.leaves_everything && gives_up(&action) => None,
-            Action::Listen(listen) => Some(self.listen(listen)),
-            Action::Unlisten(listen) => {
-                self.sockets.unlisten(&listen);
-                None
+    /// Waits for the next outcome. Cancel-safe.
+    pub(super) async fn next(&mut self) -> io::Result<Outcome> {
+        Ok(tokio::select! {
+            biased;
+            gone = self.routing.next() => {
+                Outcome::Event(Event::RoutingGone(Box::new(gone.doing("follow routes and rules")?)))
             }
+            progress = self.firewall.progress() => {
+                progress.doing("change the firewall")?;
+                self.resume_after_firewall();
+                Outcome::Handled
+            }
+            () = self.own_interfaces.settings_changed() => Outcome::Handled,
+            (interface, claim) = self.claims.next() => Outcome::Event(Event::Claimed(interface, claim)),
+            progress = self.scripts.next() => Outcome::Event(match progress {
+                Progress::Started(id) => Event::ScriptStarted(id),
+                Progress::Postponed(id) => Event::ScriptPostponed(id),
+                Progress::Ended(id, outcome) => Event::ScriptEnded(id, outcome),
+            }),
+            event = self.agents.next() => match event {
+                AgentEvent::Started(id, pid) => Outcome::AgentStarted(id, pid),
+                AgentEvent::Ended(id, result) => Outcome::Event(Event::ServiceCalled(id, result)),
+            },
+            response = self.etcd.next() => Outcome::Event(Event::StoreAnswered(response)),
+            ended = self.hooks.next() => {
+                self.hooks.ended(kernel::now(), ended);
+                Outcome::Handled
+            }
+            () = self.fifos.writable() => {
+                self.fifos.flush();
+                Outcome::Handled
+            }
+        })
+    }
+
+    /// Executes an action, or queues it in the backlog if it changes addresses or must follow such a change.
+    ///
+    /// Returns the result if the engine needs one.
+    pub(super) fn perform(
+        &mut self,
+        action: Action,
+        driver: &mut Driver,
+        states: &StateWriter,
+    ) -> Option<Event<'static>> {
+        match action {
+            action if self.leaves_everything && is_release(&action) => {}
+            Action::Listen(listen) => return Some(self.listen(listen, driver.sockets())),
+            Action::Unlisten(listen) => driver.sockets().unlisten(&listen),
             Action::NameRemover(interface) => {
                 warn!("others remove our addresses again and again: {}", self.addresses.remover(interface));
-                None
             }
-            // At once: until it is there an instance can do nothing.
-            Action::MakeInterface(make) => {
-                self.make_interface(&make);
-                None
-            }
-            Action::RemoveInterface(own) => {
-                self.backlog.push_removal(own);
-                None
-            }
+            // Not queued, because the instance cannot start without its interface.
+            Action::MakeInterface(make) => self.make_interface(&make),
+            Action::RemoveInterface(own) => self.backlog.push_removal(own),
             Action::ReceiveBuffer(listen, bytes) => {
-                if let Err(error) = self.sockets.set_receive_buffer(&listen, bytes) {
+                if let Err(error) = driver.sockets().set_receive_buffer(&listen, bytes) {
                     warn!(?listen, "cannot set the receive buffer to {bytes} bytes: {error}");
                 }
-                None
             }
             Action::Vrrp(id, action) => {
                 if let Some(transmission) = self.backlog.push(id, action) {
-                    send(&mut self.sockets, &mut self.complaints, id, &transmission);
+                    driver.send(kernel::now(), id, &transmission, states);
                 }
-                None
             }
-            Action::KeepStatics(places) => {
-                self.backlog.keep(places);
-                None
+            Action::KeepStatics(statics) => self.backlog.keep(statics),
+            Action::DropStatics(statics) => self.backlog.drop_all(statics),
+            Action::Service(call) => {
+                self.agents.perform(call, |service| self.etcd.tokens().of_service(service))
             }
-            Action::DropStatics(places) => {
-                self.backlog.drop_all(places);
-                None
+            Action::AnnounceReady(announcement) => self.announce_ready(&announcement),
+            Action::RefreshClaimFilter => self.addresses_changed = true,
+            Action::Fence(call) => self.agents.fence(call),
+            Action::AskStore(query) => self.etcd.ask(query),
+            Action::Expire(id, ends) => self.addresses.expire(Some(id), ends),
+            Action::Script(id, script, ScriptAction::Run { first }) => self.scripts.run(id, &script, first),
+            Action::Script(id, _, ScriptAction::Kill(signal)) => self.scripts.kill(id, signal),
+        }
+        None
+    }
+
+    fn listen(&mut self, listen: Listen, sockets: &mut VrrpSockets) -> Event<'static> {
+        let Err(error) = sockets.listen(&listen) else { return Event::Listening(listen) };
+        if let Some(suppressed) = self.listen_errors.admit(kernel::now(), &listen) {
+            let hint = match error.raw_os_error() {
+                Some(libc::EMFILE) => "; see `LimitNOFILE=` of the service, or `ulimit -Hn`",
+                _ => "",
+            };
+            error!(?listen, "cannot receive, trying again each second: {error}{hint}{suppressed}");
+        }
+        Event::ListenFailed(listen)
+    }
+
+    /// Works on the backlog for at most `budget`, then does whatever is due.
+    pub(super) fn run(
+        &mut self,
+        budget: Duration,
+        engine: &Engine,
+        monitor: &mut Monitor,
+        states: &StateWriter,
+    ) {
+        let now = kernel::now();
+        if self.work(budget, states) {
+            self.verify_removals(now, monitor);
+            if self.are_removals_verified() {
+                self.etcd.addresses_are_gone();
             }
-            Action::Service(order) => {
-                self.agents.perform(order, |service| self.stores.tokens.of_service(service));
-                None
-            }
-            Action::AnnounceReady(announcement) => {
-                self.announce_ready(&announcement);
-                None
-            }
-            Action::RefreshClaimFilter => {
-                self.addresses_changed = true;
-                None
-            }
-            Action::Fence(order) => {
-                self.agents.fence(order);
-                None
-            }
-            Action::AskStore(question) => {
-                self.stores.ask(question);
-                None
-            }
-            Action::Expire(id, ends) => {
-                self.addresses.expire(Some(id), ends);
-                None
-            }
-            Action::Script(id, script, action) => {
-                match action {
-                    ScriptAction::Run { first } => self.scripts.run(id, &script, first),
-                    ScriptAction::Kill(signal) => self.scripts.kill(id, signal),
-                }
-                None
-            }
+        }
+        self.update_claim_filter(engine);
+        if self.deadline().is_some_and(|deadline| deadline <= now) {
+            self.handle_timers(now, engine, states);
         }
     }
 
-    fn listen(&mut self, listen: Listen) -> Event<'static> {
-        match self.sockets.listen(&listen) {
-            Ok(()) => Event::Listening(listen),
-            Err(error) => {
-                if let Some(line) = self.complaints.of_listening(kernel::now(), &listen, &error) {
-                    error!(?listen, "{line}");
-                }
-                Event::ListenFailed(listen)
-            }
-        }
-    }
-
-    /// Works off the list for at most `budget`; answers whether there is nothing more to do now.
-    pub(in crate::daemon) fn work(&mut self, budget: Duration) -> bool {
+    /// Works on the backlog for at most `budget`. Returns whether it is idle afterwards.
+    fn work(&mut self, budget: Duration, states: &StateWriter) -> bool {
         let until = kernel::now() + budget;
         while kernel::now() < until {
-            let slice = self.backlog.next();
-            if slice.is_none() && !self.addresses.owes_time() {
-                break;
+            // Slices alternate with updates of address lifetimes, so that neither starves the other.
+            match self.backlog.next() {
+                Some(slice) => self.execute(slice, states),
+                None if self.addresses.owes_time() => {}
+                None => break,
             }
-            // In turns: neither waits for all of the other.
-            slice.into_iter().for_each(|slice| self.carry_out(slice));
-            let refused = self.addresses.give_time(kernel::now());
-            refused.iter().for_each(|error| error!("the time of an address: {error}"));
+            for error in self.addresses.give_time(kernel::now()) {
+                error!("the time of an address: {error}");
+            }
         }
         self.begin_firewall();
         self.backlog.is_idle()
     }
 
-    /// Hands over what was ordered of the firewall. Its first table takes the place of one that a predecessor left, so
-    /// what follows on the list is to be in it.
+    /// Checks that removed VIPs are really gone, because one that stays would be on two nodes.
+    fn verify_removals(&mut self, now: Instant, monitor: &mut Monitor) {
+        if self.addresses.deadline().is_some_and(|deadline| deadline <= now) {
+            self.addresses.verify(now, monitor.addresses());
+        }
+    }
+
+    /// Whether the backlog is empty and all removed VIPs are known to be gone. Only then may a lease be revoked.
+    pub(super) fn are_removals_verified(&self) -> bool {
+        self.backlog.is_empty() && self.addresses.deadline().is_none()
+    }
+
+    /// Submits the pending firewall changes. The first table replaces that of a previous process, so it must already
+    /// contain the rules that are still queued in the backlog.
     fn begin_firewall(&mut self) {
         if !self.firewall.has_begun() {
             for (id, addresses) in self.backlog.blocks() {
@@ -272,70 +349,51 @@ impl Executor {
         self.firewall.begin();
     }
 
-    /// The firewall has done something: whoever waited for it goes on.
-    pub(in crate::daemon) fn firewall_stands(&mut self) {
-        let Self { firewall, backlog, .. } = self;
-        backlog.go_on(|ordered| firewall.has_done(ordered));
+    /// Resumes the instances whose firewall rules have been installed.
+    fn resume_after_firewall(&mut self) {
+        self.backlog.go_on(|rules| self.firewall.has_done(rules));
     }
 
-    /// Until everything on the list is done, however long that takes.
-    ///
-    /// # Errors
-    /// What is left will never be done.
-    pub(in crate::daemon) async fn work_to_the_end(&mut self) -> io::Result<()> {
-        loop {
-            while !self.work(Duration::from_secs(1)) {}
-            if self.backlog.is_empty() {
-                return Ok(());
-            }
-            self.firewall.progress().await?;
-            self.firewall_stands();
-        }
-    }
-
-    /// Listens for other hosts that claim a `defended` address, once the work on addresses is done.
-    pub(in crate::daemon) fn listen_for_claims<'a>(
-        &mut self,
-        defended: impl Iterator<Item = &'a Announcement>,
-    ) {
+    /// Updates the set of VIPs that are defended against other hosts, once the address changes are complete.
+    fn update_claim_filter(&mut self, engine: &Engine) {
         if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
             return;
         }
-        let served = defended.map(|one| (one.interface, one.address)).collect();
-        if let Err(error) = self.claims.listen_for(served) {
+        let vips = engine.defended().map(|one| (one.interface, one.address)).collect();
+        if let Err(error) = self.claims.listen_for(vips) {
             warn!("others that claim our addresses will not be noticed: {error}");
         }
     }
 
-    fn carry_out(&mut self, slice: Slice) {
+    fn execute(&mut self, slice: Slice, states: &StateWriter) {
         self.addresses_changed |= matches!(slice, Slice::Add(..) | Slice::Remove(..));
         match slice {
             Slice::Block(id, addresses) => {
                 let ordered = self.firewall.block(id, addresses);
-                self.backlog.hold_up(id, ordered, kernel::now() + BLOCK_PATIENCE);
+                self.backlog.hold_up(id, ordered, kernel::now() + BLOCK_TIMEOUT);
             }
             Slice::Unblock(id, addresses) => drop(self.firewall.unblock(id, addresses)),
             Slice::SweepFirewall => self.firewall.sweep(),
             Slice::Add(holder, addresses, range) => {
                 let addresses = &addresses[range];
-                complain(addresses, &self.addresses.keep(kernel::now(), holder, addresses));
+                log_address_errors(addresses, &self.addresses.keep(kernel::now(), holder, addresses));
                 self.routing.changed_addresses(AddressChange::Came);
             }
             Slice::Remove(holder, addresses, range) => {
-                complain(&addresses, &self.addresses.give_up(holder, &addresses, range));
+                log_address_errors(&addresses, &self.addresses.give_up(holder, &addresses, range));
                 self.routing.changed_addresses(AddressChange::Gone);
             }
             Slice::AddRouting(holder, routing, range) => {
                 let routing = &routing[range];
-                complain_of(routing, &self.routing.add(kernel::now(), holder, routing));
+                log_routing_errors(routing, &self.routing.add(kernel::now(), holder, routing));
             }
             Slice::RemoveRouting(holder, routing, range) => {
                 let (routing, to_come) = (&routing[range], self.backlog.routing_to_come(holder));
-                complain_of(routing, &self.routing.give_way(holder, routing, to_come));
+                log_routing_errors(routing, &self.routing.give_way(holder, routing, to_come));
             }
             Slice::Announce(addresses, range) => self.announce(&addresses[range], kernel::now()),
             Slice::RemoveInterface(own) => self.remove_interface(&own),
-            Slice::Notify(id, notice) => self.tell(id, &notice),
+            Slice::Notify(id, notice) => self.notify(id, &notice, states),
         }
     }
 
@@ -360,13 +418,12 @@ impl Executor {
     }
 
     fn make_interface(&mut self, make: &Make) {
-        let made = self.own_interfaces.make(make, &mut self.addresses);
-        if let Err(error) = made
+        let OwnInterface { name, parent, .. } = &*make.interface;
+        if let Err(error) = self.own_interfaces.make(make, &mut self.addresses)
             && !error.is_for_want_of_a_parent()
+            && let Some(suppressed) = self.interface_errors.admit(kernel::now(), name)
         {
-            let names = (&make.interface.name, &make.interface.parent);
-            let line = self.complaints.of_interface(kernel::now(), names, error);
-            line.into_iter().for_each(|line| error!("{line}"));
+            error!("interface {name} over {parent}: {error}{suppressed}");
         }
         self.firewall.guard(&make.interface, make.link_local);
     }
@@ -374,27 +431,27 @@ impl Executor {
     fn remove_interface(&mut self, own: &OwnInterface) {
         match self.own_interfaces.remove(own) {
             Ok(Removal::Done) => {}
-            // Its guard is that of the interface which has the name now.
+            // The firewall rules go by name, so they now belong to the interface that replaced this one.
             Ok(Removal::Replaced) => return,
             Err(error) => error!("interface {} stays behind: {error}", own.name),
         }
         self.firewall.unguard(own);
     }
 
-    /// A firewall that a predecessor left and nobody wants goes after the addresses that it may have blocked.
-    pub(in crate::daemon) fn sweep_firewall(&mut self) {
+    /// Queues the removal of a previous process's unused firewall table, after the addresses that it may be blocking.
+    pub(super) fn sweep_firewall(&mut self) {
         self.backlog.sweep_firewall();
     }
 
-    /// In keepalived's order: the hooks, of which those whose turn it is start, the FIFOs, a mail.
-    fn tell(&mut self, id: InstanceId, notice: &Notice) {
+    /// Delivers a notification in keepalived's order: notify scripts, FIFOs, mail.
+    fn notify(&mut self, id: InstanceId, notice: &Notice, states: &StateWriter) {
         let now = kernel::now();
-        self.hooks.notice(now, id, notice, self.stores.tokens.of_hooks(&notice.name));
-        if !self.hooks.wait(id) && !self.backlog.has_notice(id) {
-            // There is none for this.
-            self.states.hooks_started(id);
+        self.hooks.notice(now, id, notice, self.etcd.tokens().of_hooks(&notice.name));
+        if !self.hooks_wait(id) {
+            // No notify script is configured for this change.
+            states.hooks_started(id);
         }
-        self.start_hooks(now);
+        self.start_hooks(now, states);
         if let Some(line) = fifo_line(notice) {
             self.fifos.write(&line);
         }
@@ -407,64 +464,65 @@ impl Executor {
                 | NoticeKind::Trouble { .. }
         );
         if notice.scripts.smtp_alert && is_mailed {
-            self.notices.push((id, notice.clone()));
+            self.mails.push((id, notice.clone()));
         }
     }
 
-    /// Whether hooks of this instance wait or run.
-    pub(in crate::daemon) fn has_hooks(&self, id: InstanceId) -> bool {
+    /// Whether notify scripts of this instance are queued or running.
+    pub(super) fn has_hooks(&self, id: InstanceId) -> bool {
         self.hooks.has_some(id) || self.backlog.has_notice(id)
     }
 
-    /// Whether hooks of this instance have not started yet.
-    pub(in crate::daemon) fn hooks_wait(&self, id: InstanceId) -> bool {
+    /// Whether notify scripts of this instance have yet to start.
+    pub(super) fn hooks_wait(&self, id: InstanceId) -> bool {
         self.hooks.wait(id) || self.backlog.has_notice(id)
     }
 
-    /// Written down before: whoever sees what a hook does may kill us, and a successor would start it again.
-    fn start_hooks(&mut self, now: Instant) {
-        let Self { hooks, backlog, states, .. } = self;
-        hooks.due(now, |instance| {
-            if !backlog.has_notice(instance) {
+    /// Starts the notify scripts that are due. That is recorded first: a script's effect may get this process killed, and its
+    /// replacement would run the script again.
+    fn start_hooks(&mut self, now: Instant, states: &StateWriter) {
+        self.hooks.due(now, |instance| {
+            if !self.backlog.has_notice(instance) {
                 states.hooks_started(instance);
             }
         });
     }
 
-    /// The notices since the last call.
-    pub(in crate::daemon) fn take_notices(&mut self) -> Vec<(InstanceId, Notice)> {
-        std::mem::take(&mut self.notices)
+    /// Takes the messages for the supervisor: the changed sysctls, and the notifications to mail.
+    pub(super) fn take_reports(&mut self) -> impl Iterator<Item = Report> + use<> {
+        let mails = (!self.mails.is_empty()).then(|| Report::Notices(std::mem::take(&mut self.mails)));
+        self.own_interfaces.changed_settings().map(Report::Settings).into_iter().chain(mails)
     }
 
-    /// Whether nothing waits, neither for its turn nor for rules.
-    pub(in crate::daemon) fn has_done_everything(&self) -> bool {
+    /// Whether the backlog is empty, including jobs that wait for firewall rules.
+    pub(super) fn has_done_everything(&self) -> bool {
         self.backlog.is_empty()
     }
 
-    /// Whether [`Self::work`] has something to do now.
-    pub(in crate::daemon) fn has_work(&self) -> bool {
+    /// Whether [`Self::run`] has work that it can do at once.
+    pub(super) fn has_work(&self) -> bool {
         !self.backlog.is_idle() || self.addresses.owes_time()
     }
 
-    /// When [`Self::due`] wants to be called.
-    pub(in crate::daemon) fn deadline(&self) -> Option<Instant> {
+    /// When [`Self::run`] must be called at the latest.
+    pub(super) fn deadline(&self) -> Option<Instant> {
         let retries = [self.routing.deadline(), self.addresses.retry_at()];
         let retries = retries.into_iter().filter(|_| self.may_retry());
-        // Looked for when the work is done.
+        // Removals are verified only after the backlog is done.
         let departed = self.addresses.deadline().filter(|_| !self.has_work());
         let deadlines =
             [self.hooks.deadline(), departed, self.backlog.patience_ends(), self.own_interfaces.deadline()];
         deadlines.into_iter().chain(retries).flatten().min()
     }
 
-    /// Whether what the kernel refused may be tried again: something on the list may be about to remove it.
+    /// Whether rejected addresses and routes may be retried. A job in the backlog could be about to remove them.
     fn may_retry(&self) -> bool {
         self.backlog.is_empty()
     }
 
-    /// Does what was put off until now, as far as `engine` still wants it.
-    pub(in crate::daemon) fn due(&mut self, now: Instant, engine: &Engine) {
-        self.start_hooks(now);
+    /// Starts due notify scripts, handles timeouts, and retries the changes that `engine` still needs.
+    fn handle_timers(&mut self, now: Instant, engine: &Engine, states: &StateWriter) {
+        self.start_hooks(now, states);
         if self.own_interfaces.deadline().is_some_and(|deadline| deadline <= now) {
             self.own_interfaces.look_after_settings(now);
         }
@@ -483,28 +541,58 @@ impl Executor {
         }
     }
 
-    /// Addresses that the kernel refused may come now. Others have found nobody there meanwhile.
+    /// Retries the addresses that the kernel rejected, and announces those that are added, since they were unreachable until now.
     fn retry_addresses(&mut self, now: Instant, engine: &Engine) {
-        let came = self.addresses.retry(now, |placed| engine.holds(placed));
-        for InterfaceAddress { interface, address } in &came {
+        let added = self.addresses.retry(now, |placed| engine.holds(placed));
+        for InterfaceAddress { interface, address } in &added {
             info!("address {} on interface {} is in place now", address.prefix, interface.get());
         }
-        let has_come = |one: &&Announcement| {
-            came.iter().any(|placed| {
+        let is_added = |one: &&Announcement| {
+            added.iter().any(|placed| {
                 (placed.interface, placed.address.prefix.address()) == (one.interface, one.address)
             })
         };
-        let news: Vec<_> = engine.announced().filter(has_come).copied().collect();
-        self.announce(&news, now);
+        let announcements: Vec<_> = engine.announced().filter(is_added).copied().collect();
+        self.announce(&announcements, now);
+    }
+
+    /// Completes the backlog at shutdown, however long that takes, and removes the firewall table unless it is kept.
+    pub(super) async fn release(
+        &mut self,
+        keeps_firewall: bool,
+        monitor: &mut Monitor,
+        states: &StateWriter,
+    ) -> io::Result<()> {
+        loop {
+            while !self.work(Duration::from_secs(1), states) {}
+            if self.backlog.is_empty() {
+                break;
+            }
+            self.firewall.progress().await?;
+            self.resume_after_firewall();
+        }
+        self.verify_removals(kernel::now(), monitor);
+        if keeps_firewall { Ok(()) } else { self.firewall.remove().await }
+    }
+
+    /// Runs the last notify scripts and flushes the FIFOs at shutdown, then kills all scripts that are still running.
+    pub(super) async fn stop_scripts(&mut self, child_wait_time: Duration) {
+        let limit = self.hooks.stop(kernel::now(), child_wait_time);
+        let hooks = tokio::time::timeout(limit, finish_hooks(&mut self.hooks));
+        let (finished, ()) = tokio::join!(hooks, self.fifos.finish(FIFO_TIMEOUT));
+        if finished.is_err() {
+            self.hooks.kill_all();
+        }
+        self.scripts.kill_all();
     }
 }
 
-/// Whether an order takes away what a master holds, or tells its peers to take over.
-fn gives_up(action: &Action) -> bool {
+/// Whether an action of the shutdown removes something that a MASTER holds, or makes its peers take over.
+fn is_release(action: &Action) -> bool {
     match action {
         Action::RemoveInterface(_) | Action::DropStatics(_) | Action::AskStore(_) => true,
-        Action::Vrrp(_, order) => matches!(
-            order,
+        Action::Vrrp(_, action) => matches!(
+            action,
             vrrp::Action::Send(_)
                 | vrrp::Action::RemoveAddresses(_)
                 | vrrp::Action::RemoveRouting(_)
@@ -514,16 +602,39 @@ fn gives_up(action: &Action) -> bool {
     }
 }
 
-/// Sends an advert.
-pub(super) fn send(
-    sockets: &mut VrrpSockets,
-    complaints: &mut Complaints,
-    id: InstanceId,
-    transmission: &Transmission,
-) {
-    if let Err(error) = sockets.send(transmission)
-        && let Some(line) = complaints.of_advert(kernel::now(), id, error)
-    {
-        warn!(vrid = %transmission.advert.vrid, to = %transmission.destination, "{line}");
+/// Runs the notify scripts of the shutdown until all have exited.
+async fn finish_hooks(hooks: &mut Hooks) {
+    loop {
+        // No adverts are due any more, so the scripts need not be started a few at a time.
+        let now = kernel::now();
+        while hooks.deadline().is_some_and(|deadline| deadline <= now) {
+            hooks.due(now, |_| {});
+        }
+        if !hooks.is_stopping() {
+            return;
+        }
+        let pause = hooks.deadline().map(|deadline| deadline.since(kernel::now()));
+        tokio::select! {
+            ended = hooks.next() => hooks.ended(kernel::now(), ended),
+            () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}
+        }
+    }
+}
+
+/// Logs the addresses that could not be added or removed. `failed` holds indexes into `addresses`.
+fn log_address_errors(addresses: &[InterfaceAddress], failed: &[(usize, AddressError)]) {
+    for (index, error) in failed {
+        if let Some(InterfaceAddress { interface, address }) = addresses.get(*index) {
+            error!("address {} on interface {}: {error}", address.prefix, interface.get());
+        }
+    }
+}
+
+/// Logs the routes and rules that could not be added or removed. `failed` holds indexes into `entries`.
+fn log_routing_errors(entries: &[impl Display], failed: &[(usize, impl Display)]) {
+    for (index, error) in failed {
+        if let Some(entry) = entries.get(*index) {
+            error!("{entry}: {error}");
+        }
     }
 }

@@ -15,19 +15,19 @@ pub(super) const ANNOUNCEMENTS: usize = 64;
 /// One entry of the backlog.
 #[derive(Debug)]
 //=> Job
-pub(in crate::daemon) struct Order {
+pub(super) struct Order {
     /// Sequence number, which gives the original position in the queue.
     //=> sequence
-    pub(in crate::daemon) number: u64,
+    pub(super) number: u64,
     /// The instance that the job belongs to; `None` for a global job.
     //=> owner
-    pub(in crate::daemon) of: Option<InstanceId>,
-    pub(in crate::daemon) work: Work,
+    pub(super) of: Option<InstanceId>,
+    pub(super) work: Work,
 }
 
 /// What a job does. Each `usize` counts the items that are already done.
 #[derive(Debug)]
-pub(in crate::daemon) enum Work {
+pub(super) enum Work {
     Block(Arc<[InterfaceAddress]>),
     Unblock(Arc<[InterfaceAddress]>),
     SweepFirewall,
@@ -49,15 +49,15 @@ pub(in crate::daemon) enum Work {
 /// The first round of announcements, which is sent slice by slice as the addresses are added.
 #[derive(Debug)]
 //=> FirstRound
-pub(in crate::daemon) struct News {
+pub(super) struct News {
     //=> announcements
-    pub(in crate::daemon) of: Arc<[Announcement]>,
+    pub(super) of: Arc<[Announcement]>,
     /// Number of announcements sent.
     //=> sent
-    pub(in crate::daemon) told: usize,
+    pub(super) told: usize,
     /// Number of added addresses that have been matched against the announcements.
     //=> matched
-    pub(in crate::daemon) seen: usize,
+    pub(super) seen: usize,
 }
 
 impl News {
@@ -86,7 +86,7 @@ impl News {
 
 /// A part of a job that is small enough to execute without delaying adverts.
 #[derive(Debug, PartialEq)]
-pub(in crate::daemon) enum Slice {
+pub(super) enum Slice {
     /// Install firewall rules that drop packets to these addresses. The caller must suspend the instance
     /// until they are in place.
     Block(InstanceId, Arc<[InterfaceAddress]>),

@@ -1,31 +1,27 @@
-//! The process that speaks VRRP: one thread that runs the engine and carries out what it orders.
+//! The VRRP process: one thread that runs the engine and executes its actions, on tokio's event loop.
 //!
-//! In: a configuration, what the kernel, children and signals tell. Out: adverts, addresses, hooks; reports for the supervisor.
-//! Never here: reading a configuration, waiting for anybody while adverts are due.
+//! Nothing on that thread may block, because adverts would be late. The process never parses a configuration file.
 
-pub(in crate::daemon) mod auto_priority;
-pub(in crate::daemon) mod backlog;
-pub(in crate::daemon) mod complaints;
-pub(in crate::daemon) mod executor;
-mod orders;
-mod orphans;
-pub(in crate::daemon) mod outbox;
+mod auto_priority;
+mod backlog;
+mod burst;
 mod cancel;
-pub(in crate::daemon) mod privileges;
-mod quiet;
-mod reload;
-mod reports;
-mod rollback;
-mod row;
-mod spare_memory;
-mod stop;
+mod driver;
 mod etcd_clients;
+mod executor;
+mod job;
+mod orphans;
+mod outbox;
+pub(in crate::daemon) mod privileges;
+mod reload;
+mod reporter;
+mod rollback;
+mod round_robin;
+mod saved_state;
+mod send_errors;
 mod takeover_file;
 mod tokens;
-mod round_robin;
-pub(in crate::daemon) mod wake;
 mod watches;
-mod job;
-pub(in crate::daemon) mod worker;
+mod worker;
 
 pub(in crate::daemon) use worker::run;

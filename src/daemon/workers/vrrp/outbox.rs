@@ -22,7 +22,7 @@ const CHANGES: usize = 16_384;
 
 /// The messages that have not been sent to the supervisor yet.
 #[derive(Debug, Default)]
-pub(in crate::daemon) struct Outbox {
+pub(super) struct Outbox {
     ready: bool,
     reloaded: bool,
     not_reloaded: Option<String>,
@@ -42,7 +42,7 @@ pub(in crate::daemon) struct Outbox {
 
 impl Outbox {
     /// Queues a message, merging it with a queued message of the same kind or replacing that.
-    pub(in crate::daemon) fn put(&mut self, report: Report) {
+    pub(super) fn put(&mut self, report: Report) {
         match report {
             // A startup failure is sent directly, before the outbox exists.
             Report::CannotBegin(_) => {}
@@ -85,7 +85,7 @@ impl Outbox {
 
     /// Takes the next message. State that a replacement process needs is sent before messages that trigger
     /// new commands.
-    pub(in crate::daemon) fn take(&mut self) -> Option<Report> {
+    pub(super) fn take(&mut self) -> Option<Report> {
         if let Some(settings) = self.settings.take() {
             return Some(Report::Settings(settings));
         }

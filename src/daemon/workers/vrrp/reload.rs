@@ -1,144 +1,103 @@
-//! From a packed configuration to one that runs. What may take long is done beside the adverts.
+//! Prepares a new configuration for the VRRP process without delaying adverts.
 
-use std::collections::BTreeSet;
 use std::future::pending;
-use std::io;
 use std::time::Duration;
 
 use vrrpd_control::Identity;
 use vrrpd_host::resources::blocking::{self, Task};
-use vrrpd_model::config::OwnInterface;
+use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::Event;
-use vrrpd_sys::kernel;
-use vrrpd_sys::kernel::{FileFact, FileWatch, Ordered};
-use vrrpd_sys::os;
-use vrrpd_sys::script::release_units;
+use vrrpd_sys::kernel::{self, FileFact, FileWatch, Ordered};
 
-use super::worker::Worker;
-use crate::daemon::ipc::vrrp::{PackedConfig, Report, WorkerConfig, listeners};
+use crate::daemon::ipc::vrrp::{PackedConfig, WorkerConfig};
 
-/// Time for rules to stand before the VMACs that they are for: one without them is better than none.
-pub(super) const RULES_PATIENCE: Duration = Duration::from_secs(1);
+/// How long VMAC interfaces wait for their firewall rules. A VMAC without the rules is better than none.
+pub(super) const FIREWALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for reading the tracked files of a new configuration, whose file server may be down.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time to read what a configuration tracks: a file server may be dead.
-const READING_PATIENCE: Duration = Duration::from_secs(10);
-
-/// A configuration that can be run.
+/// A configuration that is ready to be applied.
 pub(super) struct Unpacked {
-    config: WorkerConfig<Service>,
+    pub(super) config: WorkerConfig<Service>,
+    pub(super) identities: Vec<Identity>,
+    /// The watch on the tracked files, and their current values.
+    pub(super) files: (FileWatch, Vec<FileFact>),
     fingerprints: Vec<u64>,
-    identities: Vec<Identity>,
-    /// What it tracks, with the numbers of the moment.
-    files: (FileWatch, Vec<FileFact>),
 }
 
-impl Worker {
-    /// May take long, and so happens on another thread.
-    pub(super) fn unpack(&mut self, packed: PackedConfig) {
-        let (before, known) = (self.fingerprints.clone(), self.engine.model().instances.clone());
+/// Takes a configuration through the steps before it is applied: deserialization, then the firewall rules of its VMACs.
+pub(super) struct Reloader {
+    /// A hash of each running instance, by which a reload recognizes the unchanged ones.
+    fingerprints: Vec<u64>,
+    /// The pool task that deserializes a configuration, and its deadline.
+    unpacking: Option<(Task<Unpacked>, Instant)>,
+    staged: Option<Staged>,
+    /// A configuration has been applied, and the supervisor has yet to receive the confirmation.
+    is_unconfirmed: bool,
+}
+
+/// A configuration that waits for the firewall rules of its VMACs.
+struct Staged {
+    unpacked: Unpacked,
+    rules: Ordered,
+    timeout_at: Instant,
+}
+
+impl Reloader {
+    pub(super) fn new(fingerprints: Vec<u64>) -> Self {
+        Self { fingerprints, unpacking: None, staged: None, is_unconfirmed: false }
+    }
+
+    /// Starts deserializing `packed` and reading its tracked files on a pool thread. Both can take longer than an advert interval.
+    pub(super) fn start(&mut self, packed: PackedConfig, running: &Model) {
+        let (fingerprints, instances) = (self.fingerprints.clone(), running.instances.clone());
         let unpack = move || {
-            let mut config = packed.without_instances();
-            let (instances, fingerprints) =
-                packed.instances.unpack_after(&before.into_iter().zip(known).collect());
-            config.model.instances = instances;
+            let (config, fingerprints) =
+                packed.unpack_after(&fingerprints.into_iter().zip(instances).collect());
             let files = FileWatch::start(&config.model.track_files);
             let identities = Identity::of_all(&config.model.instances);
-            Unpacked { config, fingerprints, identities, files }
+            Unpacked { config, identities, files, fingerprints }
         };
-        self.unpacking = Some((kernel::now() + READING_PATIENCE, blocking::spawn_or_run(unpack)));
+        self.unpacking = Some((blocking::spawn_or_run(unpack), kernel::now() + READ_TIMEOUT));
     }
 
-    pub(super) fn guard(&mut self, unpacked: Unpacked) {
-        let guarded = self.executor.firewall.guard_all(&unpacked.config.model.own_interfaces());
-        self.executor.firewall.begin();
-        self.reload = Some((guarded, kernel::now() + RULES_PATIENCE, unpacked));
-    }
-
-    pub(super) fn reload_when_guarded(&mut self) -> io::Result<()> {
-        let may = |(guarded, until, _): &mut (Ordered, Instant, Unpacked)| {
-            self.executor.firewall.has_done(*guarded) || *until <= kernel::now()
+    /// Waits for the result of [`Self::start`]; `None` after a timeout. Never completes without a reload. Cancel-safe.
+    pub(super) async fn unpacked(&mut self) -> Option<Unpacked> {
+        let Some((task, deadline)) = &mut self.unpacking else { return pending().await };
+        let unpacked = tokio::select! {
+            unpacked = task => Some(unpacked),
+            () = kernel::rest_until(*deadline) => None,
         };
-        match self.reload.take_if(may) {
-            Some((.., unpacked)) => self.reload(unpacked),
-            None => Ok(()),
-        }
+        self.unpacking = None;
+        unpacked
     }
 
-    pub(super) fn reload(&mut self, unpacked: Unpacked) -> io::Result<()> {
-        let Unpacked {
-            config: WorkerConfig { model, pools, permissions, fifos },
-            fingerprints,
-            identities,
-            files,
-        } = unpacked;
-        self.fingerprints = fingerprints;
-        self.executor.reload(permissions);
-        self.executor.stores.tokens.follow(&model.takeovers);
-        release_units(&self.engine.model().takeovers, &model.takeovers);
-        self.executor.watch_routing(&model);
-        self.executor.firewall.reconfigure(&model.global.firewall);
-        self.executor.set_receive_buffer(&model.global.netlink);
-        self.monitor.set_receive_buffer(&model.global.netlink);
-        self.executor.promote_secondaries(self.engine.model(), Some(&model));
-        self.executor.tell_through(&listeners(&model.global, &fifos, |fifo| !fifo.virtual_servers_only));
-        for event in self.watches.restart(&model, files) {
-            self.handle(event);
-        }
-        self.prepare(&model.own_interfaces());
-        self.executor.sockets.want(None);
-        self.engine.set_services(pools);
-        self.handle(Event::Reload(Box::new(model)));
-        self.set_identities(identities);
-        self.arrange_states();
-        self.write_states();
-        self.is_reloading = true;
-        Ok(())
+    /// Holds `unpacked` back until the firewall has completed the change `rules`.
+    pub(super) fn stage(&mut self, unpacked: Unpacked, rules: Ordered) {
+        self.staged = Some(Staged { unpacked, rules, timeout_at: kernel::now() + FIREWALL_TIMEOUT });
     }
 
-    /// Whether a reload has been carried out of which the supervisor has not heard.
-    pub(super) fn has_reloaded(&self) -> bool {
-        self.is_reloading && !self.engine.is_reloading() && self.executor.has_done_everything()
+    /// When the staged configuration stops waiting for the firewall.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.staged.as_ref().map(|staged| staged.timeout_at)
     }
 
-    /// The supervisor is told when the last instance runs the new configuration and nothing of the old one is left: it
-    /// forgets that then, and may let another worker take over at once, with which lines that wait would be lost.
-    pub(super) fn report_reload(&mut self) {
-        if self.has_reloaded() && !self.has_lines {
-            self.is_reloading = false;
-            self.want_own_packets();
-            self.remembered.extend(self.engine.ids());
-            self.report(Report::Reloaded);
-            // There were two configurations for a moment.
-            os::give_memory_back();
-        }
+    /// Takes the staged configuration once its firewall rules are installed or have timed out. The caller must apply it.
+    pub(super) fn take_ready(&mut self, is_installed: impl Fn(Ordered) -> bool) -> Option<Unpacked> {
+        let is_ready = |staged: &mut Staged| is_installed(staged.rules) || staged.timeout_at <= kernel::now();
+        let mut unpacked = self.staged.take_if(is_ready)?.unpacked;
+        self.fingerprints = std::mem::take(&mut unpacked.fingerprints);
+        self.is_unconfirmed = true;
+        Some(unpacked)
     }
 
-    /// Until the next reload there are no other virtual routers here.
-    pub(super) fn want_own_packets(&mut self) {
-        let wanted =
-            self.engine.model().instances.iter().map(|instance| instance.vrid).collect::<BTreeSet<_>>();
-        self.executor.sockets.want(Some(wanted));
+    /// Whether a configuration has been applied but not yet confirmed to the supervisor.
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed
     }
 
-    /// Lets the interfaces that will be needed exist before anybody needs them.
-    pub(super) fn prepare(&mut self, wanted: &[OwnInterface]) {
-        self.handle(Event::Prepare(wanted));
-        while let Some(fact) = self.monitor.try_next() {
-            self.see(fact);
-        }
+    pub(super) fn confirm(&mut self) {
+        self.is_unconfirmed = false;
     }
-}
-
-/// The configuration that is being unpacked, `None` when a file that it tracks cannot be read in time; for ever while none
-/// is. Cancel-safe.
-pub(super) async fn unpacked(unpacking: &mut Option<(Instant, Task<Unpacked>)>) -> Option<Unpacked> {
-    let Some((until, task)) = unpacking else { return pending().await };
-    let unpacked = tokio::select! {
-        unpacked = task => Some(unpacked),
-        () = kernel::rest_until(*until) => None,
-    };
-    *unpacking = None;
-    unpacked
 }

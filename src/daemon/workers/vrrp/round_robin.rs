@@ -14,7 +14,7 @@ use super::job::{Order, Work};
 /// Holds the remaining jobs of the instances that have had a turn, until all other instances have had one.
 #[derive(Debug, Default)]
 //=> RoundRobin
-pub(in crate::daemon) struct Turns {
+pub(super) struct Turns {
     //=> served
     had: HashSet<InstanceId>,
     /// The deferred jobs, in queue order.
@@ -30,18 +30,18 @@ pub(in crate::daemon) struct Turns {
 impl Turns {
     /// The jobs that are deferred to the next round.
     //=> deferred
-    pub(in crate::daemon) fn later(&self) -> &[Order] {
+    pub(super) fn later(&self) -> &[Order] {
         &self.later
     }
 
     //=> deferred_mut
-    pub(in crate::daemon) fn later_mut(&mut self) -> &mut Vec<Order> {
+    pub(super) fn later_mut(&mut self) -> &mut Vec<Order> {
         &mut self.later
     }
 
     /// Ends the turn of the instance whose job is first in `waiting`. A global job keeps its position.
     //=> end_turn
-    pub(in crate::daemon) fn pass(&mut self, waiting: &mut VecDeque<Order>) {
+    pub(super) fn pass(&mut self, waiting: &mut VecDeque<Order>) {
         if let Some(id) = waiting.front().and_then(|order| order.of) {
             self.had.insert(id);
             self.put_off(waiting);
@@ -50,7 +50,7 @@ impl Turns {
 
     /// Defers the first job in `waiting` or starts a new round, if that job may not run now. Returns whether
     /// it did either.
-    pub(in crate::daemon) fn give_way(&mut self, waiting: &mut VecDeque<Order>) -> bool {
+    pub(super) fn give_way(&mut self, waiting: &mut VecDeque<Order>) -> bool {
         match waiting.front() {
             _ if self.had.is_empty() => return false,
             Some(first) if self.had_theirs(first) => self.put_off(waiting),
@@ -62,7 +62,7 @@ impl Turns {
 
     /// Starts a new round: moves the deferred jobs back to the front of `waiting`.
     //=> start_round
-    pub(in crate::daemon) fn begin_anew(&mut self, waiting: &mut VecDeque<Order>) {
+    pub(super) fn begin_anew(&mut self, waiting: &mut VecDeque<Order>) {
         self.had.clear();
         self.later.drain(..).rev().for_each(|order| waiting.push_front(order));
     }

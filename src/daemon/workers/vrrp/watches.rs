@@ -14,7 +14,7 @@ use vrrpd_sys::kernel::{self, Fact, FileFact, FileWatch, Linkbeats, ProcessFact,
 const BEAT: Duration = Duration::from_secs(1);
 
 /// The file watches, process watches and polled links of one configuration.
-pub(in crate::daemon) struct Watches {
+pub(super) struct Watches {
     files: FileWatch,
     processes: ProcessWatch,
     linkbeats: Linkbeats,
@@ -29,7 +29,7 @@ pub(in crate::daemon) struct Watches {
 impl Watches {
     /// Starts watching what `model` tracks. Also returns the initial values, which the engine needs before it
     /// starts.
-    pub(in crate::daemon) fn start(model: &Model) -> (Self, Vec<Event<'static>>) {
+    pub(super) fn start(model: &Model) -> (Self, Vec<Event<'static>>) {
         Self::with_files(model, FileWatch::start(&model.track_files))
     }
 
@@ -46,7 +46,7 @@ impl Watches {
 
     /// Switches to a new configuration whose tracked files have already been read. Returns the initial values
     /// of new watches.
-    pub(in crate::daemon) fn restart(
+    pub(super) fn restart(
         &mut self,
         model: &Model,
         files: (FileWatch, Vec<FileFact>),
@@ -64,12 +64,12 @@ impl Watches {
 
     /// Converts a link or address event for the engine, applying the polled state of `linkbeat` interfaces.
     //=> link_event
-    pub(in crate::daemon) fn seen(&mut self, fact: Fact) -> Event<'static> {
+    pub(super) fn seen(&mut self, fact: Fact) -> Event<'static> {
         of_link(self.linkbeats.seen(fact))
     }
 
     /// Waits for the next change of a tracked file, process or polled link. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> Event<'static> {
+    pub(super) async fn next(&mut self) -> Event<'static> {
         loop {
             if let Some(fact) = self.answers.pop_front() {
                 return of_link(fact);

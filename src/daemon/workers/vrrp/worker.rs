@@ -1,255 +1,348 @@
-//! The worker: one thread that runs the engine and the executor until it is told to stop.
+//! The event loop of the VRRP process, with its startup, reload and shutdown.
 
 use std::collections::VecDeque;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::task::Poll;
 use std::time::Duration;
 
-use rustc_hash::{FxHashMap, FxHashSet};
-use vrrpd_control::{AdvertDelays, Changed, Identity};
-use vrrpd_host::resources::blocking::Task;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tracing::{debug, error, warn};
+use vrrpd_control::Identity;
+use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
-use vrrpd_proto::vrrp::Rejection;
-use vrrpd_sys::kernel;
-use vrrpd_sys::kernel::{Fact, Monitor, Ordered, OthersAlarm, OwnRemovals};
+use vrrpd_proto::bfd;
+use vrrpd_proto::engine::{Engine, Event};
+use vrrpd_proto::takeover::services::CallId;
+use vrrpd_sys::kernel::{self, Addresses, Fact, Monitor, OthersAlarm, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{HeldLog, LogAside, LogHandle, LogSettings};
+use vrrpd_sys::notify::Hooks;
 use vrrpd_sys::os;
+use vrrpd_sys::script::release_units;
 
-use super::auto_priority::AutoPriority;
-use super::executor::Executor;
-use super::outbox::Outbox;
+use super::driver::{Driver, Turn};
+use super::executor::{self, Executor, Outcome};
 use super::privileges;
-use super::quiet::HELD_UP;
-use super::reload::{self, Unpacked};
+use super::reload::{self, Reloader, Unpacked};
+use super::reporter::Reporter;
 use super::rollback::Rollback;
-use super::spare_memory::SpareMemory;
-use super::takeover_file::TakeoverFile;
-use super::wake::Wake;
+use super::saved_state::SavedState;
 use super::watches::Watches;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
-use crate::daemon::ipc::channel;
-use crate::daemon::ipc::channel::{Receiver, Sender};
+use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{Order, Report, Start, WorkerConfig, listeners};
+use crate::daemon::ipc::vrrp::{Order, Report, Start, WorkerConfig};
 use crate::daemon::process::doing::Doing;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
-use crate::daemon::process::signals::Signals;
-use crate::daemon::process::wall_clock::{News, WallClock};
-use crate::dump::DumpWriter;
+use crate::daemon::process::signals::{Signalled, Signals};
+use crate::dump::{Dump, DumpWriter};
 
-/// Packets handled between two looks at the clock: a flood must not stop the adverts.
-pub(super) const PACKETS_A_TURN: usize = 1024;
-/// Actions for which there is room all the time: the adverts of a thousand instances. When all of them change their state
-/// at once it takes more for a moment.
-const ROOM: usize = 1024;
-/// Times that the engine is asked for what is due before addresses get their time.
-pub(super) const DUE_A_TURN: usize = 16;
-/// Time for addresses between two looks at the sockets and the clock.
-const WORK_A_TURN: Duration = Duration::from_millis(2);
-/// Time for what the kernel tells between two looks at the sockets and the clock.
-const FACTS_A_TURN: Duration = Duration::from_millis(1);
+/// Time spent on queued address and route changes before packets and timers are handled again.
+const BACKLOG_BUDGET: Duration = Duration::from_millis(2);
+/// Time spent on link and address events before packets and timers are handled again.
+const NETLINK_BUDGET: Duration = Duration::from_millis(1);
+/// How long a shutdown waits for a dump that is being written.
+const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a shutdown waits for the supervisor to read the last messages.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Is a worker until the end of its supervisor or of the daemon.
+/// Runs the VRRP process until it is stopped or the supervisor exits. Returns the exit status.
 pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
-    os::keep_no_large_pieces();
     run_child("worker", name, log, |log| work(log.map(LogHandle::hold)))
 }
 
 async fn work(log: Option<HeldLog>) -> io::Result<()> {
-    let mut enclosed = os::take_descriptors(io::stdin())?;
+    let mut descriptors = os::take_descriptors(io::stdin())?;
     // A third descriptor is passed only during an upgrade.
-    let rollback = if enclosed.len() > 2 { enclosed.pop().map(Rollback::new) } else { None };
-    let [sessions, alarm]: [OwnedFd; 2] = enclosed.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
+    let rollback = if descriptors.len() > 2 { descriptors.pop().map(Rollback::new) } else { None };
+    let [sessions, alarm]: [OwnedFd; 2] = descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
     let (sessions, alarm) = (Listener::new(sessions)?, OthersAlarm::new(alarm));
     let socket = role::supervisor()?;
-    let mut last_words = socket.try_clone()?;
-    let (mut orders, reports) = channel::open::<Order, Report>(socket)?;
-    let Some(Order::Run(start)) = orders.next().await.doing("hear the supervisor")? else {
-        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the supervisor is gone"));
+    let mut error_socket = socket.try_clone()?;
+    let (mut receiver, sender) = channel::open::<Order, Report>(socket)?;
+    let Some(Order::Run(start)) = receiver.next().await.doing("hear the supervisor")? else {
+        return Err(supervisor_exited());
     };
-    let mut worker = Worker::start(start, reports, log, sessions, alarm).await.inspect_err(|error| {
-        // Nothing has been reported yet. A supervisor that is gone needs no reason.
-        drop(channel::write(&mut last_words, &Report::CannotBegin(error.to_string())));
+    let mut worker = Worker::start(start, sender, log, sessions, alarm).await.inspect_err(|error| {
+        // Nothing else has been sent yet. The write fails only if the supervisor has exited.
+        drop(channel::write(&mut error_socket, &Report::CannotBegin(error.to_string())));
     })?;
     worker.rollback = rollback;
-    worker.run(&mut orders).await?;
+    worker.run(&mut receiver).await?;
     worker.finish().await;
     Ok(())
 }
 
-pub(super) struct Worker {
-    pub(super) engine: Engine,
-    pub(super) executor: Executor,
-    pub(super) takeover_file: TakeoverFile,
-    /// There were more packets than a turn takes.
-    pub(super) flooded: bool,
-    pub(super) monitor: Monitor,
-    pub(super) watches: Watches,
-    /// How BFD sessions are.
-    pub(super) sessions: Listener,
-    pub(super) signals: Signals,
-    pub(super) reports: Sender<Report>,
-    /// What waits for the supervisor to read.
-    pub(super) outbox: Outbox,
-    pub(super) wall_clock: WallClock,
-    pub(super) auto_priority: AutoPriority,
-    pub(super) spare_memory: SpareMemory,
-    pub(super) dumps: DumpWriter,
-    /// Lines of a turn are written at its end, after everything that somebody waits for.
-    pub(super) log: Option<HeldLog>,
-    /// More of them than a turn takes.
-    pub(super) has_lines: bool,
+fn supervisor_exited() -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the supervisor is gone")
+}
+
+/// Connects the engine to its event sources and to the executor of its actions.
+struct Worker {
+    driver: Driver,
+    executor: Executor,
+    saved: SavedState,
+    reporter: Reporter,
+    reloader: Reloader,
+    monitor: Monitor,
+    watches: Watches,
+    /// Receives the states of BFD sessions.
+    sessions: Listener,
+    signals: Signals,
+    dumps: DumpWriter,
     /// Set until the supervisor confirms an upgrade.
-    pub(super) rollback: Option<Rollback>,
-    /// When what is done at the moment was due, if it was.
-    pub(super) due: Option<Instant>,
-    /// How late adverts were.
-    pub(super) delays: AdvertDelays,
-    /// States that changed and have not been told.
-    pub(super) changes: Vec<(InstanceId, Changed)>,
-    /// Identifies each instance to the control process, whose names are those of the old configuration during a reload.
-    pub(super) identities: FxHashMap<InstanceId, Identity>,
-    /// The same of packets that were dropped.
-    pub(super) rejections: Vec<Rejection>,
-    /// After that, so that the last lines are written.
-    pub(super) _log_aside: Option<LogAside>,
-    /// Those of the instances of the engine, by which a reload knows those that have not changed.
-    pub(super) fingerprints: Vec<u64>,
-    /// A configuration on its way: to unpack one of ten thousand instances takes as long as some adverts may wait, and to
-    /// read what it tracks takes for ever when a file server is dead.
-    pub(super) unpacking: Option<(Instant, Task<Unpacked>)>,
-    /// A configuration that waits for the rules of its VMACs, and until when: one without them is better than none.
-    pub(super) reload: Option<(Ordered, Instant, Unpacked)>,
-    /// The engine has a configuration of which the supervisor has not heard that it runs.
-    pub(super) is_reloading: bool,
-    /// How much later than planned it woke up, until the engine has heard of it.
-    pub(super) held_up: Duration,
-    /// Its supervisor is gone, and has nothing more to say.
-    pub(super) is_alone: bool,
-    /// Instances of whose packets the supervisor has to hear.
-    pub(super) remembered: FxHashSet<InstanceId>,
-    pub(super) actions: Vec<Action>,
-    /// What came of actions, to be told when the actions of the moment are done.
-    pub(super) outcomes: VecDeque<Event<'static>>,
+    rollback: Option<Rollback>,
+    /// The supervisor has exited.
+    is_orphaned: bool,
+    /// Held-back log messages are waiting, from the startup or because the last turn could not write them all.
+    has_log_backlog: bool,
+    /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
+    _log_thread: Option<LogAside>,
+}
+
+/// What ended a wait of the event loop.
+enum Wake {
+    /// Nothing but another turn is needed.
+    Turn,
+    Event(Event<'static>),
+    Link(Fact),
+    Sessions(Vec<bfd::News>),
+    /// A message from the supervisor; `None` if it has exited.
+    Message(Option<Order>),
+    /// A new configuration; `None` if its tracked files could not be read in time.
+    Unpacked(Option<Box<Unpacked>>),
+    Signal(Signalled),
+    AgentStarted(CallId, i32),
 }
 
 impl Worker {
     async fn start(
         start: Start,
-        reports: Sender<Report>,
+        sender: Sender<Report>,
         log: Option<HeldLog>,
         sessions: Listener,
         alarm: OthersAlarm,
     ) -> io::Result<Self> {
         let Start { config, past, settings, proven, duties, unmanaged, balanced, takeover_file, is_stopping } =
             start;
-        let (mut config, fingerprints) = (config.unpack(), config.instances.fingerprints());
+        let (mut config, fingerprints) = config.unpack_after(&Default::default());
         config.model.trust(&proven);
         os::apply("vrrp", &config.model.global.process.of_worker());
         privileges::keep_needed(&config);
-        let log_aside = log.as_ref().map(HeldLog::write_aside);
+        let log_thread = log.as_ref().map(HeldLog::write_aside);
         let WorkerConfig { model, pools, permissions, fifos } = config;
-        let own = OwnRemovals::default();
-        let (monitor, facts) = Monitor::start(own.clone()).await.doing("read the links of this host")?;
-        let states =
-            StateWriter::of(io::stdout()).doing("share memory with the supervisor")?.with_alarm(alarm);
-        let takeover_file = TakeoverFile::open(takeover_file, states.predecessor_saved_takeovers());
-        let mut executor = Executor::new(permissions, settings, own, model.global.firewall.clone(), states)?;
-        executor.stores.tokens.follow(&model.takeovers);
-        executor.tell_through(&listeners(&model.global, &fifos, |fifo| !fifo.virtual_servers_only));
-        executor.set_receive_buffer(&model.global.netlink);
+        let own_removals = OwnRemovals::default();
+        let (monitor, facts) =
+            Monitor::start(own_removals.clone()).await.doing("read the links of this host")?;
         monitor.set_receive_buffer(&model.global.netlink);
+        let states = StateWriter::of(io::stdout()).doing("share memory with the supervisor")?;
+        let saved = SavedState::new(states.with_alarm(alarm), takeover_file);
+        let mut addresses = Addresses::new(own_removals).doing("ask the kernel for addresses")?;
+        addresses.check_permission().doing("change addresses, which takes CAP_NET_ADMIN")?;
+        let sockets = VrrpSockets::new().doing("open a socket for adverts, which takes CAP_NET_RAW")?;
+        let executor = Executor::new(addresses, settings, &model, permissions, &fifos)?;
         let (watches, tracked) = Watches::start(&model);
-        let owns_firewall = !model.global.process.without_vrrp;
         let mut engine = Engine::new(model, kernel::now());
         engine.set_services(pools);
         let mut worker = Self {
+            driver: Driver::new(engine, sockets, log)?,
             executor,
-            takeover_file,
-            flooded: false,
-            auto_priority: AutoPriority::new(&engine.model().global.process),
-            engine,
-            signals: Signals::new().doing("receive signals")?,
+            saved,
+            reporter: Reporter::new(sender),
+            reloader: Reloader::new(fingerprints),
             monitor,
             watches,
             sessions,
-            reports,
-            outbox: Outbox::default(),
-            wall_clock: WallClock::default(),
-            spare_memory: SpareMemory::default(),
+            signals: Signals::new().doing("receive signals")?,
             dumps: DumpWriter::default(),
-            log,
-            has_lines: false,
             rollback: None,
-            due: None,
-            delays: AdvertDelays::default(),
-            changes: Vec::new(),
-            identities: FxHashMap::default(),
-            rejections: Vec::new(),
-            _log_aside: log_aside,
-            fingerprints,
-            unpacking: None,
-            reload: None,
-            is_reloading: false,
-            held_up: Duration::ZERO,
-            is_alone: false,
-            remembered: FxHashSet::default(),
-            actions: Vec::new(),
-            outcomes: VecDeque::new(),
+            is_orphaned: false,
+            has_log_backlog: true,
+            _log_thread: log_thread,
         };
-        worker.assume_left_running();
-        worker.set_identities(Identity::of_all(&worker.engine.model().instances));
-        worker.arrange_states();
-        worker.assume_sessions();
-        // Before anything is put in place.
-        worker.executor.watch_routing(worker.engine.model());
-        facts.into_iter().for_each(|fact| worker.see(fact));
-        let own = worker.engine.model().own_interfaces();
-        let guarded = worker.executor.firewall.guard_all(&own);
-        if past.is_empty() {
-            // What a predecessor left stands until its addresses are known to be blocked as well.
-            let standing =
-                tokio::time::timeout(reload::RULES_PATIENCE, worker.executor.firewall.wait_for(guarded));
-            standing.await.unwrap_or(Ok(())).doing("set up the firewall")?;
+        worker.handle_all(worker.saved.resume_left_running(worker.driver.engine()));
+        let engine = worker.driver.engine();
+        worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
+        worker.saved.arrange(engine);
+        worker.handle_all(worker.saved.resume_sessions());
+        for fact in facts {
+            worker.handle_link_event(fact);
         }
-        worker.prepare(&own);
-        worker.report_settings();
-        tracked.into_iter().for_each(|event| worker.handle(event));
-        worker.look_at_the_clock();
-        worker.handle(Event::Duties(duties));
-        worker.handle(Event::Unmanaged(unmanaged));
-        worker.handle(Event::Balanced(balanced));
-        worker.assume_services();
-        worker.assume_leases();
+        let interfaces = worker.driver.engine().model().own_interfaces();
+        let rules = worker.executor.firewall().guard_all(&interfaces);
+        // A previous process's firewall table must stay until the rules for the resumed VIPs are queued as well.
+        if past.is_empty() {
+            let installed = worker.executor.firewall().wait_for(rules);
+            let installed = tokio::time::timeout(reload::FIREWALL_TIMEOUT, installed).await;
+            installed.unwrap_or(Ok(())).doing("set up the firewall")?;
+        }
+        worker.create_interfaces(&interfaces);
+        worker.handle_all(tracked);
+        worker.check_clocks();
+        worker.handle_all([Event::Duties(duties), Event::Unmanaged(unmanaged), Event::Balanced(balanced)]);
+        worker.resume_takeovers();
         if is_stopping {
             worker.handle(Event::ShuttingDown);
         }
         worker.handle(Event::Start(&past));
-        worker.want_own_packets();
-        if owns_firewall {
+        worker.enable_flood_filter();
+        if !worker.driver.engine().model().global.process.without_vrrp {
             worker.executor.sweep_firewall();
         }
-        worker.report(Report::Ready);
+        worker.reporter.queue(Report::Ready);
         os::give_memory_back();
         Ok(worker)
     }
 
-    pub(super) fn see(&mut self, fact: Fact) {
-        if let Fact::Link(link) = &fact
-            && self.engine.model().promoted().any(|name| *name == link.name)
-        {
-            // It may be new.
-            self.executor.own_interfaces.promote_secondaries(&link.name);
+    /// Resumes the agent calls, services and leases of the previous process.
+    fn resume_takeovers(&mut self) {
+        let takeovers = self.saved.resume_takeovers(self.driver.engine(), self.executor.agents());
+        self.handle(takeovers);
+        self.handle_all(self.saved.resume_services());
+        let leases = self.saved.resume_leases(self.executor.etcd());
+        self.handle_all(leases);
+    }
+
+    async fn run(&mut self, receiver: &mut Receiver<Order>) -> io::Result<()> {
+        while !self.driver.engine().finished() {
+            let wake = self.wait(receiver).await?;
+            self.perform();
+            // A MASTER that was suspended may have been replaced, and must not send an advert because of what woke it.
+            self.check_clocks();
+            self.handle_wake(wake)?;
+            let firewall = self.executor.firewall();
+            if let Some(unpacked) = self.reloader.take_ready(|rules| firewall.has_done(rules)) {
+                self.reload(unpacked);
+            }
+            self.turn();
         }
-        if let Fact::Link(link) = &fact
-            && !self.engine.has_interface(&link.name)
-        {
-            self.report(Report::Interfaces(vec![link.name.clone()]));
+        Ok(())
+    }
+
+    /// Waits until there is more to do than exchanging adverts, which continues in the meantime.
+    async fn wait(&mut self, receiver: &mut Receiver<Order>) -> io::Result<Wake> {
+        let is_busy = self.has_log_backlog
+            || self.executor.has_work()
+            || self.driver.engine().is_reloading()
+            || self.is_reload_complete();
+        let deadline = Instant::earliest(&[self.executor.deadline(), self.reloader.deadline()]);
+        let event = async {
+            // Sources that can produce thousands of events come after those that must not wait for them.
+            tokio::select! {
+                biased;
+                message = receiver.next(), if !self.is_orphaned => message.doing("hear the supervisor").map(Wake::Message),
+                states = self.sessions.next() => Ok(Wake::Sessions(states)),
+                config = self.reloader.unpacked() => Ok(Wake::Unpacked(config.map(Box::new))),
+                fact = self.monitor.next() => fact.doing("follow links and addresses").map(Wake::Link),
+                outcome = self.executor.next() => Ok(match outcome? {
+                    Outcome::Event(event) => Wake::Event(event),
+                    Outcome::AgentStarted(id, pid) => Wake::AgentStarted(id, pid),
+                    Outcome::Handled => Wake::Turn,
+                }),
+                event = self.watches.next() => Ok(Wake::Event(event)),
+                signal = self.signals.next() => Ok(Wake::Signal(signal)),
+                () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
+            }
+        };
+        // Polling all these sources costs more than an advert. `FuturesUnordered` polls them only after one has woken it.
+        let mut event = FuturesUnordered::from_iter([event]);
+        // Let the runtime poll for I/O and run its tasks, so that neither a flood nor a long backlog hides an event.
+        tokio::task::yield_now().await;
+        match std::future::poll_fn(|context| Poll::Ready(event.poll_next_unpin(context))).await {
+            Poll::Ready(Some(wake)) => wake,
+            _ if is_busy => Ok(Wake::Turn),
+            // After a stall, the queued adverts are handled before any event.
+            _ => tokio::select! {
+                biased;
+                result = self.driver.exchange_adverts(self.saved.states(), deadline) => result.map(|()| Wake::Turn),
+                Some(wake) = event.next() => wake,
+            },
         }
-        self.executor.seen(&fact);
+    }
+
+    fn handle_wake(&mut self, wake: Wake) -> io::Result<()> {
+        match wake {
+            Wake::Turn => {}
+            Wake::Event(event) => self.handle(event),
+            Wake::Link(fact) => self.handle_link_events(fact),
+            Wake::Sessions(sessions) => {
+                for session in sessions {
+                    self.saved.states().session_told(&session.name, session.up);
+                    self.handle(Event::Bfd(session));
+                }
+            }
+            Wake::Message(Some(message)) => self.handle_message(message),
+            Wake::Message(None) if self.rollback.as_ref().is_some_and(Rollback::is_waiting) => {
+                return Err(supervisor_exited());
+            }
+            Wake::Message(None) => {
+                self.is_orphaned = true;
+                self.stop("the supervisor is gone");
+            }
+            Wake::Unpacked(Some(unpacked)) => {
+                let firewall = self.executor.firewall();
+                let rules = firewall.guard_all(&unpacked.config.model.own_interfaces());
+                firewall.begin();
+                self.reloader.stage(*unpacked, rules);
+            }
+            Wake::Unpacked(None) => {
+                let reason = "a file that it tracks cannot be read: its file server does not answer";
+                self.reporter.queue(Report::NotReloaded(reason.to_owned()));
+            }
+            Wake::Signal(Signalled::Terminate) => self.stop("SIGTERM"),
+            Wake::Signal(Signalled::Interrupt) => self.stop("SIGINT"),
+            Wake::Signal(Signalled::Hangup) => self.reporter.queue(Report::ReloadWanted),
+            Wake::Signal(Signalled::Dump(dump)) => self.dump(dump),
+            Wake::AgentStarted(id, pid) => {
+                self.saved.record_agent(id, pid);
+                self.save_takeovers();
+            }
+        }
+        Ok(())
+    }
+
+    fn handle_message(&mut self, message: Order) {
+        match message {
+            Order::Reload(config) => self.reloader.start(config, self.driver.engine().model()),
+            Order::Balanced(balanced) => self.handle(Event::Balanced(balanced)),
+            Order::Dump(dump) => self.dump(dump),
+            Order::Look(first) => {
+                let has_hooks = |id| self.executor.has_hooks(id);
+                self.reporter.queue_statuses(first, self.driver.engine(), self.driver.delays(), has_hooks);
+            }
+            Order::Steer(command) => self.handle(Event::Steer(command)),
+            Order::Stop => self.stop("ordered by the supervisor"),
+            Order::Stay => {
+                if let Some(rollback) = self.rollback.take() {
+                    rollback.dismiss();
+                }
+            }
+            Order::Run(..) => warn!("told to run while running"),
+        }
+    }
+
+    /// Handles a batch of netlink events. Each VIP change causes one, and a link failure must not wait behind thousands of them.
+    fn handle_link_events(&mut self, first: Fact) {
+        let until = kernel::now() + NETLINK_BUDGET;
+        self.handle_link_event(first);
+        while kernel::now() < until
+            && let Some(fact) = self.monitor.try_next()
+        {
+            self.handle_link_event(fact);
+        }
+    }
+
+    fn handle_link_event(&mut self, fact: Fact) {
+        let engine = self.driver.engine();
+        if let Fact::Link(link) = &fact
+            && !engine.has_interface(&link.name)
+        {
+            self.reporter.queue(Report::Interfaces(vec![link.name.clone()]));
+        }
+        self.executor.handle_link_event(&fact, engine.model());
         let removed = match &fact {
             Fact::AddressGone(gone) | Fact::AddressSwept(gone) => Some(*gone),
             Fact::Link(_) | Fact::LinkGone(_) | Fact::Address(_) => None,
@@ -257,171 +350,158 @@ impl Worker {
         let event = self.watches.seen(fact);
         self.handle(event);
         if let Some(gone) = removed
-            && self.engine.lacks_virtual_address(gone.interface, gone.address)
+            && self.driver.engine().lacks_virtual_address(gone.interface, gone.address)
         {
-            self.executor.addresses.mark_missing(gone.interface, gone.address);
+            self.executor.mark_missing(&gone);
         }
     }
 
-    /// Each address that we add or remove is told of: the link that goes down must not wait behind thousands of them.
-    fn see_with_others(&mut self, first: Fact) {
-        let until = kernel::now() + FACTS_A_TURN;
-        self.see(first);
-        while kernel::now() < until
-            && let Some(fact) = self.monitor.try_next()
-        {
-            self.see(fact);
-        }
-    }
-
-    async fn run(&mut self, orders: &mut Receiver<Order>) -> io::Result<()> {
-        while !self.engine.finished() {
-            let wake = self.wake(orders).await?;
-            // What adverts led to.
+    /// Does a bounded share of everything that is pending: packets, timers, address changes, messages and log output.
+    fn turn(&mut self) {
+        let mut turn = Turn::default();
+        while !self.driver.resume_turn(&mut turn, self.saved.states()) {
             self.perform();
-            self.due = None;
-            // First: who was suspended may have been replaced, and is to say nothing because of what woke it.
-            self.look_at_the_clock();
-            match wake {
-                Wake::Turn => {}
-                Wake::Event(event) => self.handle(event),
-                Wake::Fact(fact) => self.see_with_others(fact),
-                Wake::Sessions(news) => news.into_iter().for_each(|news| self.session_told(news)),
-                Wake::Order(order) => self.order(order),
-                Wake::Unpacked(Some(unpacked)) => self.guard(*unpacked),
-                Wake::Unpacked(None) => {
-                    let reason = "a file that it tracks cannot be read: its file server does not answer";
-                    self.report(Report::NotReloaded(reason.to_owned()));
-                }
-                Wake::Stop(why) => self.stop(why),
-                Wake::Alone if self.rollback.as_ref().is_some_and(Rollback::is_waiting) => {
-                    return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the supervisor is gone"));
-                }
-                Wake::Alone => {
-                    self.is_alone = true;
-                    self.stop("the supervisor is gone");
-                }
-                Wake::AgentStarted(id, pid) => self.agent_started(id, pid),
-                Wake::HookEnded(ended) => self.executor.hooks.ended(kernel::now(), ended),
-                Wake::RoomInFifo => self.executor.fifos.flush(),
-                Wake::FirewallStands => self.executor.firewall_stands(),
-                Wake::ReloadWanted => self.report(Report::ReloadWanted),
-                Wake::Dump(dump) => self.dump(dump),
-            }
-            // First, so that what came of it is told in this turn.
-            self.reload_when_guarded()?;
-            self.turn()?;
         }
-        Ok(())
-    }
-
-    /// Whatever woke us: first everything that was received, then what is due.
-    fn turn(&mut self) -> io::Result<()> {
-        let mut now = self.hear_and_look();
-        let late = std::mem::take(&mut self.held_up);
-        if late >= HELD_UP {
-            self.handle(Event::HeldUp(late));
-        }
-        // What comes due while adverts are sent needs no wake-up of its own.
-        for _ in 0..DUE_A_TURN {
-            let Some(deadline) = self.engine.deadline().filter(|&deadline| deadline <= now) else { break };
-            self.auto_priority.late(deadline, now).into_iter().for_each(os::raise);
-            self.due = Some(deadline);
-            self.handle(Event::Due);
-            self.due = None;
-            now = kernel::now();
-            if self.engine.is_reloading() {
-                // What it has ordered by now does not wait for its other steps.
-                break;
-            }
-            if self.engine.deadline().is_some_and(|deadline| deadline <= now) {
-                now = self.hear_and_look();
-            }
-        }
-        if self.executor.work(WORK_A_TURN) {
-            self.verify_removals(now);
-            if self.executor.has_done_everything() && self.executor.addresses.deadline().is_none() {
-                self.executor.stores.addresses_are_gone();
-            }
-        }
-        self.executor.listen_for_claims(self.engine.defended());
-        if self.executor.deadline().is_some_and(|deadline| deadline <= now) {
-            self.executor.due(now, &self.engine);
-        }
-        self.report_reload();
-        self.report_memories();
-        self.report_proven();
-        self.report_answers();
-        self.report_settings();
-        self.report_notices();
-        self.tell();
-        self.executor.states.alive(now);
-        self.has_lines = self.log.as_ref().is_some_and(HeldLog::write_some);
-        if self.spare_memory.is_due(now) {
+        // A timer can change a service or a lease without producing an action.
+        self.save_takeovers();
+        self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
+        // The supervisor may replace this process as soon as the reload is confirmed, and unwritten log messages would be lost.
+        if self.is_reload_complete() && !self.has_log_backlog {
+            self.reloader.confirm();
+            self.enable_flood_filter();
+            self.reporter.queue_reloaded(self.driver.engine());
             os::give_memory_back();
         }
-        Ok(())
+        self.report();
+        self.saved.states().alive(kernel::now());
+        self.has_log_backlog = self.driver.write_log();
     }
 
-    /// An address that stays when it was given up is held by two nodes.
-    pub(super) fn verify_removals(&mut self, now: Instant) {
-        let addresses = &mut self.executor.addresses;
-        if addresses.deadline().is_some_and(|deadline| deadline <= now) {
-            addresses.verify(now, self.monitor.addresses());
+    fn report(&mut self) {
+        self.reporter.queue_updates(self.driver.engine_mut());
+        for report in self.executor.take_reports() {
+            self.reporter.queue(report);
+        }
+        self.reporter.send();
+    }
+
+    fn check_clocks(&mut self) {
+        let events = self.driver.clock_events();
+        self.handle_all(events);
+    }
+
+    fn handle_all<'a>(&mut self, events: impl IntoIterator<Item = Event<'a>>) {
+        for event in events {
+            self.handle(event);
         }
     }
 
-    /// Hears what was received until now, which it answers.
-    fn hear_and_look(&mut self) -> Instant {
-        self.hear();
-        // An instance that hears nobody would take every address.
-        while let Some(listen) = self.executor.sockets.take_broken() {
-            self.handle(Event::ListenFailed(listen));
-        }
-        kernel::now()
-    }
-
-    pub(super) fn look_at_the_clock(&mut self) {
-        if let Some(News { unix_at_zero, slept }) = self.wall_clock.news() {
-            slept.into_iter().for_each(|time| self.handle(Event::Slept(time)));
-            self.handle(Event::Clock(unix_at_zero));
-        }
-    }
-
-    fn hear(&mut self) {
-        self.flooded = false;
-        for _ in 0..PACKETS_A_TURN {
-            let now = kernel::now();
-            let Some(received) = self.executor.sockets.try_receive() else { return };
-            if let Ok(datagram) = received.datagram() {
-                self.engine.handle(now, Event::Packet(received.listen, datagram), &mut self.actions);
-            }
-            if !self.actions.is_empty() {
-                self.perform();
-            }
-        }
-        self.flooded = true;
-    }
-
-    pub(super) fn handle(&mut self, event: Event<'_>) {
-        self.engine.handle(kernel::now(), event, &mut self.actions);
+    fn handle(&mut self, event: Event<'_>) {
+        self.driver.handle(event);
         self.perform();
     }
 
-    /// Carries out what was ordered, and tells what came of it until nothing new is ordered.
-    pub(super) fn perform(&mut self) {
+    /// Executes the engine's pending actions and passes their results back to it, until no action is left.
+    fn perform(&mut self) {
+        let mut results = VecDeque::new();
         loop {
-            self.write_services();
-            self.write_leases();
-            let mut actions = std::mem::take(&mut self.actions);
-            for action in actions.drain(..) {
-                self.note(&action);
-                self.outcomes.extend(self.executor.perform(action));
-            }
-            actions.shrink_to(ROOM);
-            self.actions = actions;
-            let Some(outcome) = self.outcomes.pop_front() else { return };
-            self.engine.handle(kernel::now(), outcome, &mut self.actions);
+            self.save_takeovers();
+            self.driver.drain_actions(|action, driver| {
+                self.saved.record(&action);
+                self.reporter.record(&action, driver.engine());
+                results.extend(self.executor.perform(action, driver, self.saved.states()));
+            });
+            let Some(result) = results.pop_front() else { return };
+            self.driver.handle(result);
         }
+    }
+
+    fn save_takeovers(&mut self) {
+        self.saved.save_takeovers(self.driver.engine_mut(), self.executor.etcd());
+    }
+
+    fn reload(&mut self, unpacked: Unpacked) {
+        let Unpacked { config: WorkerConfig { model, pools, permissions, fifos }, identities, files, .. } =
+            unpacked;
+        let running = self.driver.engine().model();
+        release_units(&running.takeovers, &model.takeovers);
+        self.executor.reload(running, &model, permissions, &fifos);
+        self.monitor.set_receive_buffer(&model.global.netlink);
+        let tracked = self.watches.restart(&model, files);
+        self.handle_all(tracked);
+        self.create_interfaces(&model.own_interfaces());
+        self.driver.sockets().want(None);
+        self.driver.engine_mut().set_services(pools);
+        self.handle(Event::Reload(Box::new(model)));
+        let engine = self.driver.engine();
+        self.reporter.set_identities(engine, identities);
+        self.saved.arrange(engine);
+        self.saved.save_instances(engine, |id| self.executor.hooks_wait(id));
+    }
+
+    /// Whether an unconfirmed reload has reached every instance and removed everything of the old configuration from the kernel.
+    fn is_reload_complete(&self) -> bool {
+        self.reloader.is_unconfirmed()
+            && !self.driver.engine().is_reloading()
+            && self.executor.has_done_everything()
+    }
+
+    /// Creates the VMAC and ipvlan interfaces of a configuration before its instances start.
+    fn create_interfaces(&mut self, interfaces: &[OwnInterface]) {
+        self.handle(Event::Prepare(interfaces));
+        while let Some(fact) = self.monitor.try_next() {
+            self.handle_link_event(fact);
+        }
+    }
+
+    /// Lets the sockets filter floods of packets for VRIDs that are not configured.
+    fn enable_flood_filter(&mut self) {
+        let vrids = self.driver.engine().model().instances.iter().map(|instance| instance.vrid).collect();
+        self.driver.sockets().want(Some(vrids));
+    }
+
+    /// Starts writing a dump on a background thread.
+    fn dump(&mut self, dump: Dump) {
+        dump.log();
+        self.dumps.write(dump.file(), self.driver.engine().snapshot());
+        if dump == Dump::StatsThenClear {
+            self.handle(Event::ClearCounters);
+        }
+    }
+
+    fn stop(&mut self, reason: &str) {
+        debug!(reason, "giving everything up");
+        if self.driver.engine().model().global.process.keep_at_stop {
+            self.executor.leave_everything();
+        }
+        self.handle(Event::Stop);
+    }
+
+    /// Completes the shutdown after the engine has stopped: removes the VIPs, revokes the leases and runs the last notify scripts.
+    async fn finish(&mut self) {
+        let engine = self.driver.engine();
+        let child_wait_time = engine.model().global.child_wait_time;
+        // Announce how long the shutdown may take, so that the supervisor does not treat it as a hang.
+        let revocations: Duration = engine.model().takeovers.iter().map(VrrpTakeover::longest_farewell).sum();
+        let longest =
+            Hooks::longest_stop(child_wait_time) + revocations + executor::FIFO_TIMEOUT + REPORT_TIMEOUT;
+        self.saved.states().alive(kernel::now() + longest);
+        let keeps_firewall = engine.model().global.process.keep_at_stop;
+        if let Err(error) =
+            self.executor.release(keeps_firewall, &mut self.monitor, self.saved.states()).await
+        {
+            error!("something may stay behind: {error}");
+        }
+        if self.executor.are_removals_verified() {
+            self.executor.etcd().finish().await;
+        } else if engine.leases().next().is_some() {
+            error!("an address is still here: others can take over when the lease has ended by itself");
+        }
+        while self.driver.write_log() {}
+        self.executor.promote_secondaries(engine.model(), None);
+        self.report();
+        self.executor.stop_scripts(child_wait_time).await;
+        self.dumps.finish(DUMP_TIMEOUT);
+        drop(tokio::time::timeout(REPORT_TIMEOUT, self.reporter.flush()).await);
     }
 }

@@ -4,7 +4,7 @@ use socket2::SockFilter;
 use vrrpd_model::units::Family;
 use vrrpd_proto::engine::{Listen, ListenTo};
 
-use super::VRRP;
+use super::options::VRRP;
 use super::unwanted::{Wanted, judges_checksums};
 
 const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;

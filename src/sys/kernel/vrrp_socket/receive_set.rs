@@ -1,11 +1,12 @@
-//! All receive sockets, waited for together and read in turn.
+//! All VRRP receive sockets, in one epoll instance that is registered with tokio.
 //!
-//! They sit in one epoll descriptor of our own, with the next deadline and with that of the runtime: who waits for adverts
-//! does so by one system call, without a turn of the runtime for each. A look drains what waits at any moment, before
-//! timers are judged.
+//! tokio's readiness information is only as recent as its last poll. This epoll instance can be queried at any time, so every
+//! queued packet can be handled before a timer fires, however many sockets there are.
 
+use std::future::poll_fn;
 use std::io;
-use std::os::fd::OwnedFd;
+use std::ops::Range;
+use std::os::fd::{AsFd, BorrowedFd};
 
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
@@ -14,80 +15,55 @@ use tracing::{debug, warn};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Listen;
 
-use super::Received;
 use super::receive_socket::{Arrival, ReceiveSocket};
+use super::received::Received;
 use super::unwanted::{WINDOW, Wanted};
 use crate::kernel::clock;
-use crate::kernel::sys::runtime_descriptor;
-use crate::kernel::timer::Alarm;
+use crate::kernel::sys::Watched;
 
-/// No IP packet is larger.
-const BUFFER: usize = 64 * 1024;
-/// Sockets that one look names; those that did not fit come with the next.
-const LOOK: usize = 64;
-/// Times that the only socket which a look has found is read again before the next look: the adverts of a link come in a row.
-const AGAIN: u8 = 32;
-/// Errors in a row after which a socket is left alone: it would keep the worker awake for ever.
-const GIVE_UP_AFTER: u32 = 16;
-/// Tokens that no socket gets.
-const ALARM: u64 = u64::MAX;
-const RUNTIME: u64 = u64::MAX - 1;
+/// Size of the receive buffer, enough for the largest IP packet.
+const BUFFER_SIZE: usize = 64 * 1024;
+/// Maximum number of ready sockets that one `epoll_wait` returns. The next call returns the others.
+const MAX_EVENTS: usize = 64;
+/// Number of packets read from the only ready socket without another `epoll_wait`, once its adverts arrive in a burst.
+const BURST_READS: u8 = 32;
+/// Number of consecutive errors after which a socket is closed, because it would keep the process busy forever.
+const MAX_ERRORS: u32 = 16;
 
 pub(super) struct ReceiveSet {
-    epoll: Epoll,
-    alarm: Alarm,
-    /// The last wait has ended no earlier.
-    looked: Instant,
-    /// Readable while the runtime has something to do.
-    _runtime: OwnedFd,
+    epoll: Watched<Epoll>,
     sockets: FxHashMap<u64, ReceiveSocket>,
     tokens: FxHashMap<Listen, u64>,
-    /// The virtual routers of this host; `None` while they may change, when everything is heard.
-    wanted: Option<Wanted>,
-    /// When everything is heard again.
-    guarded_until: Option<Instant>,
-    /// Those given up that nobody has been told of.
-    broken: Vec<Listen>,
-    /// Never given twice, so that a late event cannot mean another socket.
+    /// Epoll tokens are never reused, so a stale event cannot refer to another socket.
     next_token: u64,
-    ready: [EpollEvent; LOOK],
-    /// The part of `ready` that is still to be read: from, to.
-    turn: (usize, usize),
-    /// What is left of [`AGAIN`].
-    again: u8,
+    /// The VRIDs configured on this host; `None` while they may change, which disables the flood filters.
+    wanted: Option<Wanted>,
+    /// When the flood filters are removed again.
+    filtered_until: Option<Instant>,
+    /// Sockets that were closed after errors and have not been reported yet.
+    broken: Vec<Listen>,
+    events: [EpollEvent; MAX_EVENTS],
+    /// The entries of `events` whose sockets have not been read yet.
+    unread: Range<usize>,
+    /// The remaining number of [`BURST_READS`].
+    burst_reads: u8,
     buffer: Box<[u8]>,
-}
-
-/// What a look has found.
-#[derive(Default)]
-struct Found {
-    packets: bool,
-    /// The runtime has something to do.
-    runtime: bool,
 }
 
 impl ReceiveSet {
     pub(super) fn new() -> io::Result<Self> {
-        let (runtime, alarm) = (runtime_descriptor()?, Alarm::new()?);
-        let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
-        epoll.add(&runtime, EpollEvent::new(EpollFlags::EPOLLIN, RUNTIME))?;
-        // Told once, so that nobody has to read it.
-        epoll.add(&alarm, EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLET, ALARM))?;
         Ok(Self {
-            epoll,
-            alarm,
-            looked: Instant::ZERO,
-            _runtime: runtime,
+            epoll: Watched::new(Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?)?,
             sockets: FxHashMap::default(),
             tokens: FxHashMap::default(),
-            wanted: None,
-            guarded_until: None,
-            broken: Vec::new(),
             next_token: 0,
-            ready: [EpollEvent::empty(); LOOK],
-            turn: (0, 0),
-            again: 0,
-            buffer: vec![0; BUFFER].into(),
+            wanted: None,
+            filtered_until: None,
+            broken: Vec::new(),
+            events: [EpollEvent::empty(); MAX_EVENTS],
+            unread: 0..0,
+            burst_reads: 0,
+            buffer: vec![0; BUFFER_SIZE].into(),
         })
     }
 
@@ -97,7 +73,7 @@ impl ReceiveSet {
         }
         let socket = ReceiveSocket::open(*listen)?;
         let token = self.next_token;
-        self.epoll.add(&socket, EpollEvent::new(EpollFlags::EPOLLIN, token))?;
+        self.epoll.get().add(&socket, EpollEvent::new(EpollFlags::EPOLLIN, token))?;
         self.next_token += 1;
         self.sockets.insert(token, socket);
         self.tokens.insert(*listen, token);
@@ -115,117 +91,69 @@ impl ReceiveSet {
         socket.map_or(Ok(()), |socket| socket.set_buffer(bytes))
     }
 
-    pub(super) fn want(&mut self, wanted: Option<Wanted>) {
-        self.open_up();
+    pub(super) fn set_local_vrids(&mut self, wanted: Option<Wanted>) {
+        self.remove_flood_filters();
         self.wanted = wanted;
     }
 
-    fn open_up(&mut self) {
-        if self.guarded_until.take().is_some() {
+    fn remove_flood_filters(&mut self) {
+        if self.filtered_until.take().is_some() {
             self.sockets.values_mut().for_each(ReceiveSocket::open_up);
         }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.filtered_until
     }
 
     pub(super) fn take_broken(&mut self) -> Option<Listen> {
         self.broken.pop()
     }
 
-    pub(super) fn wait(&mut self, now: Instant, deadline: Instant) -> io::Result<bool> {
-        if self.guarded_until.is_some_and(|until| until <= now) {
-            self.open_up();
-        }
-        self.looked = now;
-        let deadline = self.guarded_until.map_or(deadline, |until| until.min(deadline));
-        if deadline <= now {
-            return Ok(self.look(EpollTimeout::ZERO)?.runtime);
-        }
-        self.alarm.set(now, deadline)?;
-        Ok(self.look(EpollTimeout::NONE)?.runtime)
-    }
-
-    pub(super) fn has_found(&self) -> bool {
-        self.turn.0 < self.turn.1
-    }
-
-    pub(super) fn looked(&self) -> Instant {
-        self.looked
+    pub(super) fn readable(&self) -> impl Future<Output = io::Result<()>> {
+        poll_fn(|context| self.epoll.poll_readable(context))
     }
 
     pub(super) fn try_receive(&mut self) -> Option<Received<'_>> {
-        let next = self.receive_next()?;
-        self.received(next)
-    }
-
-    #[inline]
-    pub(super) fn receive_found(&mut self) -> Option<Received<'_>> {
-        let next = self.receive_ready()?;
-        self.received(next)
-    }
-
-    #[inline]
-    fn received(&self, (listen, arrival): (Listen, Arrival)) -> Option<Received<'_>> {
+        let (listen, arrival) = self.receive_next()?;
         Some(arrival.of(listen, self.buffer.get(..arrival.length)?))
     }
 
-    /// Reads one packet into the buffer; one of each ready socket before the second of any.
+    /// Reads one packet into the buffer. Every ready socket is read once before any is read again.
     fn receive_next(&mut self) -> Option<(Listen, Arrival)> {
         loop {
-            if let Some(received) = self.receive_ready() {
-                return Some(received);
-            }
-            if self.turn == (1, 1) && self.again > 0 {
-                self.again -= 1;
-                if let Some(received) = self.receive_from(self.ready[0].data()) {
+            while let Some(index) = self.unread.next() {
+                if let Some(received) = self.receive_from(self.events[index].data()) {
                     return Some(received);
                 }
             }
-            let found = self.look(EpollTimeout::ZERO);
-            let found = found.inspect_err(|error| debug!(%error, "cannot ask which sockets are ready"));
-            if !found.is_ok_and(|found| found.packets) {
+            if self.burst_reads > 0 {
+                self.burst_reads -= 1;
+                if let Some(received) = self.receive_from(self.events[0].data()) {
+                    return Some(received);
+                }
+            }
+            if self.filtered_until.is_some_and(|until| until <= clock::now()) {
+                self.remove_flood_filters();
+            }
+            let count = self.poll();
+            // A single advert is more common than a burst, so reading ahead starts only with the second packet.
+            self.burst_reads = if count == 1 && self.unread.end == 1 { BURST_READS } else { 0 };
+            self.unread = 0..count;
+            if count == 0 {
+                self.epoll.drained();
                 return None;
             }
         }
     }
 
-    /// The same, of the sockets that the last look found.
-    fn receive_ready(&mut self) -> Option<(Listen, Arrival)> {
-        while let Some(token) = self.next_ready() {
-            if let Some(received) = self.receive_from(token) {
-                return Some(received);
-            }
-        }
-        None
+    /// Fills `events` with the ready sockets without blocking, and returns their number.
+    fn poll(&mut self) -> usize {
+        let count = self.epoll.get().wait(&mut self.events, EpollTimeout::ZERO);
+        count.inspect_err(|error| debug!(%error, "cannot ask which sockets are ready")).unwrap_or(0)
     }
 
-    fn next_ready(&mut self) -> Option<u64> {
-        let (from, to) = self.turn;
-        let event = self.ready.get(from..to)?.first()?;
-        self.turn.0 += 1;
-        Some(event.data())
-    }
-
-    /// Asks which sockets are ready, and what else is there.
-    fn look(&mut self, timeout: EpollTimeout) -> io::Result<Found> {
-        (self.turn, self.again) = ((0, 0), AGAIN);
-        let count = loop {
-            match self.epoll.wait(&mut self.ready, timeout) {
-                Err(Errno::EINTR) => {}
-                other => break other?,
-            }
-        };
-        let mut found = Found::default();
-        for event in &self.ready[..count] {
-            match event.data() {
-                ALARM => self.looked = self.alarm.rang().unwrap_or(self.looked),
-                RUNTIME => found.runtime = true,
-                _ => found.packets = true,
-            }
-        }
-        self.turn = (0, if found.packets { count } else { 0 });
-        Ok(found)
-    }
-
-    /// `None` when there is nothing, which is no error, or an error, after which the next packet may still be good.
+    /// Reads one packet from a socket. Returns `None` if it is empty or on an error, after which the next read may succeed.
     fn receive_from(&mut self, token: u64) -> Option<(Listen, Arrival)> {
         let socket = self.sockets.get_mut(&token)?;
         match socket.receive(&mut self.buffer) {
@@ -234,7 +162,7 @@ impl ReceiveSet {
                 if let Some(wanted) = &self.wanted
                     && socket.guard(&self.buffer[..arrival.length], &arrival, wanted)
                 {
-                    self.guarded_until = Some(clock::now() + WINDOW);
+                    self.filtered_until = Some(clock::now() + WINDOW);
                 }
                 Some((socket.listen, arrival))
             }
@@ -242,15 +170,15 @@ impl ReceiveSet {
             Err(error) => {
                 debug!(listen = ?socket.listen, %error, "packet lost");
                 socket.errors += 1;
-                if socket.errors >= GIVE_UP_AFTER {
-                    self.give_up(token);
+                if socket.errors >= MAX_ERRORS {
+                    self.close_broken(token);
                 }
                 None
             }
         }
     }
 
-    fn give_up(&mut self, token: u64) {
+    fn close_broken(&mut self, token: u64) {
         if let Some(socket) = self.close(token) {
             warn!(listen = ?socket.listen, "receive socket given up after errors in a row");
             self.tokens.remove(&socket.listen);
@@ -260,9 +188,15 @@ impl ReceiveSet {
 
     fn close(&mut self, token: u64) -> Option<ReceiveSocket> {
         let socket = self.sockets.remove(&token)?;
-        if let Err(error) = self.epoll.delete(&socket) {
+        if let Err(error) = self.epoll.get().delete(&socket) {
             debug!(listen = ?socket.listen, %error, "socket was not waited for");
         }
         Some(socket)
+    }
+}
+
+impl AsFd for ReceiveSet {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.epoll.get().0.as_fd()
     }
 }

@@ -14,9 +14,10 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::packet::Datagram;
 
 use super::filter::filter;
+use super::options::{AUTHENTICATION_HEADER, VRRP, if_known};
+use super::received::{Contents, Received};
 use super::send_ipv6::scope;
 use super::unwanted::{self, Unwanted, Wanted};
-use super::{AUTHENTICATION_HEADER, Contents, Received, VRRP, if_known};
 use crate::kernel::sys::{Message, receive};
 use crate::kernel::{clock, device};
 

@@ -9,7 +9,7 @@ use vrrpd_proto::packet::{Authentication, authentication_header};
 use vrrpd_proto::vrrp::Transmission;
 
 use super::control::Control;
-use super::{INTERNETWORK_CONTROL, VRRP, receive_nothing};
+use super::options::{INTERNETWORK_CONTROL, VRRP, receive_nothing};
 use crate::kernel::sys::set_multicast_interface;
 
 /// Length of an IPv4 header without options.

@@ -8,7 +8,7 @@ use vrrpd_model::units::IfIndex;
 use vrrpd_proto::vrrp::Transmission;
 
 use super::control::Control;
-use super::{INTERNETWORK_CONTROL, VRRP, if_known, receive_nothing};
+use super::options::{INTERNETWORK_CONTROL, VRRP, if_known, receive_nothing};
 
 /// Default hop limit of multicast adverts (RFC 9568 §5.1.2.3).
 const MULTICAST_HOPS: u32 = 255;

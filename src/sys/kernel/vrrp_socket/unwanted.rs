@@ -9,7 +9,7 @@ use vrrpd_model::units::{Family, Instant, Vrid};
 use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::packet::vrrp::is_garbled;
 
-use super::Received;
+use super::received::Received;
 
 /// Number of unwanted packets per [`WINDOW`] that counts as a flood: more than all 255 virtual routers of a
 /// link send at the default interval.

@@ -1,0 +1,53 @@
+//! Coalesces wake-ups during a burst of adverts, such as a MASTER with hundreds of instances sends.
+//!
+//! A wake-up costs more than handling an advert, so the process pauses briefly and lets packets queue up, like a network card
+//! that coalesces interrupts. Timers are not affected, because they count from each advert's kernel timestamp.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+/// A packet that arrives within this time after the start of a wait continues a burst.
+const MAX_GAP: Duration = Duration::from_micros(30);
+/// Number of consecutive wake-ups that make a burst. The adverts of a few instances, and the replies to them, never wait.
+const MIN_WAKE_UPS: u8 = 4;
+/// Length of a pause; timer slack may double it. An idle CPU takes as long to wake up, so the socket buffers are large enough.
+const PAUSE: Duration = Duration::from_micros(50);
+/// There is no pause if a timer is due within this time.
+const MARGIN: Duration = Duration::from_millis(1);
+
+/// Counts the wake-ups for packets that followed each other closely.
+#[derive(Debug, Default)]
+pub(super) struct Burst(u8);
+
+impl Burst {
+    /// How long to pause before the sockets are read again, given the next timer `deadline`.
+    pub(super) fn pause(&self, now: Instant, deadline: Instant) -> Option<Duration> {
+        (self.0 >= MIN_WAKE_UPS && now + MARGIN < deadline).then_some(PAUSE)
+    }
+
+    /// Records a wait that started at `started`, and the arrival time of the first packet after it.
+    pub(super) fn record(&mut self, started: Instant, arrival: Option<Instant>) {
+        let continues = arrival.is_some_and(|arrival| arrival < started + MAX_GAP);
+        self.0 = if continues { self.0.saturating_add(1) } else { 0 };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_long_burst_is_coalesced_and_never_before_a_deadline() {
+        let (mut burst, now) = (Burst::default(), Instant::ZERO + MARGIN);
+        for _ in 0..MIN_WAKE_UPS {
+            assert_eq!(burst.pause(now, Instant::MAX), None);
+            burst.record(now, Some(now + MAX_GAP / 2));
+        }
+        assert_eq!([Instant::MAX, now + MARGIN].map(|due| burst.pause(now, due)), [Some(PAUSE), None]);
+        burst.record(now, Some(now - MAX_GAP));
+        assert_eq!(burst.pause(now, Instant::MAX), Some(PAUSE), "a packet that was already queued");
+        burst.record(now, Some(now + MAX_GAP));
+        assert_eq!(burst.pause(now, Instant::MAX), None, "the burst has ended");
+    }
+}

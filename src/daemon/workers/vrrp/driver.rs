@@ -1,0 +1,268 @@
+//! Drives the engine with received packets and timers, and sends its adverts.
+//!
+//! This is all that a node does in the steady state, and it allocates no memory. Every other action is left to the caller.
+
+use std::io;
+use std::time::Duration;
+
+use tracing::warn;
+use vrrpd_control::AdvertDelays;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
+use vrrpd_proto::vrrp::{self, Transmission};
+use vrrpd_sys::kernel::{self, DeadlineTimer, VrrpSockets};
+use vrrpd_sys::log::HeldLog;
+use vrrpd_sys::os;
+
+use super::auto_priority::AutoPriority;
+use super::burst::Burst;
+use super::send_errors::SendErrors;
+use crate::daemon::ipc::state_file::StateWriter;
+use crate::daemon::process::doing::Doing;
+use crate::daemon::process::heartbeat;
+use crate::daemon::process::wall_clock::{News, WallClock};
+
+/// Maximum number of packets handled before a timer, so that a flood cannot stop the adverts.
+const PACKETS_PER_TIMER: usize = 1024;
+/// Maximum number of timer expiries in one turn, so that address changes and other events are not starved.
+const TIMERS_PER_TURN: usize = 16;
+/// Number of adverts sent between two readings of the clock. Each takes a few microseconds.
+const ADVERTS_PER_TIMESTAMP: usize = 8;
+/// Capacity that the action buffer keeps, enough for the adverts of a thousand instances.
+const RETAINED_ACTIONS: usize = 1024;
+/// A wake-up that is this late is reported to the engine: at the shortest interval, an advert may have been missed.
+const MIN_OVERSLEEP: Duration = Duration::from_micros(500);
+
+/// The engine with its sockets, its timer and its clocks.
+pub(super) struct Driver {
+    engine: Engine,
+    /// Actions of the engine that have not been executed yet.
+    actions: Vec<Action>,
+    sockets: VrrpSockets,
+    send_errors: SendErrors,
+    timer: DeadlineTimer,
+    wall_clock: WallClock,
+    auto_priority: AutoPriority,
+    /// The deadline of the timer that produced `actions`, if a timer did.
+    due: Option<Instant>,
+    /// How much later than planned the last wait ended, until the engine has been informed.
+    oversleep: Duration,
+    /// Histogram of how late adverts were sent.
+    delays: AdvertDelays,
+    /// Log messages are held back until the end of a turn, so that they delay no advert.
+    log: Option<HeldLog>,
+}
+
+/// The progress of one turn: a bounded pass over the queued packets and the expired timers.
+#[derive(Default)]
+pub(super) struct Turn {
+    /// Number of packets handled since the last timer.
+    packets: usize,
+    timers: usize,
+    /// More packets were queued than may be handled before a timer.
+    is_flooded: bool,
+    /// The kernel's timestamp of the first packet.
+    first_arrival: Option<Instant>,
+}
+
+impl Driver {
+    /// Must be called within the tokio runtime.
+    pub(super) fn new(engine: Engine, sockets: VrrpSockets, log: Option<HeldLog>) -> io::Result<Self> {
+        Ok(Self {
+            auto_priority: AutoPriority::new(&engine.model().global.process),
+            engine,
+            actions: Vec::new(),
+            sockets,
+            send_errors: SendErrors::new(),
+            timer: DeadlineTimer::new().doing("make a timer")?,
+            wall_clock: WallClock::default(),
+            due: None,
+            oversleep: Duration::ZERO,
+            delays: AdvertDelays::default(),
+            log,
+        })
+    }
+
+    pub(super) fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    pub(super) fn engine_mut(&mut self) -> &mut Engine {
+        &mut self.engine
+    }
+
+    pub(super) fn sockets(&mut self) -> &mut VrrpSockets {
+        &mut self.sockets
+    }
+
+    pub(super) fn delays(&self) -> AdvertDelays {
+        self.delays
+    }
+
+    /// Passes an event to the engine. The caller must execute the resulting actions.
+    pub(super) fn handle(&mut self, event: Event<'_>) {
+        self.due = None;
+        self.engine.handle(kernel::now(), event, &mut self.actions);
+    }
+
+    /// Passes each pending action of the engine to `execute`, in order.
+    pub(super) fn drain_actions(&mut self, mut execute: impl FnMut(Action, &mut Self)) {
+        let mut actions = std::mem::take(&mut self.actions);
+        for action in actions.drain(..) {
+            execute(action, self);
+        }
+        actions.shrink_to(RETAINED_ACTIONS);
+        self.actions = actions;
+    }
+
+    /// Returns the events for the engine if the host was suspended or the system time was set.
+    pub(super) fn clock_events(&mut self) -> impl Iterator<Item = Event<'static>> + use<> {
+        self.wall_clock.news().into_iter().flat_map(|News { unix_at_zero, slept }| {
+            slept.map(Event::Slept).into_iter().chain([Event::Clock(unix_at_zero)])
+        })
+    }
+
+    /// Receives and sends adverts until the caller has something to do, at the latest until `until`. Cancel-safe.
+    pub(super) async fn exchange_adverts(
+        &mut self,
+        states: &StateWriter,
+        until: Option<Instant>,
+    ) -> io::Result<()> {
+        let mut burst = Burst::default();
+        let mut now = kernel::now();
+        loop {
+            let started = now;
+            let deadlines = [self.engine.deadline(), self.sockets.deadline(), until];
+            let deadline =
+                Instant::earliest(&deadlines).unwrap_or(Instant::MAX).min(now + heartbeat::INTERVAL);
+            if let Some(pause) = burst.pause(now, deadline) {
+                std::thread::sleep(pause);
+            }
+            self.wait(now, deadline).await.doing("wait for adverts")?;
+            now = kernel::now();
+            self.oversleep = now.since(deadline.max(started));
+            let mut turn = Turn::default();
+            if self.wall_clock.has_news(now) || !self.resume_turn(&mut turn, states) {
+                return Ok(());
+            }
+            now = kernel::now();
+            burst.record(started, turn.first_arrival);
+            states.alive(now);
+            let is_over = until.is_some_and(|until| until <= now) || self.engine.finished();
+            // In a flood the sockets are always readable, so this loop would never yield to the runtime.
+            if turn.is_flooded || is_over || self.engine.has_news() || self.write_log() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits for a packet, at the latest until `deadline`.
+    async fn wait(&mut self, now: Instant, deadline: Instant) -> io::Result<()> {
+        self.timer.set_no_later_than(now, deadline)?;
+        tokio::select! {
+            biased;
+            result = self.sockets.readable() => result,
+            result = self.timer.expired() => result,
+        }
+    }
+
+    /// Continues `turn` and returns whether it is complete. If not, the caller must execute the pending actions first.
+    pub(super) fn resume_turn(&mut self, turn: &mut Turn, states: &StateWriter) -> bool {
+        while self.step(turn) {
+            if !self.actions.is_empty() && !self.send_if_only_adverts(states) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Passes the next packet or expired timer to the engine. Returns `false` if the turn has nothing left to do.
+    ///
+    /// A timer fires only after the sockets have been drained, so an advert that arrived before its deadline always counts.
+    fn step(&mut self, turn: &mut Turn) -> bool {
+        self.due = None;
+        let now = kernel::now();
+        if turn.timers > 0 && self.expired(turn, now).is_none() {
+            return false;
+        }
+        if turn.packets < PACKETS_PER_TIMER
+            && let Some(received) = self.sockets.try_receive()
+        {
+            turn.packets += 1;
+            turn.is_flooded |= turn.packets == PACKETS_PER_TIMER;
+            turn.first_arrival.get_or_insert_with(|| now - received.waited);
+            if let Ok(datagram) = received.datagram() {
+                self.engine.handle(now, Event::Packet(received.listen, datagram), &mut self.actions);
+            }
+            return true;
+        }
+        let event = if let Some(listen) = self.sockets.take_broken() {
+            // Before the timers, because an instance that receives nothing would become MASTER.
+            Event::ListenFailed(listen)
+        } else if self.oversleep >= MIN_OVERSLEEP {
+            Event::HeldUp(std::mem::take(&mut self.oversleep))
+        } else if let Some(deadline) = self.expired(turn, now) {
+            if let Some(priority) = self.auto_priority.late(deadline, now) {
+                os::raise(priority);
+            }
+            self.due = Some(deadline);
+            turn.timers += 1;
+            turn.packets = 0;
+            Event::Due
+        } else {
+            return false;
+        };
+        self.engine.handle(now, event, &mut self.actions);
+        true
+    }
+
+    /// The engine's deadline, if it has passed and `turn` may handle another timer.
+    fn expired(&self, turn: &Turn, now: Instant) -> Option<Instant> {
+        // A reload proceeds in steps, and the address changes of one step must not wait for the following ones.
+        let limit = if self.engine.is_reloading() { 1 } else { TIMERS_PER_TURN };
+        self.engine.deadline().filter(|deadline| *deadline <= now && turn.timers < limit)
+    }
+
+    /// Executes the pending actions if all of them are adverts. Returns whether it did.
+    fn send_if_only_adverts(&mut self, states: &StateWriter) -> bool {
+        if !self.actions.iter().all(|action| matches!(action, Action::Vrrp(_, vrrp::Action::Send(_)))) {
+            return false;
+        }
+        let mut actions = std::mem::take(&mut self.actions);
+        for chunk in actions.chunks(ADVERTS_PER_TIMESTAMP) {
+            let now = kernel::now();
+            for action in chunk {
+                if let Action::Vrrp(id, vrrp::Action::Send(transmission)) = action {
+                    self.send(now, *id, transmission, states);
+                }
+            }
+        }
+        actions.clear();
+        self.actions = actions;
+        true
+    }
+
+    /// Sends an advert, after recording it for a replacement process.
+    pub(super) fn send(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        transmission: &Transmission,
+        states: &StateWriter,
+    ) {
+        states.advertised(id, now);
+        if let Some(due) = self.due {
+            self.delays.count(now.since(due), 1);
+        }
+        if let Err(error) = self.sockets.send(transmission)
+            && let Some(line) = self.send_errors.record(now, id, error)
+        {
+            warn!(vrid = %transmission.advert.vrid, to = %transmission.destination, "{line}");
+        }
+    }
+
+    /// Writes some of the held-back log messages. Returns whether more are waiting.
+    pub(super) fn write_log(&self) -> bool {
+        self.log.as_ref().is_some_and(HeldLog::write_some)
+    }
+}

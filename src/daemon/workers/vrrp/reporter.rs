@@ -1,0 +1,182 @@
+//! Collects what the supervisor must know about the VRRP process, and sends it without ever blocking.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use tracing::debug;
+use vrrpd_control::{AdvertDelays, Changed, CheckStatus, Identity, Overall, Slice};
+use vrrpd_proto::engine::{Action, Engine, InstanceId};
+use vrrpd_proto::track::{Check, Verdict};
+use vrrpd_proto::vrrp::{self, Instance, Memory, Notice, NoticeKind, Rejection, Subject};
+use vrrpd_sys::kernel;
+
+use super::outbox::Outbox;
+use crate::daemon::ipc::channel::Sender;
+use crate::daemon::ipc::vrrp::Report;
+
+/// The VRRP process's side of the channel to the supervisor.
+pub(super) struct Reporter {
+    sender: Sender<Report>,
+    outbox: Outbox,
+    /// Identifies each instance to the control process, whose names are those of the old configuration during a reload.
+    identities: FxHashMap<InstanceId, Identity>,
+    /// The state changes of the current turn.
+    changes: Vec<(InstanceId, Changed)>,
+    /// The packets rejected in the current turn, for SNMP traps.
+    rejections: Vec<Rejection>,
+    /// The instances whose replay protection state must be sent to the supervisor.
+    replay_changed: FxHashSet<InstanceId>,
+}
+
+impl Reporter {
+    pub(super) fn new(sender: Sender<Report>) -> Self {
+        Self {
+            sender,
+            outbox: Outbox::default(),
+            identities: FxHashMap::default(),
+            changes: Vec::new(),
+            rejections: Vec::new(),
+            replay_changed: FxHashSet::default(),
+        }
+    }
+
+    /// Assigns `identities`, which are in file order, to the instances of the engine.
+    pub(super) fn set_identities(&mut self, engine: &Engine, identities: Vec<Identity>) {
+        self.identities = engine.ids().zip(identities).collect();
+    }
+
+    /// Records the state change, rejected packet or replay protection update in `action`, if there is one.
+    pub(super) fn record(&mut self, action: &Action, engine: &Engine) {
+        let Action::Vrrp(id, action) = action else { return };
+        match action {
+            vrrp::Action::Remember(..) => drop(self.replay_changed.insert(*id)),
+            vrrp::Action::Reject(rejection) if engine.model().global.snmp.traps => {
+                self.rejections.push(rejection.clone());
+            }
+            vrrp::Action::Notify(Notice {
+                name,
+                kind: NoticeKind::Entered(state),
+                subject: Subject::Instance(_),
+                reason,
+                ..
+            }) => {
+                let (name, at) = (name.clone(), kernel::now());
+                self.changes
+                    .push((*id, Changed { name, identity: None, at, state: *state, reason: *reason }));
+                self.replay_changed.insert(*id);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn queue(&mut self, report: Report) {
+        self.outbox.put(report);
+    }
+
+    /// Queues the confirmation of a reload, with the replay protection state of all instances.
+    pub(super) fn queue_reloaded(&mut self, engine: &Engine) {
+        self.replay_changed.extend(engine.ids());
+        self.queue(Report::Reloaded);
+    }
+
+    /// Queues everything that was recorded, and the engine's updates and command results.
+    pub(super) fn queue_updates(&mut self, engine: &mut Engine) {
+        self.queue_replay_states(engine);
+        let proven = engine.take_proven();
+        if !proven.is_empty() {
+            self.queue(Report::Proven(proven));
+        }
+        if let Some(duties) = engine.take_duties() {
+            self.queue(Report::Duties(duties));
+        }
+        if let Some(services) = engine.take_unmanaged() {
+            self.queue(Report::Unmanaged(services));
+        }
+        let answers = engine.take_answers();
+        if !answers.is_empty() {
+            self.queue(Report::Steered(answers));
+        }
+        if !self.changes.is_empty() {
+            // Identified only now: a reload starts new instances before their identities are set.
+            let identify =
+                |(id, changed)| Some(Changed { identity: Some(*self.identities.get(&id)?), ..changed });
+            let changes = std::mem::take(&mut self.changes).into_iter().filter_map(identify).collect();
+            self.queue(Report::Changes(changes));
+        }
+        if !self.rejections.is_empty() {
+            self.outbox.put(Report::Rejections(std::mem::take(&mut self.rejections)));
+        }
+    }
+
+    fn queue_replay_states(&mut self, engine: &Engine) {
+        if self.replay_changed.is_empty() {
+            return;
+        }
+        let changed = |(id, instance): (InstanceId, &Instance)| {
+            let state = self.replay_changed.contains(&id).then(|| instance.memory())?;
+            (state != Memory::default()).then(|| (instance.settings().key(), state))
+        };
+        let states: Vec<_> = engine.ids().zip(engine.instances()).filter_map(changed).collect();
+        self.replay_changed.clear();
+        if !states.is_empty() {
+            self.queue(Report::Memories(states));
+        }
+    }
+
+    /// Queues the status of the slice of instances that starts at index `first`.
+    pub(super) fn queue_statuses(
+        &mut self,
+        first: usize,
+        engine: &Engine,
+        delays: AdvertDelays,
+        has_hooks: impl Fn(InstanceId) -> bool,
+    ) {
+        let mut instances = engine.statuses(first, Slice::MOST);
+        for (id, (_, status, _)) in engine.ids().skip(first).zip(&mut instances) {
+            status.has_hooks = has_hooks(id);
+        }
+        let is_last = instances.len() < Slice::MOST;
+        let overall = is_last.then(|| Overall {
+            checks: engine.checks().map(check_status).collect(),
+            delays,
+            numbers: engine.numbers().collect(),
+            quorums: engine.quorums().collect(),
+        });
+        let ids = engine.ids().skip(first).take(instances.len());
+        let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();
+        self.queue(Report::Instances(Slice { first, instances, identities, overall }));
+    }
+
+    /// Sends queued messages until the socket is full.
+    pub(super) fn send(&mut self) {
+        while !self.sender.is_waiting()
+            && let Some(report) = self.outbox.take()
+        {
+            // If the supervisor has exited, the receiving half of the channel reports that.
+            if let Err(error) = self.sender.send(&report) {
+                debug!("the supervisor does not hear us: {error}");
+            }
+        }
+    }
+
+    /// Whether the socket is full, so that [`Self::flush`] has work to do.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.sender.is_waiting()
+    }
+
+    /// Waits until all queued messages are sent or the supervisor has exited. Cancel-safe.
+    pub(super) async fn flush(&mut self) {
+        self.send();
+        while self.sender.is_waiting() && self.sender.flush().await.is_ok() {
+            self.send();
+        }
+    }
+}
+
+fn check_status(check: &Check) -> CheckStatus {
+    let passes = check.is_judged().then(|| check.verdict() == Verdict::Up);
+    CheckStatus {
+        name: check.settings().name.clone(),
+        passes,
+        counts: check.verdict() != Verdict::Unproven,
+        kills: check.kills(),
+    }
+}

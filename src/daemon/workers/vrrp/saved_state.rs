@@ -1,0 +1,140 @@
+//! Saves the state from which a replacement VRRP process resumes, and reads what the previous process saved.
+//!
+//! Everything is saved before the action that depends on it, so the saved state is valid whenever the process is killed.
+
+use tracing::warn;
+use vrrpd_proto::bfd::News;
+use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
+use vrrpd_proto::takeover::services::CallId;
+use vrrpd_proto::vrrp::{self, Notice, NoticeKind, State, Subject};
+use vrrpd_sys::kernel;
+use vrrpd_sys::script::Agents;
+
+use super::etcd_clients::Stores;
+use super::orphans;
+use super::takeover_file::TakeoverFile;
+use crate::daemon::ipc::state_file::StateWriter;
+use crate::daemon::process::procfs::Stat;
+use crate::daemon::process::run_files::RunFile;
+
+/// The shared state file and the takeover file of the VRRP process.
+pub(super) struct SavedState {
+    states: StateWriter,
+    takeover_file: TakeoverFile,
+}
+
+impl SavedState {
+    pub(super) fn new(states: StateWriter, takeover_file: Option<RunFile>) -> Self {
+        let takeover_file = TakeoverFile::open(takeover_file, states.predecessor_saved_takeovers());
+        Self { states, takeover_file }
+    }
+
+    pub(super) fn states(&self) -> &StateWriter {
+        &self.states
+    }
+
+    /// The removed services that the previous process could not stop. Must be called before [`Self::arrange`].
+    pub(super) fn resume_left_running(&self, engine: &Engine) -> Option<Event<'static>> {
+        let takeovers = engine.model().takeovers.iter().map(|takeover| takeover.name.as_str());
+        let services = self.states.left_by_predecessor(takeovers);
+        (!services.is_empty()).then_some(Event::LeftRunning(services))
+    }
+
+    /// The saved BFD session states. They apply until the BFD process sends current ones, so that a restart moves no VIP.
+    pub(super) fn resume_sessions(&self) -> Vec<Event<'static>> {
+        let sent = kernel::now();
+        self.states
+            .sessions()
+            .map(|(name, up)| Event::Bfd(News { name: name.to_owned(), up, sent }))
+            .collect()
+    }
+
+    /// The saved takeovers. The agents that the previous process left running are handed to `agents`.
+    pub(super) fn resume_takeovers(&mut self, engine: &Engine, agents: &mut Agents) -> Event<'static> {
+        Event::Takeovers(orphans::adopt(&engine.model().takeovers, &mut self.takeover_file, agents))
+    }
+
+    /// The saved conditions of the services.
+    pub(super) fn resume_services(&self) -> Option<Event<'static>> {
+        let services: Vec<_> =
+            self.states.services().map(|(name, condition)| (name.to_owned(), condition)).collect();
+        (!services.is_empty()).then_some(Event::Services(services))
+    }
+
+    /// The saved etcd leases, whose VIPs stay until the leases expire. Also restores the resolved addresses of etcd's hosts.
+    pub(super) fn resume_leases(&self, etcd: &mut Stores) -> Option<Event<'static>> {
+        etcd.cache().restore(self.takeover_file.etcd_addresses().clone());
+        let leases: Vec<_> = self.states.leases().collect();
+        (!leases.is_empty()).then_some(Event::Leases(leases))
+    }
+
+    /// Lays out the state file for the engine's configuration. A failure is logged and does not stop VRRP.
+    pub(super) fn arrange(&mut self, engine: &Engine) {
+        let keys = engine.instances().map(|instance| instance.settings().key());
+        let keys: Vec<_> = engine.ids().zip(keys).collect();
+        let sessions = engine.model().bfd_instances.iter().filter(|session| session.for_vrrp);
+        let sessions: Vec<String> = sessions.map(|session| session.name.clone()).collect();
+        let services: Vec<String> = engine.services().map(|(name, _)| name).collect();
+        let leases: Vec<String> = engine.leased().map(str::to_owned).collect();
+        if let Err(error) = self.states.arrange(&keys, &sessions, &services, &leases, &left_running(engine)) {
+            warn!(
+                "cannot extend the state file, so states will be lost if this process is replaced: {error}"
+            );
+        }
+    }
+
+    /// Saves the states of all instances. A reload starts new instances before the state file has records for them.
+    pub(super) fn save_instances(&self, engine: &Engine, hooks_wait: impl Fn(InstanceId) -> bool) {
+        for (id, instance) in engine.ids().zip(engine.instances()) {
+            self.states.entered(id, instance.known_state(), hooks_wait(id));
+            if let Some(at) = instance.last_advert() {
+                self.states.advertised(id, at);
+            }
+        }
+    }
+
+    /// Saves the state change that `action` notifies, if there is one.
+    pub(super) fn record(&self, action: &Action) {
+        if let Action::Vrrp(id, vrrp::Action::Notify(Notice { kind, subject: Subject::Instance(_), .. })) =
+            action
+        {
+            match kind {
+                NoticeKind::Entered(state) => self.states.entered(*id, *state, true),
+                NoticeKind::Stopped => self.states.entered(*id, State::Init, false),
+                _ => {}
+            }
+        }
+    }
+
+    /// Records the process of a start or stop agent, which could not be identified once it has executed another program.
+    pub(super) fn record_agent(&mut self, id: CallId, pid: i32) {
+        if let Some(stat) = Stat::running(pid) {
+            self.takeover_file.record_process(id, stat.id);
+        }
+    }
+
+    /// Saves services, agent calls and leases. Must be called before the engine's actions start an agent or use a lease.
+    pub(super) fn save_takeovers(&mut self, engine: &mut Engine, etcd: &mut Stores) {
+        if let Some(services) = engine.take_services() {
+            for (name, condition) in services {
+                self.states.service_told(&name, condition);
+            }
+            if left_running(engine) != self.states.left() {
+                self.arrange(engine);
+            }
+        }
+        if let Some(addresses) = etcd.cache().take_unsaved(&engine.model().takeovers) {
+            self.takeover_file.record_etcd_addresses(addresses);
+        }
+        if let Some(takeovers) = engine.saved_takeovers() {
+            self.takeover_file.save(takeovers);
+        }
+        for (name, id, until) in engine.leases() {
+            self.states.lease_told(&name, id, until);
+        }
+    }
+}
+
+fn left_running(engine: &Engine) -> Vec<(String, u64)> {
+    engine.left_running().map(|(takeover, service)| (takeover.to_owned(), service)).collect()
+}

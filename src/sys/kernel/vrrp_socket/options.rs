@@ -1,0 +1,34 @@
+//! Protocol numbers and socket options that the send and receive sockets share.
+
+use std::io;
+
+use socket2::{SockFilter, Socket};
+use tracing::debug;
+use vrrpd_proto::packet::authentication_header;
+
+/// IP protocol number of VRRP (RFC 9568 §5.1.1.4).
+pub(super) const VRRP: i32 = 112;
+
+/// IP protocol number of the authentication header (RFC 2402 §2).
+pub(super) const AUTHENTICATION_HEADER: i32 = authentication_header::PROTOCOL as i32;
+
+/// TOS and traffic class of adverts: internetwork control, as in keepalived.
+pub(super) const INTERNETWORK_CONTROL: u8 = 0xc0;
+
+/// Attaches a filter that drops everything, so that the receive buffer of a send socket does not fill up.
+pub(super) fn receive_nothing(socket: &Socket) -> io::Result<()> {
+    const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
+    if_known("SO_ATTACH_FILTER", socket.attach_filter(&[SockFilter::new(RETURN, 0, 0, 0)]))
+}
+
+/// Ignores the error from an optional socket option that this kernel does not support.
+//=> ignore_unsupported
+pub(super) fn if_known(option: &str, set: io::Result<()>) -> io::Result<()> {
+    match set {
+        Err(error) if matches!(error.raw_os_error(), Some(libc::ENOPROTOOPT | libc::EOPNOTSUPP)) => {
+            debug!("this kernel has no {option}");
+            Ok(())
+        }
+        other => other,
+    }
+}
