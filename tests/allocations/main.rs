@@ -1,8 +1,6 @@
-//! A daemon that runs allocates nothing for the adverts that it sends and hears: its whole worker, with the event loop,
-//! the timer, the sockets and the reports.
+//! The VRRP process allocates no memory for the adverts that it sends and receives, including its event loop and timer.
 //!
-//! This program is the daemon too, as the examples are, with an allocator that counts. The worker tells its count each
-//! second, so that what a start allocates plays no part.
+//! This program is also the daemon under test, with a counting allocator. The VRRP process logs its count every second.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use std::alloc::System;
@@ -20,27 +18,29 @@ use vrrpd_test_support::lan::{self, Daemon};
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// Instances of each kind; each sends an advert a second.
+/// Number of instances of each kind. Each sends one advert per second.
 const EACH: usize = 12;
-/// Seconds after which everything has the size that it keeps: the second burst of announcements is out, over IPv6 too.
+/// Seconds after which all buffers have their final size: the second burst of announcements has been sent, over IPv6 too.
 const WARM_UP: usize = 5;
-/// Seconds that are measured; in the middle of them a worker that signs adverts reports to its supervisor.
+/// Seconds that are measured.
 const MEASURED: usize = 8;
-/// Kinds whose adverts the observer knows: IPv4 without an authentication header.
-const SEEN: usize = 3;
+/// With `auth_hmac`, the replay protection state is sent to the supervisor every ten seconds, which allocates. This many
+/// consecutive seconds between two such messages must be free of allocations.
+const BETWEEN_REPORTS: usize = 6;
 const LIMIT: Duration = Duration::from_secs(60);
-/// How the worker begins the lines that tell its count.
+/// Prefix of the log lines with the allocation count.
 const COUNTED: &str = "allocations of the worker: ";
 
-/// Further lines of the instances of each kind.
-const KINDS: [(&str, u8, &str); 6] = [
+/// A kind of instance: its name, its VRRP version and its additional configuration lines.
+type Kind = (&'static str, u8, &'static str);
+
+const WITHOUT_HMAC: [Kind; 4] = [
     ("VRRPv3", 3, ""),
     ("VRRPv3 over IPv6", 3, ""),
     ("PASS", 2, "authentication {\n auth_type PASS\n auth_pass secret1\n }\n"),
     ("AH", 2, "authentication {\n auth_type AH\n auth_pass secret\n }\n"),
-    ("VRRPv2 with HMAC", 2, HMAC),
-    ("VRRPv3 with HMAC over IPv6", 3, HMAC),
 ];
+const WITH_HMAC: [Kind; 2] = [("VRRPv2 with HMAC", 2, HMAC), ("VRRPv3 with HMAC over IPv6", 3, HMAC)];
 const HMAC: &str = "auth_hmac {\n key 7 0123456789abcdef0123456789abcdef\n active_key 7\n }\n";
 
 fn main() -> ExitCode {
@@ -53,7 +53,8 @@ fn main() -> ExitCode {
     thread::spawn(|| {
         loop {
             thread::sleep(Duration::from_secs(1));
-            let _closed = writeln!(io::stderr(), "{COUNTED}{}", ALLOCATOR.stats().allocations);
+            let stats = ALLOCATOR.stats();
+            let _closed = writeln!(io::stderr(), "{COUNTED}{}", stats.allocations + stats.reallocations);
         }
     });
     vrrpd::main(std::env::args_os())
@@ -61,38 +62,45 @@ fn main() -> ExitCode {
 
 fn a_running_daemon_allocates_nothing_for_its_adverts() -> io::Result<()> {
     let hosts = lan::two_hosts()?;
-    let directory = tempfile::tempdir()?;
-    let observer = Observer::new(&hosts[0])?;
-    let start = |node: usize, priority| {
-        Daemon::start_embedded(&hosts[node], directory.path(), &configuration(priority))
-    };
-    let daemons = [start(0, 200)?, start(1, 100)?];
-    let mut counts = Vec::new();
-    for seconds in [WARM_UP, MEASURED] {
-        for _ in 0..seconds * EACH * SEEN {
-            observer.wait(LIMIT, |what| what.is_advert_of(&hosts[0]))?;
+    // The observer recognizes only IPv4 adverts without an authentication header.
+    for (kinds, observed_kinds, quiet) in [(&WITHOUT_HMAC[..], 2, MEASURED), (&WITH_HMAC, 1, BETWEEN_REPORTS)]
+    {
+        let directory = tempfile::tempdir()?;
+        let observer = Observer::new(&hosts[0])?;
+        let start = |node: usize, priority| {
+            Daemon::start_embedded(&hosts[node], directory.path(), &configuration(kinds, priority))
+        };
+        let daemons = [("MASTER", start(0, 200)?), ("BACKUP", start(1, 100)?)];
+        let advertise_for = |seconds| {
+            let mut adverts = 0..seconds * EACH * observed_kinds;
+            adverts.try_for_each(|_| observer.wait(LIMIT, |seen| seen.is_advert_of(&hosts[0])).map(drop))
+        };
+        advertise_for(WARM_UP)?;
+        let skipped = daemons.each_ref().map(|(_, daemon)| counts(daemon).len());
+        // With HMAC, the measurement must span a whole period between two messages to the supervisor.
+        let seconds = if quiet == MEASURED { MEASURED } else { 2 * MEASURED };
+        for ((role, daemon), skipped) in daemons.iter().zip(skipped) {
+            while counts(daemon).len() <= skipped + seconds {
+                advertise_for(1)?;
+            }
+            let counts = &counts(daemon)[skipped..][..=seconds];
+            let per_second: Vec<usize> = counts.windows(2).map(|pair| pair[1] - pair[0]).collect();
+            say(&format!("{role}, {} adverts a second: allocations {per_second:?}", kinds.len() * EACH))?;
+            let is_quiet = per_second.windows(quiet).any(|run| run.iter().all(|count| *count == 0));
+            assert!(is_quiet, "the {role} allocates for adverts:\n{}", daemon.log());
         }
-        counts.push([counted(&daemons[0])?, counted(&daemons[1])?]);
-    }
-    let adverts = MEASURED * EACH * KINDS.len();
-    for (role, of) in ["sent", "heard"].into_iter().enumerate() {
-        let more = counts[1][role] - counts[0][role];
-        say(&format!("{more} allocations for {adverts} adverts {of}"))?;
-        assert!(more * 2 < adverts, "an advert that is {of} allocates");
     }
     Ok(())
 }
 
-/// The last count that the worker told.
-fn counted(daemon: &Daemon<'_>) -> io::Result<usize> {
-    let log = daemon.log();
-    let count = log.lines().rev().find_map(|line| line.strip_prefix(COUNTED)?.parse().ok());
-    count.ok_or_else(|| io::Error::other(format!("the worker did not tell its count:\n{log}")))
+/// The running totals of allocations that the VRRP process has logged, one per second.
+fn counts(daemon: &Daemon<'_>) -> Vec<usize> {
+    daemon.log().lines().filter_map(|line| line.strip_prefix(COUNTED)?.parse().ok()).collect()
 }
 
-fn configuration(priority: u8) -> String {
+fn configuration(kinds: &[Kind], priority: u8) -> String {
     let mut text = String::from("global_defs {\n vrrp_garp_master_delay 1\n}\n");
-    for (kind, (name, version, more)) in KINDS.into_iter().enumerate() {
+    for (kind, (name, version, more)) in kinds.iter().enumerate() {
         for vrid in (kind * EACH + 1)..=(kind * EACH + EACH) {
             let address = if name.ends_with("IPv6") {
                 format!("fe80::1:{vrid}/64")
