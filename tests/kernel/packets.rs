@@ -335,7 +335,7 @@ fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it
                 let handed_out = std::iter::from_fn(|| try_hear(&mut sockets)).count();
                 assert_eq!(handed_out, 5, "round {round}");
                 send(&peer, || transmission(Some("peer0"), "10.0.0.3", GROUP4));
-                wait_for_one(&mut sockets);
+                sockets.readable().await.unwrap();
                 assert_eq!(
                     try_hear(&mut sockets).map(|incoming| incoming.source).as_deref(),
                     Some("10.0.0.3")

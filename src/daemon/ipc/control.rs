@@ -51,7 +51,7 @@ pub(in crate::daemon) enum News {
     Turns(Vec<Turn>),
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
-    /// The result of [`Question::Connect`]. On success, the socket has been passed over the process's
+    /// The result of [`Question::Connect`]. On success, the socket has been sent on the process's
     /// standard output.
     Connection(Peer, Result<(), String>),
     /// The shutdown has removed the virtual servers, which had this status.

@@ -74,7 +74,7 @@ impl Hooks {
     /// Number of scripts spawned in one step, so that adverts can be sent between steps.
     const BURST: usize = 2;
     /// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
-    const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
+    pub const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
     /// Creates a runner for the scripts that `permissions` allows.
     pub fn new(permissions: ScriptPermissions) -> Self {

@@ -68,13 +68,14 @@ pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> u8 {
         let sign = StateWriter::of(io::stdout()).doing("share memory with the supervisor")?;
         // From here on, this process is a standby that can take over at any time.
         sign.alive(WAITS);
-        let inheritance = Memory::inherit(memory)?;
+        let (memory, saved) = Memory::inherit(memory)?;
         let Some(config) = newest(*config, &mut socket)? else { return Ok(()) };
         let tellers = [
             Teller::new(vrrp, |session| session.for_vrrp)?,
             Teller::new(checkers, |session| session.for_checkers)?,
         ];
-        Worker::start(config, (socket, sign), inheritance, Deposit { inlet, outlet }, tellers)?.run()
+        let inherited = Inherited { store: memory, saved, sockets: Deposit { inlet, outlet } };
+        Worker::start(config, socket, sign, inherited, tellers)?.run()
     })
 }
 
@@ -89,6 +90,13 @@ fn newest(mut config: Config, orders: &mut UnixStream) -> io::Result<Option<Conf
         }
     }
     Ok(Some(config))
+}
+
+/// What a BFD process takes over from the previous one.
+struct Inherited {
+    store: Memory,
+    saved: Vec<Left>,
+    sockets: Deposit,
 }
 
 struct Worker {
@@ -118,11 +126,12 @@ struct Worker {
 impl Worker {
     fn start(
         config: Config,
-        (orders, sign): (UnixStream, StateWriter),
-        (memory, left): (Memory, Vec<Left>),
-        deposit: Deposit,
+        orders: UnixStream,
+        sign: StateWriter,
+        inherited: Inherited,
         tellers: [Teller; 2],
     ) -> io::Result<Self> {
+        let Inherited { store: memory, saved: left, sockets: deposit } = inherited;
         let ports: HashMap<u32, u16> =
             left.iter().map(|left| (left.session.discriminator(), left.port)).collect();
         let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK);

@@ -10,10 +10,9 @@ use tracing::{info, warn};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{Hook, HookId, HookQueue, HookSubject};
 use vrrpd_sys::kernel;
+use vrrpd_sys::notify::Hooks;
 use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
 
-/// keepalived gives a script this long at shutdown, even with `child_wait_time 0`.
-const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 /// How often the time limits of scripts are checked at shutdown.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -120,7 +119,7 @@ impl Scripts {
     ///
     /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
     pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
-        let (stopped, limit) = (kernel::now(), child_wait_time.max(MIN_TIME_AT_STOP));
+        let (stopped, limit) = (kernel::now(), child_wait_time.max(Hooks::MIN_TIME_AT_STOP));
         self.begin_stop();
         self.queue.stop(stopped);
         while !self.running.is_empty() || !self.queue.is_empty() {

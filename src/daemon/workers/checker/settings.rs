@@ -103,7 +103,7 @@ impl Surroundings {
     fn want_marks(&mut self, model: &Model) {
         let settings = &model.global.balancing.marks;
         if self.marks.is_none() && (!settings.given.is_empty() || self.old_marks.is_some()) {
-            let open = || Marks::open().map_err(|error| error.to_string());
+            let open = || Ok(Marks::open()?);
             match within(model.global.place.net_namespace_ipvs.as_deref(), open) {
                 Ok(marks) => self.marks = Some(marks),
                 Err(error) => error!("virtual servers get no packets by firewall marks: {error}"),

@@ -7,8 +7,7 @@ use vrrpd_model::units::{Backoff, Instant};
 use vrrpd_proto::balancer::{Balancer, Event, TableEntry};
 use vrrpd_sys::kernel::{self, Ipvs};
 
-use super::settings::Surroundings;
-use crate::daemon::ipc::vrrp::WorkerConfig;
+use super::namespace::AccessError;
 
 /// Polls the IPVS table, and backs off while another program keeps emptying it.
 pub(super) struct TableWatch {
@@ -58,9 +57,9 @@ impl TableWatch {
         &mut self,
         now: Instant,
         balancer: &Balancer,
-        (ipvs, surroundings): (&mut Ipvs, &mut Surroundings),
-        open: impl FnOnce() -> Result<(Ipvs, Vec<TableEntry>, WorkerConfig), String>,
-    ) -> Result<Option<Event>, String> {
+        ipvs: &mut Ipvs,
+        open: impl FnOnce() -> Result<(Ipvs, Vec<TableEntry>), AccessError>,
+    ) -> Result<Option<Event>, AccessError> {
         let found = balancer.service_in_table().map_or(Ok(true), |service| ipvs.has(&service));
         if matches!(found, Ok(true)) {
             self.pauses.reset();
@@ -68,11 +67,10 @@ impl TableWatch {
         self.next = now + self.pauses.next_pause();
         let table = match found {
             Ok(true) => return Ok(None),
-            Ok(false) => ipvs.table().map_err(|error| error.to_string()),
-            Err(_) => open().map(|(opened, table, config)| {
+            Ok(false) => ipvs.table().map_err(AccessError::from),
+            Err(_) => open().map(|(opened, table)| {
                 warn!("IPVS was unloaded, and is there again");
                 *ipvs = opened;
-                surroundings.begin_again(&config.model, ipvs);
                 table
             }),
         };

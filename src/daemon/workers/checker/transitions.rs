@@ -1,8 +1,9 @@
-//! Queues the up and down transitions of real servers for `vrrpd watch`, so that a busy supervisor never
-//! blocks the checker process.
+//! Sends messages to the supervisor. Up and down transitions of real servers wait in a bounded queue, so that a busy
+//! supervisor never blocks the checker process.
 
 use std::collections::VecDeque;
 
+use tracing::warn;
 use vrrpd_proto::balancer::Turn;
 
 use crate::daemon::ipc::channel::Sender;
@@ -33,11 +34,18 @@ impl Turns {
     pub(super) fn tell(&mut self, supervisor: &mut Sender<Report>) {
         while !supervisor.is_waiting() && !self.0.is_empty() {
             let some = self.0.drain(..self.0.len().min(AT_A_TIME)).collect();
-            super::worker::tell(supervisor, &Report::Turns(some));
+            send(supervisor, &Report::Turns(some));
         }
         if self.0.is_empty() {
             // Free the memory of a large burst.
             self.0 = VecDeque::new();
         }
+    }
+}
+
+/// Sends a message to the supervisor, and logs a failure.
+pub(super) fn send(supervisor: &mut Sender<Report>, report: &Report) {
+    if let Err(error) = supervisor.send(report) {
+        warn!("the supervisor does not hear us: {error}");
     }
 }

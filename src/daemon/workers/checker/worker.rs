@@ -5,9 +5,9 @@ use std::io;
 use std::time::Duration;
 
 use tracing::{error, warn};
-use vrrpd_model::config::{Command, GlobalDefs, Model};
+use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{Action, Balancer, Change, Event, Outage, Place, ServerOrder, TableEntry};
+use vrrpd_proto::balancer::{Action, Balancer, Change, Event, Outage, Place, TableEntry};
 use vrrpd_proto::bfd;
 use vrrpd_proto::engine::Unserved;
 use vrrpd_sys::checker::{Means, Vips};
@@ -17,17 +17,17 @@ use vrrpd_sys::notify::{Alert, FifoWriters};
 use vrrpd_sys::os;
 
 use super::dumps::Dumps;
-use super::namespace::within;
+use super::namespace::{AccessError, within};
 use super::probes::Looks;
 use super::scripts::Scripts;
 use super::settings::Surroundings;
 use super::table_watch::TableWatch;
 use super::traffic::TrafficWatch;
-use super::transitions::Turns;
+use super::transitions::{Turns, send};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
-use crate::daemon::ipc::checker::{Order, Report};
+use crate::daemon::ipc::checker::{Order, Report, Start};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::doing::Doing;
@@ -61,20 +61,20 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     let Some(Order::Run(mut start)) = orders.next().await.doing("hear the supervisor")? else {
         return Ok(());
     };
-    let mut now = start.config.unpack();
-    os::apply("checker", &now.model.global.process.of_checkers());
+    let mut config = start.config.unpack();
+    os::apply("checker", &config.model.global.process.of_checkers());
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
     let _log_aside = log.as_ref().map(LogHandle::write_aside);
     if let Some(orphan) = start.orphan {
         until_gone(orphan, ORPHAN).await;
     }
     let mut known = None;
-    let (ipvs, config) = loop {
-        let has_servers = !now.pools.is_empty();
-        match open(&now.model.global, start.is_first) {
-            Ok(ipvs) => break (ipvs, now),
+    let (ipvs, table) = loop {
+        let has_servers = !config.pools.is_empty();
+        match open(&config.model.global, start.is_first).map_err(|error| error.to_string()) {
+            Ok(opened) => break opened,
             // An idle process does not need IPVS.
-            Err(_) if !has_servers && now.model.global.balancing.sync_daemon.is_none() => known = None,
+            Err(_) if !has_servers && config.model.global.balancing.sync_daemon.is_none() => known = None,
             Err(reason) if known == Some((reason.clone(), has_servers)) => {}
             Err(reason) => {
                 if has_servers {
@@ -94,7 +94,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
         };
         match tokio::time::timeout(RETRY, order).await {
             Ok(Ok(Some(Order::Reload(next)))) => {
-                now = next.unpack();
+                config = next.unpack();
                 start.config = next;
             }
             Ok(Ok(Some(Order::IsMaster(is_master)))) => start.is_master = is_master,
@@ -104,37 +104,35 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             Err(_) => {}
         }
     };
-    let surroundings = Surroundings::new(start.traces, start.is_master, start.is_first);
-    let dumps = Dumps::new(start.config);
-    let mut worker = Worker::start(
-        (config, start.quorum_pending),
-        (start.orders, start.proven),
-        dumps,
-        ipvs,
-        surroundings,
-        (reports, sessions),
-        sign,
-    )
-    .await?;
+    let links = Links { reports, sessions, sign };
+    let mut worker = Worker::start(start, config, ipvs, table, links).await?;
     worker.run(&mut orders).await?;
     worker.finish().await;
     Ok(())
 }
 
 /// Opens IPVS and reads its table. The daemon's first checker process applies `lvs_flush` first.
-fn open(global: &GlobalDefs, is_first: bool) -> Result<(Ipvs, Vec<TableEntry>), String> {
+fn open(global: &GlobalDefs, is_first: bool) -> Result<(Ipvs, Vec<TableEntry>), AccessError> {
     let flushes = is_first && global.balancing.flush_at_start;
     within(global.place.net_namespace_ipvs.as_deref(), move || {
-        let mut ipvs = Ipvs::open().map_err(|error| error.to_string())?;
+        let mut ipvs = Ipvs::open()?;
         if flushes {
             ipvs.perform(&[Change::Flush])
                 .iter()
                 .filter_map(|done| done.as_ref().err())
                 .for_each(|why| error!("{why}"));
         }
-        let table = ipvs.table().map_err(|error| error.to_string())?;
+        let table = ipvs.table()?;
         Ok((ipvs, table))
     })
+}
+
+/// The connections of the checker process to the other processes.
+struct Links {
+    reports: Sender<Report>,
+    sessions: Listener,
+    //=> heartbeat
+    sign: StateWriter,
 }
 
 struct Worker {
@@ -184,15 +182,17 @@ enum Wake {
 }
 
 impl Worker {
+    /// Starts balancing. `config` is the unpacked `start.config`, and `table` the current IPVS table.
     async fn start(
-        (config, quorum_pending): (WorkerConfig, bool),
-        (orders, proven): (Vec<ServerOrder>, Vec<Command>),
-        dumps: Dumps,
-        (mut ipvs, table): (Ipvs, Vec<TableEntry>),
-        mut surroundings: Surroundings,
-        (mut reports, sessions): (Sender<Report>, Listener),
-        sign: StateWriter,
+        start: Start,
+        config: WorkerConfig,
+        mut ipvs: Ipvs,
+        table: Vec<TableEntry>,
+        links: Links,
     ) -> io::Result<Self> {
+        let Start { config: packed, is_first, quorum_pending, is_master, traces, orders, proven, .. } = start;
+        let Links { mut reports, sessions, sign } = links;
+        let mut surroundings = Surroundings::new(traces, is_master, is_first);
         let vips = Vips::of(&config.model, config.services());
         let WorkerConfig { model, pools, permissions, fifos } = config;
         let leaves_table = model.global.process.keep_table;
@@ -200,7 +200,7 @@ impl Worker {
             Monitor::start(OwnRemovals::default()).await.doing("read the addresses of this host")?;
         monitor.set_receive_buffer(&model.global.balancing.netlink);
         let (files, numbers) = FileWatch::start(&model.track_files);
-        surroundings.keep(&model, &mut ipvs, |report| tell(&mut reports, report));
+        surroundings.keep(&model, &mut ipvs, |report| send(&mut reports, report));
         let servers = pools.into_iter().map(|pool| pool.server.unpack());
         let mut worker = Self {
             balancer: Balancer::of(&model, servers, &table, kernel::now()),
@@ -211,7 +211,7 @@ impl Worker {
             scripts: Scripts::default(),
             means: Means::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips),
             fifos: FifoWriters::default(),
-            dumps,
+            dumps: Dumps::new(packed),
             files,
             sessions,
             monitor,
@@ -380,7 +380,7 @@ impl Worker {
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
         let (files, numbers) = FileWatch::start(&model.track_files);
         self.files = files;
-        self.surroundings.keep(&model, &mut self.ipvs, |report| tell(&mut self.reports, report));
+        self.surroundings.keep(&model, &mut self.ipvs, |report| send(&mut self.reports, report));
         // Before the reload, so that no real server gets traffic that a tracked file forbids.
         numbers.into_iter().for_each(|fact| self.handle(of_file(fact)));
         let model = Box::new(model);
@@ -401,11 +401,11 @@ impl Worker {
     fn look_at_table(&mut self, now: Instant) {
         let open_again = || {
             let config = self.dumps.config().unpack().whole();
-            let (ipvs, table) = open(&config.model.global, false)?;
-            Ok((ipvs, table, config))
+            let (mut ipvs, table) = open(&config.model.global, false)?;
+            self.surroundings.begin_again(&config.model, &mut ipvs);
+            Ok((ipvs, table))
         };
-        let kernel = (&mut self.ipvs, &mut self.surroundings);
-        let found = self.table_watch.look(now, &self.balancer, kernel, open_again);
+        let found = self.table_watch.look(now, &self.balancer, &mut self.ipvs, open_again);
         match found {
             Ok(None) => {}
             Ok(Some(table)) => {
@@ -414,7 +414,7 @@ impl Worker {
             }
             Err(reason) => {
                 error!("virtual servers are not served any more: {reason}");
-                self.report(&Report::CannotBalance(reason));
+                self.report(&Report::CannotBalance(reason.to_string()));
             }
         }
     }
@@ -501,7 +501,7 @@ impl Worker {
     }
 
     fn report(&mut self, report: &Report) {
-        tell(&mut self.reports, report);
+        send(&mut self.reports, report);
     }
 
     fn stop(&mut self) {
@@ -536,12 +536,6 @@ fn change(order: Action) -> Option<Change> {
     match order {
         Action::Change(change) => Some(change),
         _ => None,
-    }
-}
-
-pub(super) fn tell(supervisor: &mut Sender<Report>, report: &Report) {
-    if let Err(error) = supervisor.send(report) {
-        warn!("the supervisor does not hear us: {error}");
     }
 }
 

@@ -43,7 +43,7 @@ impl InstanceLooks {
         if self.all.as_ref().is_some_and(|query| query.heard.elapsed() <= LOST) {
             return Vec::new();
         }
-        let awaited = (0..=count).step_by(Slice::MOST).collect::<BTreeSet<_>>();
+        let awaited: BTreeSet<_> = (0..=count).step_by(Slice::MOST).collect();
         let questions = awaited.iter().copied().map(Question::Instances).collect();
         self.all = Some(Look { began: Instant::now(), heard: Instant::now(), awaited });
         questions
@@ -52,7 +52,7 @@ impl InstanceLooks {
     /// Starts a query for the instances in `sought`. Returns the requests to send.
     //=> query
     pub(super) fn seek(&mut self, sought: Vec<Sought>) -> Vec<Question> {
-        let places = sought.iter().map(|one| start(one.place)).collect::<BTreeSet<_>>();
+        let places: BTreeSet<_> = sought.iter().map(|one| start(one.place)).collect();
         self.sought.retain(|one| !one.is_given_up());
         self.sought.extend(sought);
         places.into_iter().map(Question::Instances).collect()

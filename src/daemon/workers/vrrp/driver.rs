@@ -53,7 +53,7 @@ pub(super) struct Driver {
     log: Option<HeldLog>,
 }
 
-/// The progress of one turn: a bounded pass over the queued packets and the expired timers.
+/// The progress of one turn: a bounded round of queued packets and expired timers.
 #[derive(Default)]
 pub(super) struct Turn {
     /// Number of packets handled since the last timer.

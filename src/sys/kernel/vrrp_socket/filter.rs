@@ -113,7 +113,7 @@ fn not_garbled() -> Vec<SockFilter> {
 
     let length_matches = [
         step(KEEP_NUMBER, HEADER + 8),
-        // A VRRPv2 advert ends with 8 bytes of authentication data.
+        // A VRRPv2 advert has 8 trailing bytes of authentication data.
         step(LOAD_BYTE, HEADER),
         step(SHIFT_RIGHT, 4),
         SockFilter::new(SKIP_UNLESS, 0, 1, 2),
