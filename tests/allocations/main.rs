@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use vrrpd_test_support::command::{exit_code, say};
@@ -80,7 +80,9 @@ fn a_running_daemon_allocates_nothing_for_its_adverts() -> io::Result<()> {
         // With HMAC, the measurement must span a whole period between two messages to the supervisor.
         let seconds = if quiet == MEASURED { MEASURED } else { 2 * MEASURED };
         for ((role, daemon), skipped) in daemons.iter().zip(skipped) {
+            let deadline = Instant::now() + LIMIT;
             while counts(daemon).len() <= skipped + seconds {
+                assert!(Instant::now() < deadline, "the {role} logs no counts:\n{}", daemon.log());
                 advertise_for(1)?;
             }
             let counts = &counts(daemon)[skipped..][..=seconds];
