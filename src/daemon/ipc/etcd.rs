@@ -23,7 +23,7 @@ pub(in crate::daemon) struct Request {
     pub(in crate::daemon) previous_password: Option<String>,
 }
 
-/// From the client process.
+/// A message from an etcd client process to the VRRP process.
 #[derive(Serialize, Deserialize)]
 pub(in crate::daemon) enum Report {
     /// The response to a query, with the fencing token if this node holds the lease.

@@ -66,7 +66,7 @@ pub(in crate::daemon) struct WorkerConfig<S = Pool> {
     //=> virtual_servers
     pub(in crate::daemon) pools: Vec<S>,
     pub(in crate::daemon) permissions: ScriptPermissions,
-    /// Paths of the FIFOs that are there to be written, in order.
+    /// Paths of the notify FIFOs that exist and can be written, in configuration order.
     pub(in crate::daemon) fifos: Vec<String>,
 }
 
@@ -142,23 +142,25 @@ impl WorkerConfig {
     }
 }
 
-/// Those of the FIFOs `made` that are to hear of something.
+/// Selects the paths in `created` whose FIFO settings match `filter`.
+//=> select_fifos
 pub(in crate::daemon) fn listeners(
     global: &GlobalDefs,
-    made: &[String],
-    hears: impl Fn(&Fifo) -> bool,
+    created: &[String],
+    filter: impl Fn(&Fifo) -> bool,
 ) -> Vec<String> {
-    let hears = |path: &&String| global.fifos.iter().any(|fifo| fifo.path == **path && hears(fifo));
-    made.iter().filter(hears).cloned().collect()
+    let is_selected = |path: &&String| global.fifos.iter().any(|fifo| fifo.path == **path && filter(fifo));
+    created.iter().filter(is_selected).cloned().collect()
 }
 
-/// A configuration as the supervisor keeps it: the whole is only wanted when a worker dies or another one comes.
+/// The running configuration as the supervisor keeps it. It stays serialized, because it is needed only to
+/// start a worker or to reload.
 #[derive(Debug)]
 pub(in crate::daemon) struct StoredConfig {
     pub(in crate::daemon) global: GlobalDefs,
-    /// How long its services may take to stop.
+    /// The longest time that the services of all takeovers may take to stop.
     pub(in crate::daemon) longest_stop: Duration,
-    /// For the worker.
+    /// The part that the VRRP process needs.
     pub(in crate::daemon) config: PackedConfig,
     pools: Pools,
 }
@@ -218,12 +220,12 @@ impl StoredConfig {
         Self { global, longest_stop, config: PackedConfig { rest: Packed::of(&config), instances }, pools }
     }
 
-    /// All virtual servers.
+    /// The serialized virtual servers.
     pub(in crate::daemon) fn pools(&self) -> &Pools {
         &self.pools
     }
 
-    /// The whole again.
+    /// Deserializes the configuration, except for the virtual servers.
     pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
         let WorkerConfig { model, permissions, fifos, .. } = self.config.unpack();
         WorkerConfig { model, pools: self.pools.clone(), permissions, fifos }
