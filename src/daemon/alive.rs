@@ -1,4 +1,4 @@
-//! Questions to a running daemon: whether it runs (`--alive`, for the probes of containers), how it is.
+//! Finds a running daemon, for `--alive` (container liveness probes) and for the subcommands.
 
 use std::path::PathBuf;
 
@@ -7,11 +7,13 @@ use nix::unistd::Pid;
 
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
-use super::supervisor::command_line::CommandLine;
+use super::workers::config_reader::CommandLine;
 use crate::cli::{Options, Outcome, exit};
 
-/// Alive are a supervisor that holds its pid file and the worker that it wrote down. The configuration is not read: one
-/// that somebody is writing just now says nothing about the daemon.
+/// Implements `--alive`: succeeds if the pid files of the supervisor and the VRRP process are locked and name
+/// running processes.
+///
+/// The configuration is not read, because a half-written one must not fail the probe.
 pub fn alive(options: &Options) -> Outcome {
     let global = CommandLine::alone(options);
     let paths = PidPaths::of_running(options, &global);
@@ -29,7 +31,8 @@ pub fn control_socket(options: &Options) -> PathBuf {
     PidPaths::of_running(options, &CommandLine::alone(options)).control_socket()
 }
 
-/// A process that we may not signal runs too.
+/// Whether the process exists, even if the caller lacks permission to signal it.
+//=> is_running
 fn runs(pid: i32) -> bool {
     kill(Pid::from_raw(pid), None) != Err(nix::errno::Errno::ESRCH)
 }
@@ -41,20 +44,20 @@ mod tests {
     use crate::daemon::process::pid_file::PidFile;
 
     #[test]
+    //=> the_probe_succeeds_only_while_both_processes_run
     fn a_probe_tells_a_daemon_that_runs_from_one_that_does_not() {
         let directory = tempfile::tempdir().unwrap();
         let [daemon, worker] = ["daemon", "worker"].map(|name| directory.path().join(name));
-        let words =
-            ["--alive".into(), "-p".into(), daemon.clone().into(), "-r".into(), worker.clone().into()];
-        let asked = parse(ProgramName::Vrrpd, words).unwrap();
-        let status = || alive(&asked.options).status;
-        assert_eq!(status(), exit::FATAL, "nobody has ever run");
-        let (mut daemon, mut worker) = (PidFile::take(&daemon).unwrap(), PidFile::take(&worker).unwrap());
+        let args = ["--alive".into(), "-p".into(), daemon.clone().into(), "-r".into(), worker.clone().into()];
+        let parsed = parse(ProgramName::Vrrpd, args).unwrap();
+        let status = || alive(&parsed.options).status;
+        assert_eq!(status(), exit::FATAL, "no daemon has run");
+        let (daemon, worker) = (PidFile::take(&daemon).unwrap(), PidFile::take(&worker).unwrap());
         daemon.write(std::process::id());
         assert_eq!(status(), exit::FATAL, "no worker has started");
         worker.write(std::process::id());
         assert_eq!(status(), exit::OK);
-        // More than any kernel gives out.
+        // Larger than any pid that the kernel assigns.
         worker.write(i32::MAX.unsigned_abs());
         assert_eq!(status(), exit::FATAL, "the worker is dead");
         worker.write(std::process::id());

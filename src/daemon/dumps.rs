@@ -1,4 +1,4 @@
-//! Dumps of what is known before any engine runs: the configuration.
+//! Configuration dumps that the supervisor writes itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,23 +11,27 @@ use vrrpd_sys::log::LogHandle;
 
 use crate::dump::configuration;
 
-/// What all lines of `-d` together may wait for a log that is slow.
+/// Total time that `-d` may spend waiting for a slow log.
+//=> LOG_TIMEOUT
 const LOG_PATIENCE: Duration = Duration::from_secs(5);
 
-/// What the supervisor can say: it knows nothing of the moment.
+/// Returns the content of the supervisor's data dump: the global settings, without runtime state.
+//=> supervisor_snapshot
 pub(super) fn of_supervisor(global: &GlobalDefs) -> Snapshot {
     info!("Printing parent data for process({}) on signal", std::process::id());
     let model = Model { global: global.clone(), ..Model::default() };
     Snapshot { model: Arc::new(model), ..Snapshot::default() }
 }
 
-/// `-d`: what the file was understood to say. Nothing waits for us yet, so a slow log gets some time.
+/// Implements `-d`: logs the parsed configuration. No instance runs yet, so this may wait for a slow log.
 pub(super) fn log_configuration(model: &Model, log: Option<&LogHandle>) {
     let began = kernel::now();
     let snapshot = Engine::new(model.clone(), began).snapshot();
     for line in configuration(&snapshot).lines() {
         let left = LOG_PATIENCE.saturating_sub(kernel::now().since(began));
-        log.iter().for_each(|log| log.wait_for_room(left));
+        if let Some(log) = log {
+            log.wait_for_room(left);
+        }
         info!("{line}");
     }
 }

@@ -1,7 +1,8 @@
-//! The first process of a container inherits every process that its parent left, and has to take note of its end: else
-//! each hook that starts something in the background leaves a zombie.
+//! The duties of pid 1 in a container.
 //!
-//! The daemon therefore runs as a child of that process, which passes signals on to it and ends as it does.
+//! Pid 1 inherits orphaned processes and must reap them, or every notify script that starts a background job
+//! leaves a zombie. The daemon therefore runs as a child of pid 1, which forwards signals to it and exits
+//! with its status.
 
 use nix::errno::Errno;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
@@ -11,10 +12,14 @@ use vrrpd_sys::os::{self, Forked};
 
 use crate::cli::exit;
 
-/// Seconds for a worker whose supervisor was killed to give everything up: the container ends with us.
+/// Seconds that pid 1 stays alive after the supervisor was killed, so that the VRRP process can release its
+/// VIPs before the container ends.
+//=> RELEASE_SECONDS
 const LAST_WORDS: u32 = 5;
 
-/// As the first process, lets a child go on and answers its exit status when it has ended; `None` for everybody else.
+/// If this process is pid 1, forks, reaps processes until the child exits and returns the child's exit
+/// status. Returns `None` in the child and in any process other than pid 1.
+//=> run_as_init
 pub(super) fn look_after_daemon() -> Option<u8> {
     if getpid() != Pid::from_raw(1) {
         return None;
@@ -29,6 +34,7 @@ pub(super) fn look_after_daemon() -> Option<u8> {
     }
 }
 
+//=> reap_until_exit
 fn until_it_ends(daemon: Pid) -> u8 {
     let mut status = None;
     loop {
@@ -51,7 +57,7 @@ fn until_it_ends(daemon: Pid) -> u8 {
                 }
                 Ok(WaitStatus::StillAlive) => break,
                 Ok(_) | Err(Errno::EINTR) => {}
-                // Nobody is left.
+                // No children are left.
                 Err(_) => return status.unwrap_or(exit::FATAL),
             }
         }

@@ -1,4 +1,5 @@
-//! From the command line to a supervisor that runs: what must be known before anybody is told that the daemon serves.
+//! The daemon's startup, from the parsed command line to a running supervisor: logging, the first read of the
+//! configuration, the network namespace, pid files and daemonizing.
 
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
@@ -20,100 +21,102 @@ use super::process::pid_files::PidFiles;
 use super::process::pid_paths::PidPaths;
 use super::process::run_files::RunFile;
 use super::process::{shm_owner, signals};
-use super::supervisor::candidate::Found;
-use super::supervisor::command_line::CommandLine;
-use super::supervisor::configuration::{Findings, Wanted};
-use super::supervisor::global_script;
-use super::supervisor::heritage::Heritage;
-use super::supervisor::predecessor::Predecessor;
-use super::supervisor::reader::Reader;
-use super::supervisor::{Beginning, Supervisor};
+use super::supervisor::recovery::Predecessor;
+use super::supervisor::reload::Reader;
+use super::supervisor::upgrade::{InheritedState, PreparedConfig};
+use super::supervisor::{Logs, Startup, Supervisor, global_script};
+use super::workers::config_reader::{CommandLine, Findings, LoadedConfig, Wanted};
 use crate::cli::{Options, exit};
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::background::{self, Caller};
 
-/// What a reading of the configuration gets when the daemon is to stop: most are over by then, and a stop in order knows
-/// more than one without a configuration.
+/// Time that a read of the configuration may still take after SIGTERM. Most finish by then, and a shutdown
+/// with a configuration cleans up more than one without.
+//=> READ_GRACE
 const LAST_MOMENT: Duration = Duration::from_millis(500);
 
-/// Runs the daemon until it is told to stop; answers its exit status.
+/// Runs the daemon until it is stopped, and returns its exit status.
 pub fn run(options: &Options, warnings: &[String]) -> u8 {
     if let Some(status) = init::look_after_daemon() {
         return status;
     }
-    let heritage = Heritage::left();
-    let log = |ident: &str| LogSettings {
-        ident: ident.to_owned(),
-        facility: options.facility,
-        syslog: !options.no_syslog,
-        stderr: options.dont_fork && options.log_console,
-        file: options.log_file.clone(),
-        detail: options.log_detail,
-    };
-    // Only a second call in one process could fail.
-    let handle = start_log(&log(options.name.ident())).ok();
-    let is_first = matches!(heritage, Ok(None));
-    // A terminal too: people see no more of a daemon in the foreground that logs elsewhere.
-    if is_first && !log("").stderr && (!options.dont_fork || io::stderr().is_terminal()) {
+    let inherited = InheritedState::receive();
+    let log = log_settings(options, options.name.ident().to_owned());
+    // This fails only if it is called twice in one process.
+    let handle = start_log(&log).ok();
+    let is_first = matches!(inherited, Ok(None));
+    // Startup errors also go to stderr, unless the log goes there anyway. In the foreground this applies only
+    // to a terminal.
+    if is_first && !log.stderr && (!options.dont_fork || io::stderr().is_terminal()) {
         let name = options.name.of_process().to_string_lossy();
         let console = io::stderr().as_fd().try_clone_to_owned();
-        handle.iter().zip(console).for_each(|(handle, console)| handle.keep_caller(&name, console));
+        if let (Some(handle), Ok(console)) = (&handle, console) {
+            handle.keep_caller(&name, console);
+        }
     }
     info!("Starting {}", options.name.with_version());
     warnings.iter().for_each(|line| warn!("{line}"));
-    let worker = format!("{}_vrrp", options.name.ident());
-    let begun = match heritage {
-        Ok(None) => start(options, log(&worker), handle.as_ref()),
-        Ok(Some(heritage)) => take_over(options, log(&worker), handle.as_ref(), heritage),
-        Err(why) => {
-            error!("{why}");
+    let result = match inherited {
+        Ok(None) => start(options, handle.as_ref()),
+        Ok(Some(inherited)) => take_over(options, handle.as_ref(), inherited),
+        Err(error) => {
+            error!("{error}");
             Err(exit::FATAL)
         }
     };
-    match begun {
+    match result {
         Ok(()) => exit::OK,
         Err(status) => status,
     }
 }
 
-/// The logs of the worker, which is `log`, of the process that balances, of the one that speaks BFD, and of the one that
-/// answers.
-fn logs(
-    options: &Options,
-    mut log: LogSettings,
-    handle: Option<&LogHandle>,
-    place: &Place,
-) -> [LogSettings; 4] {
-    let suffix = place.suffix();
-    handle.iter().for_each(|handle| handle.rename(format!("{}{suffix}", options.name.ident())));
-    let mut checkers_log = log.clone();
-    checkers_log.ident = format!("{}_healthcheckers{suffix}", options.name.ident());
-    checkers_log.file = log.file.as_deref().map(|file| of_process(file, "_check"));
-    let mut bfd_log = log.clone();
-    bfd_log.ident = format!("{}_bfd{suffix}", options.name.ident());
-    bfd_log.file = log.file.as_deref().map(|file| of_process(file, "_bfd"));
-    let mut control_log = log.clone();
-    control_log.ident = format!("{}_control{suffix}", options.name.ident());
-    // It may write no file.
-    control_log.file = None;
-    log.ident.push_str(&suffix);
-    log.file = log.file.as_deref().map(|file| of_process(file, "_vrrp"));
-    [log, checkers_log, bfd_log, control_log]
+fn log_settings(options: &Options, ident: String) -> LogSettings {
+    LogSettings {
+        ident,
+        facility: options.facility,
+        syslog: !options.no_syslog,
+        stderr: options.dont_fork && options.log_console,
+        file: options.log_file.clone(),
+        detail: options.log_detail,
+    }
 }
 
-fn start(options: &Options, log: LogSettings, handle: Option<&LogHandle>) -> Result<(), u8> {
+/// Adds the namespace and instance name to the supervisor's syslog identifier, and returns the log settings of its children.
+fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) -> Logs {
+    let (program, suffix) = (options.name.ident(), place.suffix());
+    if let Some(handle) = handle {
+        handle.rename(format!("{program}{suffix}"));
+    }
+    let child = |name: &str, file_suffix: Option<&str>| LogSettings {
+        file: options.log_file.as_deref().zip(file_suffix).map(|(file, suffix)| of_process(file, suffix)),
+        ..log_settings(options, format!("{program}_{name}{suffix}"))
+    };
+    Logs {
+        vrrp: child("vrrp", Some("_vrrp")),
+        checker: child("healthcheckers", Some("_check")),
+        bfd: child("bfd", Some("_bfd")),
+        // The control process has no permission to write files.
+        control: child("control", None),
+    }
+}
+
+fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), u8> {
     let Some(mut findings) = read(options)? else { return Ok(()) };
-    // What the file says of the daemon itself counts before it is known whether the whole can run.
-    let global = &findings.model.global;
-    let logs = logs(options, log, handle, &global.place);
-    // Before any socket is opened.
+    // The global settings that concern the process apply before the whole configuration is known to be
+    // usable.
+    let global = findings.global();
+    let logs = configure_logs(options, handle, &global.place);
+    // The namespace must be entered before any socket is opened.
     enter_namespace(&global.place)?;
-    // Before the fork, so that our caller sees why nothing runs; the locks stay with the child.
-    let mut pid_files =
-        PidFiles::take(PidPaths::of(options, global), options).map_err(|error| match error {
-            PidFileError::AlreadyRunning(_) | PidFileError::Running(..) => {
+    // Done before the fork, so that the caller sees why the daemon does not start. The child inherits the
+    // locks.
+    let pid_files =
+        PidFiles::acquire(PidPaths::of(options, global), options).map_err(|error| match error {
+            PidFileError::AlreadyRunning(_) | PidFileError::Running { .. } => {
                 info!("{error}");
-                handle.iter().for_each(|handle| handle.tell_caller(&error.to_string()));
+                if let Some(handle) = handle {
+                    handle.tell_caller(&error.to_string());
+                }
                 exit::OK
             }
             PidFileError::Unwritable(..) => {
@@ -127,23 +130,23 @@ fn start(options: &Options, log: LogSettings, handle: Option<&LogHandle>) -> Res
     }
     os::prepare_supervisor(&global.process, options.umask);
     if startup_script(&mut findings)? {
-        // It may have made what the file names.
+        // The script may have created interfaces or files that the configuration names.
         let Some(read_again) = read(options)? else { return Ok(()) };
         findings = read_again;
     }
-    let Findings { model, pools, permissions, envelope, .. } = findings.for_start()?;
+    let LoadedConfig { model, pools, permissions, envelope, .. } = findings.for_start()?;
     if options.dump_conf {
         dumps::log_configuration(&model, handle);
     }
-    // The next program begins there, so that it finds the same files.
-    let folder = std::env::current_dir().ok();
+    // An upgrade returns to this directory, so that relative paths name the same files.
+    let directory = std::env::current_dir().ok();
     let caller = if options.dont_fork { Caller::default() } else { to_background()? }.reads(handle);
-    pid_files.note_daemon();
+    pid_files.write_daemon_pid();
     serve(options, || {
         let mut fifos = FifoFiles::new(options.umask.or(model.global.process.umask));
         let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
-        let (log, heritage) = (handle.cloned(), None);
-        Ok(Beginning { logs, log, folder, config, envelope, fifos, pid_files, caller, heritage })
+        let (log, inherited) = (handle.cloned(), None);
+        Ok(Startup { logs, log, directory, config, envelope, fifos, pid_files, caller, inherited })
     })
 }
 
@@ -163,61 +166,59 @@ fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
     }
 }
 
-/// Goes on where another program was in this process.
-fn take_over(
-    options: &Options,
-    log: LogSettings,
-    handle: Option<&LogHandle>,
-    mut heritage: Heritage,
-) -> Result<(), u8> {
-    // That of the file that was executed is a number.
+/// Starts the supervisor in a process whose previous binary has executed this one in an upgrade or a
+/// rollback.
+fn take_over(options: &Options, handle: Option<&LogHandle>, mut inherited: InheritedState) -> Result<(), u8> {
+    // The binary was executed as `/proc/self/fd/N`, which has made the process name a number.
     let _ = nix::sys::prctl::set_name(options.name.of_process());
-    let folder = std::env::current_dir().ok();
+    let directory = std::env::current_dir().ok();
     if !options.dont_fork {
-        // It has been there before.
+        // The previous binary left `/` only for the `execve`.
         drop(std::env::set_current_dir("/"));
     }
-    let opened = heritage.configuration().and_then(|found| Ok((found, heritage.pid_files(options)?)));
-    let (found, mut pid_files) = opened.map_err(|error| {
-        heritage.go_back(&error.to_string());
+    let opened = inherited.configuration().and_then(|found| Ok((found, inherited.pid_files(options)?)));
+    let (found, pid_files) = opened.map_err(|error| {
+        inherited.roll_back(&error.to_string());
         exit::FATAL
     })?;
-    if !heritage.can_go_back() {
-        // The process may be another one.
-        pid_files.note_daemon();
+    if inherited.is_rollback() {
+        // The rollback process, which has another pid, may have become the supervisor.
+        pid_files.write_daemon_pid();
     }
-    found.remarks.iter().for_each(|line| warn!("{line}"));
-    let Found { model, pools, permissions, envelope, .. } = found;
-    let logs = logs(options, log, handle, &model.global.place);
+    found.warnings.iter().for_each(|line| warn!("{line}"));
+    let PreparedConfig { model, pools, permissions, envelope, .. } = found;
+    let logs = configure_logs(options, handle, &model.global.place);
     os::prepare_supervisor(&model.global.process, options.umask);
     serve(options, || {
         let mut fifos = FifoFiles::new(options.umask.or(model.global.process.umask));
-        heritage.hold(&mut fifos)?;
+        inherited.restore_fifos(&mut fifos)?;
         let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
-        let (log, heritage, caller) = (handle.cloned(), Some(heritage), Caller::default());
-        Ok(Beginning { logs, log, folder, config, envelope, fifos, pid_files, caller, heritage })
+        let (log, inherited, caller) = (handle.cloned(), Some(inherited), Caller::default());
+        Ok(Startup { logs, log, directory, config, envelope, fifos, pid_files, caller, inherited })
     })
 }
 
-fn serve(options: &Options, begin: impl FnOnce() -> io::Result<Beginning>) -> Result<(), u8> {
+//=> run_supervisor
+fn serve(options: &Options, begin: impl FnOnce() -> io::Result<Startup>) -> Result<(), u8> {
     runtime()?.block_on(async {
-        let supervisor = begin().and_then(|beginning| Supervisor::new(options, beginning));
+        let supervisor = begin().and_then(|startup| Supervisor::new(options, startup));
         let supervisor = supervisor.map_err(|error| fatal("cannot start the worker", &error))?;
         supervisor.supervise().await
     })
 }
 
-/// Has the configuration read; `None` when the daemon is to stop before it has begun.
+/// Reads the configuration in a child process. Returns `None` if the daemon is asked to stop meanwhile.
+//=> read_configuration
 fn read(options: &Options) -> Result<Option<Findings>, u8> {
     let found = runtime()?.block_on(async {
-        let enough = async {
+        let stopping = async {
             end_is_wanted().await;
             tokio::time::sleep(LAST_MOMENT).await;
         };
-        let read = async { Reader::start(Wanted::for_start(options))?.answer().await };
+        let read = async { Reader::start(&Wanted::for_start(options))?.result().await };
         tokio::select! {
             found = read => found.map(Some),
-            () = enough => Ok(None),
+            () = stopping => Ok(None),
         }
     });
     let found = found.map_err(|error| {
@@ -231,32 +232,36 @@ fn read(options: &Options) -> Result<Option<Findings>, u8> {
     Ok(found)
 }
 
-/// Nobody is to serve, so what a daemon that was killed has left must not stay. Where its files are only the command line
-/// can say.
+/// Removes what a killed daemon has left, when this one stops before it has a configuration. The runtime
+/// files are located from the command line alone.
+//=> clean_up_without_configuration
 fn tidy_up(options: &Options) {
     let global = CommandLine::alone(options);
     if options.keep_at_stop || options.without_vrrp || enter_namespace(&global.place).is_err() {
         return;
     }
-    // Whoever runs looks after everything.
-    let Ok(pid_files) = PidFiles::take(PidPaths::of(options, &global), options) else { return };
+    // If another daemon is running, the files are its own.
+    let Ok(pid_files) = PidFiles::acquire(PidPaths::of(options, &global), options) else { return };
     let [states, inventory] =
-        ["state", "inventory"].map(|what| RunFile::beside(&pid_files.paths().worker, what));
+        ["state", "inventory"].map(|extension| RunFile::beside(&pid_files.paths().worker, extension));
     Predecessor::find(states.as_ref(), inventory.as_ref()).clear_away(&Model::default(), &[]);
     states.iter().chain(&inventory).for_each(RunFile::remove);
 }
 
-/// A signal that cannot be waited for waits until the daemon runs.
+/// Waits for SIGTERM or SIGINT. If that wait fails, the signal stays pending until the supervisor runs.
+//=> stop_requested
 async fn end_is_wanted() {
     if signals::end_is_wanted().await.is_err() {
         std::future::pending().await
     }
 }
 
-/// The log file of a process has this before the last dot of its name, as keepalived documents it.
-fn of_process(file: &Path, what: &str) -> PathBuf {
+/// Returns the log file of a child process: `suffix` is inserted before the extension, as keepalived
+/// documents it.
+//=> log_file_with_suffix
+fn of_process(file: &Path, suffix: &str) -> PathBuf {
     let mut name = file.file_stem().unwrap_or_default().to_owned();
-    name.push(what);
+    name.push(suffix);
     if let Some(extension) = file.extension() {
         name.push(".");
         name.push(extension);
@@ -269,7 +274,8 @@ fn to_background() -> Result<Caller, u8> {
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime, u8> {
-    // Signals are for the thread that answers them: one that another thread took just before an upgrade would be lost.
+    // Only the main thread may receive signals: one that another thread caught just before an upgrade would
+    // be lost.
     blocking::on_thread_start(signals::hold_back);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| fatal("no runtime", &error))
@@ -283,15 +289,16 @@ fn enter_namespace(place: &Place) -> Result<(), u8> {
     })
 }
 
-/// Runs `startup_script`; whether there is one.
+/// Runs the `startup_script`, and returns whether there is one.
+//=> run_startup_script
 fn startup_script(findings: &mut Findings) -> Result<bool, u8> {
-    let Some(script) = &findings.model.global.process.startup else { return Ok(false) };
-    let run = global_script::run("startup_script", script, &mut findings.permissions, end_is_wanted());
+    let Some((script, permissions)) = findings.startup_script() else { return Ok(false) };
+    let run = global_script::run("startup_script", script, permissions, end_is_wanted());
     runtime()?.block_on(run);
     Ok(true)
 }
 
-fn fatal(what: &str, error: &io::Error) -> u8 {
-    error!("{what}: {error}");
+fn fatal(context: &str, error: &io::Error) -> u8 {
+    error!("{context}: {error}");
     exit::FATAL
 }

@@ -1,29 +1,29 @@
-//! What systemd is told (`Type=notify`); without `NOTIFY_SOCKET` nothing happens.
+//! Notifications to systemd (`Type=notify`, see `sd_notify(3)`). Without `NOTIFY_SOCKET` they do nothing.
 
 use std::time::Duration;
 
 use sd_notify::{NotifyState, notify};
 use tracing::debug;
 
-/// For what comes between two steps that say how long they take.
+/// Added to each timeout extension to cover the time between two steps.
 const MARGIN: Duration = Duration::from_secs(5);
 
-/// Whether somebody listens.
+/// Whether a service manager listens for notifications.
 pub(super) fn started_us() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
-/// The daemon serves.
+/// Sends `READY=1`: startup or a reload is complete.
 pub(super) fn ready() {
     tell(&[NotifyState::Ready]);
 }
 
-/// The daemon stops.
+/// Sends `STOPPING=1`: shutdown has begun.
 pub(super) fn stopping() {
     tell(&[NotifyState::Stopping]);
 }
 
-/// A reload begins; [`ready`] ends it.
+/// Sends `RELOADING=1`. [`ready`] marks the end of the reload.
 pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
         Ok(now) => tell(&[NotifyState::Reloading, now]),
@@ -31,33 +31,38 @@ pub(super) fn reloading() {
     }
 }
 
-/// What is under way, a start, a reload or a stop, may take so much longer: else a service manager that has lost its
-/// patience (`TimeoutStartSec=`, `TimeoutStopSec=`) would end us in the middle of it.
+/// Asks systemd to allow the current start, reload or stop `time` longer, so that `TimeoutStartSec=` or
+/// `TimeoutStopSec=` does not interrupt it.
+//=> extend_timeout
 pub(super) fn extend(time: Duration) {
     let microseconds = u32::try_from((time + MARGIN).as_micros()).unwrap_or(u32::MAX);
     tell(&[NotifyState::ExtendTimeoutUsec(microseconds)]);
 }
 
-/// The line that `systemctl status` shows.
+/// Sets the line that `systemctl status` shows.
 pub(super) fn status(line: &str) {
     tell(&[NotifyState::Status(line)]);
 }
 
-/// How often [`alive`] is to be said (`WatchdogSec=`): twice in that time.
+/// Returns the interval for watchdog pings, which is half of `WatchdogSec=`, or `None` without a watchdog.
+//=> watchdog_interval
 pub(super) fn watchdog() -> Option<Duration> {
-    sd_notify::watchdog_enabled().map(|patience| patience / 2)
+    sd_notify::watchdog_enabled().map(|timeout| timeout / 2)
 }
 
-/// This process is the service from now on. Only the one that has been it is heard.
-pub(super) fn is_served_by(process: u32) {
-    tell(&[NotifyState::MainPid(process)]);
+/// Sends `MAINPID=`. systemd accepts it only from the current main process.
+//=> set_main_pid
+pub(super) fn is_served_by(pid: u32) {
+    tell(&[NotifyState::MainPid(pid)]);
 }
 
-/// Nothing hangs.
+/// Sends a watchdog ping.
+//=> ping_watchdog
 pub(super) fn alive() {
     tell(&[NotifyState::Watchdog]);
 }
 
+//=> send
 fn tell(state: &[NotifyState<'_>]) {
     if let Err(error) = notify(state) {
         debug!("systemd was not told: {error}");

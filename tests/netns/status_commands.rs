@@ -140,6 +140,6 @@ fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
         lab.wait(LIMIT, "the node still holds the VIP", || node.has("10.0.0.100/24"));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the reload completes", || node.said("Reload complete") == 1);
-        node.assert_logged("nobody can ask this daemon", 1);
+        node.assert_logged("cannot listen for status requests", 1);
     });
 }

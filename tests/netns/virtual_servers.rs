@@ -60,6 +60,6 @@ fn an_instance_waits_for_its_ipvs_table_and_logs_why() {
     });
     assert_eq!(node.said("(BALANCES) Entering"), 0);
     kill(node.checker().unwrap(), Signal::SIGKILL).unwrap();
-    let why = "virtual servers cannot be served: the process that balances does not run";
+    let why = "virtual servers cannot be served: the checker process is not running";
     lab.wait(LIMIT, "the instance logs why it is not MASTER", || node.said(why) > 0);
 }

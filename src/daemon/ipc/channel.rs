@@ -134,6 +134,11 @@ impl<Out: Serialize> Sender<Out> {
         !self.waiting.is_empty()
     }
 
+    /// Number of bytes that are queued because the socket buffer is full.
+    pub(in crate::daemon) fn backlog(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Waits until all buffered bytes are written. Cancel-safe.
     pub(in crate::daemon) async fn flush(&mut self) -> io::Result<()> {
         while self.is_waiting() {

@@ -14,44 +14,57 @@ use vrrpd_sys::os::{Forked, split};
 use super::signals;
 use crate::cli::exit;
 
-/// Who started the daemon, and waits to hear how that went.
+/// The process that launched the daemon and waits for the result of its startup.
 #[derive(Default)]
 pub(in crate::daemon) struct Caller {
-    /// The process that a daemon in the background came from.
+    /// The socket to the foreground process, if the daemon has forked into the background.
+    //=> socket
     waits: Option<UnixStream>,
-    /// Tells errors until then.
+    /// The log, which copies errors to the caller's terminal until the startup is complete.
     log: Option<LogHandle>,
 }
 
 impl Caller {
-    /// How long it may take to answer: somebody may have stopped it.
+    /// Timeout for the caller's acknowledgement; the caller may have been suspended.
+    //=> ACK_TIMEOUT
     const PATIENCE: Duration = Duration::from_secs(1);
 
-    /// One that reads errors in this log.
+    /// Sets the log whose errors the caller sees during the startup.
+    //=> with_log
     pub(in crate::daemon) fn reads(self, log: Option<&LogHandle>) -> Self {
         Self { log: log.cloned(), ..self }
     }
 
-    /// Says why nothing runs, where the log has it from somebody else.
-    pub(in crate::daemon) fn hear(&self, why: &str) {
-        self.log.iter().for_each(|log| log.tell_caller(why));
+    /// Shows the caller a startup error that another process has already logged.
+    //=> show_error
+    pub(in crate::daemon) fn hear(&self, message: &str) {
+        if let Some(log) = &self.log {
+            log.tell_caller(message);
+        }
     }
 
-    /// Lets it go on with this exit status; only the first word counts. False when somebody has ended it before.
+    /// Makes the caller exit with `status`; only the first call has an effect. Returns false if the caller
+    /// has been killed.
+    //=> report_status
     pub(in crate::daemon) fn tell(&mut self, status: u8) -> bool {
-        self.log.take().iter().for_each(LogHandle::leave_caller);
+        if let Some(log) = self.log.take() {
+            log.leave_caller();
+        }
         self.waits.take().is_none_or(|caller| Self::hears(caller, status).unwrap_or(false))
     }
 
+    //=> send_status
     fn hears(mut caller: UnixStream, status: u8) -> io::Result<bool> {
         caller.write_all(&[status])?;
-        let mut answer = [PollFd::new(caller.as_fd(), PollFlags::POLLIN)];
-        let stands_still = ppoll(&mut answer, Some(Self::PATIENCE.into()), Some(SigSet::all()))? == 0;
-        Ok(stands_still || caller.read(&mut [0])? > 0)
+        let mut acknowledgement = [PollFd::new(caller.as_fd(), PollFlags::POLLIN)];
+        let is_suspended =
+            ppoll(&mut acknowledgement, Some(Self::PATIENCE.into()), Some(SigSet::all()))? == 0;
+        Ok(is_suspended || caller.read(&mut [0])? > 0)
     }
 }
 
-/// Leaves the terminal: returns in a child that has none, while the calling process waits for [`Caller::tell`] and ends.
+/// Forks into the background and returns in the child, which has no terminal. The parent waits for the status
+/// of the startup and exits with it.
 pub(in crate::daemon) fn to_background() -> io::Result<Caller> {
     let (ours, theirs) = UnixStream::pair()?;
     if let Forked::Parent(_) = split()? {
@@ -63,14 +76,17 @@ pub(in crate::daemon) fn to_background() -> io::Result<Caller> {
     Ok(Caller { waits: Some(ours), log: None })
 }
 
-/// A signal may end us while there is nothing to hear, and not when we have answered: then the daemon serves. Without a
-/// word it has died.
+/// Waits in the foreground process for the status of the startup. An error means that the daemon has died.
+///
+/// SIGTERM and SIGINT can terminate this process only during the wait, not after it has acknowledged the
+/// status.
+//=> wait_for_status
 fn until_told(mut daemon: UnixStream) -> io::Result<u8> {
-    let mut asked = [PollFd::new(daemon.as_fd(), PollFlags::POLLIN)];
-    ppoll(&mut asked, None, Some(signals::all_but_ends()))?;
+    let mut readable = [PollFd::new(daemon.as_fd(), PollFlags::POLLIN)];
+    ppoll(&mut readable, None, Some(signals::all_but_ends()))?;
     let mut status = [exit::FATAL];
     daemon.read_exact(&mut status)?;
-    // One that has waited for this for too long serves without it.
-    let _served_already = daemon.write_all(&[0]);
+    // A write error means that the daemon has stopped waiting for the acknowledgement.
+    let _ignored = daemon.write_all(&[0]);
     Ok(status[0])
 }

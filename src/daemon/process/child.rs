@@ -1,141 +1,194 @@
-//! A child as its supervisor sees it: a process that runs ourselves in a role, and a socket pair.
+//! One child process as its parent sees it: this binary running in a role, a message channel, and an optional heartbeat.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::process;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 use vrrpd_model::units::Instant;
-use vrrpd_sys::kernel;
-use vrrpd_sys::os;
+use vrrpd_sys::{kernel, os};
 
 use super::heartbeat::Heartbeat;
 use super::role::Role;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
+use crate::daemon::ipc::state_file::{Records, StateFile};
 
-/// A running child that takes orders of one type and sends reports of another.
-pub(in crate::daemon) struct Child<Order, Report> {
+/// Timeout for reading the last messages of a dead child. It only expires if another process holds the child's socket.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// A child process that receives messages of type `Out` and sends messages of type `In`.
+pub(crate) struct Child<Out, In> {
     process: process::Child,
     started: Instant,
-    pub(in crate::daemon) heartbeat: Heartbeat,
-    orders: Sender<Order>,
-    reports: Receiver<Report>,
-    /// It is dead.
-    ended: Option<ExitStatus>,
+    /// The hang detector, and the shared memory in which the child writes its heartbeats.
+    heartbeat: Option<(Heartbeat, Arc<StateFile>)>,
+    sender: Sender<Out>,
+    receiver: Receiver<In>,
+    /// Set once the process has been reaped. Unread messages may remain.
+    status: Option<ExitStatus>,
+    is_killed: bool,
 }
 
-/// Time to read the last reports of a dead child: they are there, unless something else holds its socket.
-const LAST_WORDS: Duration = Duration::from_millis(100);
-/// Time for the kernel to end a process.
-const LAST_BREATH: Duration = Duration::from_secs(1);
-
-/// What a child does that its supervisor did not ask for.
-pub(in crate::daemon) enum ChildEvent<Report> {
-    /// It said something.
-    Report(Report),
-    /// It is dead.
-    Ended(ExitStatus),
+/// A message from a child process, or its exit.
+pub(crate) enum ChildEvent<In> {
+    Message(In),
+    Exited(ExitStatus),
 }
 
-impl<Order: Serialize, Report: DeserializeOwned> Child<Order, Report> {
-    /// Starts one; `name` is what the log calls it. The socket is its standard input and `output` its standard output: it
-    /// needs no others, and no descriptors have to be agreed on.
-    pub(in crate::daemon) fn start(name: &str, role: &Role, output: Stdio) -> io::Result<Self> {
-        Self::start_with(name, role, output, &[])
-    }
-
-    /// The same for one that is to have copies of these descriptors: they lie in its standard input before any order.
-    pub(in crate::daemon) fn start_with(
+impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
+    /// Starts a child process, which the log calls `name`. Requires a tokio runtime.
+    ///
+    /// The message channel is the child's standard input, so no descriptor numbers have to be agreed on. The child receives
+    /// `descriptors` on that socket before the first message.
+    pub(crate) fn spawn(
         name: &str,
         role: &Role,
-        output: Stdio,
-        enclosed: &[BorrowedFd<'_>],
+        stdout: Stdio,
+        descriptors: &[BorrowedFd<'_>],
     ) -> io::Result<Self> {
         let (process, socket) = role.start(|mut command, socket| {
-            if !enclosed.is_empty() {
-                os::put_descriptors(socket, enclosed)?;
+            if !descriptors.is_empty() {
+                os::put_descriptors(socket, descriptors)?;
             }
-            command.stdout(output).spawn()
+            command.stdout(stdout).spawn()
         })?;
         let pid = process.id().unwrap_or_default();
         match role {
-            // As often as somebody asks, or a store is tried.
-            Role::Control(_) | Role::Store => debug!("Starting {name} child process, pid={pid}"),
+            // These processes start on demand, which may be often.
+            Role::Control(_) | Role::Etcd => debug!("Starting {name} child process, pid={pid}"),
             _ => info!("Starting {name} child process, pid={pid}"),
         }
-        let (reports, orders) = channel::open(socket)?;
-        let started = kernel::now();
-        Ok(Self { process, started, heartbeat: Heartbeat::new(started), orders, reports, ended: None })
+        Self::new(process, socket)
     }
 
-    /// Its process number, until its end has been told.
-    pub(in crate::daemon) fn pid(&self) -> Option<u32> {
+    /// Wraps a process that holds the other end of `socket`.
+    pub(super) fn new(process: process::Child, socket: UnixStream) -> io::Result<Self> {
+        let (receiver, sender) = channel::open(socket)?;
+        Ok(Self {
+            process,
+            started: kernel::now(),
+            heartbeat: None,
+            sender,
+            receiver,
+            status: None,
+            is_killed: false,
+        })
+    }
+
+    /// Enables hang detection with the heartbeats that the child writes to `file`.
+    pub(crate) fn with_heartbeat(self, file: Arc<StateFile>) -> Self {
+        Self { heartbeat: Some((Heartbeat::new(self.started), file)), ..self }
+    }
+
+    /// Returns the pid, unless the process has been reaped.
+    pub(super) fn pid(&self) -> Option<u32> {
         self.process.id()
     }
 
-    /// Its socket: while that is open the child has a supervisor.
-    pub(in crate::daemon) fn socket(&self) -> BorrowedFd<'_> {
-        self.orders.as_fd()
+    pub(super) fn socket(&self) -> BorrowedFd<'_> {
+        self.sender.as_fd()
     }
 
-    /// When it was started.
-    pub(in crate::daemon) fn started(&self) -> Instant {
+    pub(super) fn started(&self) -> Instant {
         self.started
     }
 
-    /// Tells it something, however busy it is; one that is dead is noticed where its end is waited for.
-    pub(in crate::daemon) fn order(&mut self, order: &Order) {
-        if let Err(error) = self.orders.send(order) {
+    /// Returns the time of the child's latest heartbeat, or `None` before the first.
+    pub(super) fn last_heartbeat(&self) -> Option<Instant> {
+        self.heartbeat.as_ref()?.1.last_sign()
+    }
+
+    /// When to call [`Self::is_hung`] next. `None` if the child sends no heartbeats.
+    pub(super) fn next_check(&self) -> Option<Instant> {
+        self.heartbeat.as_ref().map(|(heartbeat, _)| heartbeat.next())
+    }
+
+    /// Checks whether the child's heartbeat is overdue at `now`, and schedules the next check.
+    pub(super) fn is_hung(&mut self, now: Instant) -> bool {
+        self.heartbeat.as_mut().is_some_and(|(heartbeat, file)| heartbeat.hangs(now, file.last_sign()))
+    }
+
+    /// Number of bytes that are queued because the child's socket is full.
+    pub(super) fn backlog(&self) -> usize {
+        self.sender.backlog()
+    }
+
+    /// Queues a message without blocking. If the child is dead, [`Self::next`] reports its exit.
+    pub(super) fn send(&mut self, message: &Out) {
+        if let Err(error) = self.sender.send(message) {
             warn!("a child does not listen: {error}");
         }
     }
 
-    /// Waits for something to happen. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> ChildEvent<Report> {
+    /// Flushes queued messages while waiting for the child's next message or its exit. Cancel-safe.
+    pub(super) async fn next(&mut self) -> ChildEvent<In> {
         loop {
-            if let Some(status) = self.ended {
-                // What it said before may not have been read yet.
-                return match timeout(LAST_WORDS, self.reports.next()).await {
-                    Ok(Ok(Some(report))) => ChildEvent::Report(report),
-                    _ => ChildEvent::Ended(status),
+            if let Some(status) = self.status {
+                return match timeout(DRAIN_TIMEOUT, self.receiver.next()).await {
+                    Ok(Ok(Some(message))) => ChildEvent::Message(message),
+                    _ => ChildEvent::Exited(status),
                 };
             }
             tokio::select! {
                 biased;
-                report = self.reports.next() => match report {
-                    Ok(Some(report)) => return ChildEvent::Report(report),
-                    // It closed its end or broke it: only its death is of interest now.
-                    Ok(None) | Err(_) => return ChildEvent::Ended(ended(self.process.wait().await)),
+                message = self.receiver.next() => match message {
+                    Ok(Some(message)) => return ChildEvent::Message(message),
+                    // The channel is closed or corrupt, so only the exit is left to wait for.
+                    Ok(None) | Err(_) => return ChildEvent::Exited(status_or_killed(self.process.wait().await)),
                 },
-                status = self.process.wait() => self.ended = Some(ended(status)),
-                // An error says that it is dead.
-                _ = self.orders.flush(), if self.orders.is_waiting() => {}
+                status = self.process.wait() => self.status = Some(status_or_killed(status)),
+                // A write error means that the child is dead, which the other branches report.
+                _ = self.sender.flush(), if self.sender.is_waiting() => {}
             }
         }
     }
 
-    /// Ends it whatever it does.
-    pub(in crate::daemon) fn kill(&mut self) {
-        // An error says that it is dead already.
+    /// Waits for the child's exit, passing its messages to `on_message`. Cancel-safe.
+    pub(super) async fn exited(&mut self, mut on_message: impl FnMut(In)) -> ExitStatus {
+        loop {
+            match self.next().await {
+                ChildEvent::Message(message) => on_message(message),
+                ChildEvent::Exited(status) => return status,
+            }
+        }
+    }
+
+    /// Sends SIGKILL.
+    pub(super) fn kill(&mut self) {
+        self.is_killed = true;
+        // An error means that the child is already dead.
         drop(self.process.start_kill());
     }
 
-    /// Ends it and waits for that.
-    pub(in crate::daemon) async fn end(mut self) {
-        self.kill();
-        let end = async { while !matches!(self.next().await, ChildEvent::Ended(_)) {} };
-        // One that the kernel does not let go cannot be waited for.
-        drop(timeout(LAST_BREATH, end).await);
+    pub(super) fn is_killed(&self) -> bool {
+        self.is_killed
     }
 }
 
-/// Whoever cannot be waited for is not there.
-fn ended(status: io::Result<ExitStatus>) -> ExitStatus {
+/// Creates the shared memory for the heartbeats of a child that has no other state to share.
+pub(crate) fn heartbeat_file() -> io::Result<Arc<StateFile>> {
+    StateFile::create(None, &Records::default()).map(Arc::new)
+}
+
+/// Waits at most `limit` until every process has closed the other end of `socket`, and returns whether they have. This
+/// detects the exit of a process that need not be a child of the caller.
+pub(crate) fn has_hung_up(socket: impl AsFd, limit: Duration) -> bool {
+    let limit = PollTimeout::try_from(limit).unwrap_or(PollTimeout::ZERO);
+    // No events are requested, so unread data does not end the wait.
+    let mut hangup = [PollFd::new(socket.as_fd(), PollFlags::empty())];
+    poll(&mut hangup, limit).is_ok_and(|ready| ready > 0)
+}
+
+/// A process that cannot be waited for no longer exists, and counts as killed.
+fn status_or_killed(status: io::Result<ExitStatus>) -> ExitStatus {
     status.unwrap_or_else(|_| ExitStatus::from_raw(libc::SIGKILL))
 }

@@ -1,18 +1,20 @@
-//! Errors that say what failed: the system's own words name neither the operation nor its object.
+//! Adds context to I/O errors, whose own text names neither the operation nor its object.
 
 use std::fmt::Display;
 use std::io;
 
-/// Adds to an error what could not be done.
+/// Adds the failed operation to the message of an I/O error.
+//=> Context
 pub(in crate::daemon) trait Doing<T> {
-    /// `what` goes behind "cannot". The kind of the error stays.
-    fn doing(self, what: impl Display) -> io::Result<T>;
+    /// Prefixes the error's message with "cannot `operation`". The error kind is preserved.
+    //=> context
+    fn doing(self, operation: impl Display) -> io::Result<T>;
 }
 
 impl<T> Doing<T> for io::Result<T> {
-    fn doing(self, what: impl Display) -> io::Result<T> {
+    fn doing(self, operation: impl Display) -> io::Result<T> {
         self.map_err(|error| {
-            io::Error::new(error.kind(), Failed { operation: what.to_string(), source: error })
+            io::Error::new(error.kind(), Failed { operation: operation.to_string(), source: error })
         })
     }
 }
@@ -20,6 +22,7 @@ impl<T> Doing<T> for io::Result<T> {
 /// Keeps the system's error as its source, so that a resource shortage can still be recognized.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation}: {source}")]
+//=> ContextError
 struct Failed {
     operation: String,
     source: io::Error,

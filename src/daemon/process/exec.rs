@@ -1,4 +1,5 @@
-//! Another program in the place of this one, in the same process: how it is found, started, and what stays open for it.
+//! Replaces the running binary with another one in the same process, and passes it file descriptors and a
+//! handover file.
 
 use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
@@ -12,18 +13,22 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{dup, dup2_stdin, execve};
 
-/// What the standard input of a program begins with that takes the place of another one: nobody says that by chance.
+/// Magic bytes at the start of the handover file, which a new binary receives as its standard input.
+//=> MAGIC
 const MARK: &[u8; 16] = b"\0vrrpd\0take over";
-/// What the kernel puts behind the name of a program whose file is gone.
+/// Suffix that the kernel appends to `/proc/self/exe` when the binary has been deleted or replaced.
+//=> DELETED_SUFFIX
 const GONE: &[u8] = b" (deleted)";
-/// Which process systemd wants to hear of: a program that finds another one there says nothing.
+/// Environment variable with the pid that systemd expects watchdog pings from. Any other process sends none.
 const WATCHDOG: &str = "WATCHDOG_PID";
 
-/// Where the program stands on the disk that somebody who starts the daemon now would start.
+/// Returns the path of the installed binary, which a restart of the daemon would execute.
+//=> installed_binary
 pub(in crate::daemon) fn program_on_disk() -> io::Result<PathBuf> {
-    // systemd gives the whole path. One that is a link may lead to a newer version now, so it counts more than our file.
-    let called = std::env::args_os().next().map(PathBuf::from).filter(|path| path.is_absolute());
-    if let Some(path) = called.filter(|path| path.exists()) {
+    // systemd passes an absolute path. If that is a symlink it may point to a newer version by now, so it
+    // takes precedence over `/proc/self/exe`.
+    let argv0 = std::env::args_os().next().map(PathBuf::from).filter(|path| path.is_absolute());
+    if let Some(path) = argv0.filter(|path| path.exists()) {
         return Ok(path);
     }
     let path = std::fs::read_link("/proc/self/exe")?.into_os_string().into_vec();
@@ -31,12 +36,14 @@ pub(in crate::daemon) fn program_on_disk() -> io::Result<PathBuf> {
     Ok(OsString::from_vec(path).into())
 }
 
-/// Descriptors that stay open for the next program; what else is open ends with this one.
+/// File descriptors that stay open across `execve`. All others are close-on-exec.
 #[derive(Debug, Default)]
+//=> InheritableFds
 pub(in crate::daemon) struct LeftOpen(Vec<OwnedFd>);
 
 impl LeftOpen {
-    /// Leaves a copy of this one; answers its number.
+    /// Duplicates `descriptor` without `FD_CLOEXEC` and returns the number of the duplicate.
+    //=> add
     pub(in crate::daemon) fn leave(&mut self, descriptor: impl AsFd) -> io::Result<RawFd> {
         let copy = dup(descriptor)?;
         let number = copy.as_raw_fd();
@@ -44,76 +51,84 @@ impl LeftOpen {
         Ok(number)
     }
 
-    /// The one with this number, which is for nobody else then.
+    /// Removes the descriptor with this number from the set and returns it.
     pub(in crate::daemon) fn take(&mut self, number: RawFd) -> Option<OwnedFd> {
-        let place = self.0.iter().position(|open| open.as_raw_fd() == number)?;
-        Some(self.0.swap_remove(place))
+        let index = self.0.iter().position(|open| open.as_raw_fd() == number)?;
+        Some(self.0.swap_remove(index))
     }
 }
 
-/// Lets this one stay open for the next program under its number, or not.
-pub(in crate::daemon) fn keep_open(descriptor: impl AsFd, stays: bool) -> io::Result<()> {
-    let flags = if stays { FdFlag::empty() } else { FdFlag::FD_CLOEXEC };
+/// Sets whether `descriptor` stays open across `execve`.
+pub(in crate::daemon) fn keep_open(descriptor: impl AsFd, inherit: bool) -> io::Result<()> {
+    let flags = if inherit { FdFlag::empty() } else { FdFlag::FD_CLOEXEC };
     Ok(fcntl(descriptor, FcntlArg::F_SETFD(flags)).map(drop)?)
 }
 
-/// The path of an open program. Its number stays open in what is executed: a script has to be found by its interpreter.
+/// Returns a path that executes an open binary. The descriptor must stay open across `execve`, because the
+/// interpreter of a script opens the path again.
 pub(in crate::daemon) fn path_of(program: RawFd) -> String {
     format!("/proc/self/fd/{program}")
 }
 
-/// A file in memory without a name.
+/// Creates an anonymous in-memory file with this content.
+//=> memory_file
 pub(in crate::daemon) fn memory(text: &[u8]) -> io::Result<File> {
     let mut file = File::from(memfd_create(c"vrrpd upgrade", MFdFlags::MFD_CLOEXEC)?);
     file.write_all(text)?;
     Ok(file)
 }
 
-/// A letter for a program that takes the place of another one.
+/// Creates the handover file for a new binary: the magic bytes followed by `text`.
+//=> handover_file
 pub(in crate::daemon) fn letter(text: &[u8]) -> io::Result<File> {
     let file = memory(MARK)?;
     file.write_all_at(text, MARK.len() as u64)?;
     Ok(file)
 }
 
-/// The letter in our standard input, if there is one.
+/// Returns the content of the handover file on standard input, if there is one.
+//=> read_handover_from_stdin
 pub(in crate::daemon) fn left_letter() -> Option<Vec<u8>> {
     letter_in(io::stdin())
 }
 
-/// The letter in this file, if there is one.
+/// Returns the content of `file` if it is a handover file.
+//=> read_handover
 pub(in crate::daemon) fn letter_in(file: impl AsFd) -> Option<Vec<u8>> {
     let input = File::from(file.as_fd().try_clone_to_owned().ok()?);
-    let mut mark = [0; MARK.len()];
-    // Neither a terminal nor a pipe can be read at a place.
-    input.read_exact_at(&mut mark, 0).ok().filter(|()| mark == *MARK)?;
+    let mut magic = [0; MARK.len()];
+    // `pread` fails on a terminal or a pipe, so this neither blocks nor consumes input.
+    input.read_exact_at(&mut magic, 0).ok().filter(|()| magic == *MARK)?;
     let length = usize::try_from(input.metadata().ok()?.len()).ok()?;
     let mut text = vec![0; length.checked_sub(MARK.len())?];
     input.read_exact_at(&mut text, MARK.len() as u64).ok()?;
     Some(text)
 }
 
-/// The standard input is empty from now on.
+/// Replaces the handover file on standard input with `/dev/null`.
+//=> close_handover_file
 pub(in crate::daemon) fn close_letter() -> io::Result<()> {
     Ok(dup2_stdin(File::open("/dev/null")?)?)
 }
 
-/// Becomes the program under this number, with the command line of this one. Signals have to be held back. Returns only when
-/// it fails.
-pub(in crate::daemon) fn become_program(program: RawFd, letter: &File) -> io::Error {
+/// Executes the open binary `program` with this process's command line and the handover file as standard
+/// input. Signals must be blocked. Returns only on failure.
+//=> execute
+pub(in crate::daemon) fn become_program(program: RawFd, handover: &File) -> io::Error {
     let attempt = || {
-        let words: Vec<CString> =
-            std::env::args_os().map(|word| CString::new(word.as_bytes())).collect::<Result<_, _>>()?;
-        let surroundings: Vec<CString> = std::env::vars_os().map(surrounding).collect::<Result<_, _>>()?;
-        dup2_stdin(letter)?;
-        execve(&CString::new(path_of(program))?, &words, &surroundings).map_err(io::Error::from)
+        let args: Vec<CString> =
+            std::env::args_os().map(|arg| CString::new(arg.as_bytes())).collect::<Result<_, _>>()?;
+        let environment: Vec<CString> = std::env::vars_os().map(surrounding).collect::<Result<_, _>>()?;
+        dup2_stdin(handover)?;
+        execve(&CString::new(path_of(program))?, &args, &environment).map_err(io::Error::from)
     };
     let Err(failed) = attempt();
-    // Children would have it else.
+    // Otherwise child processes would inherit the handover file.
     drop(close_letter());
     failed
 }
 
+//=> environment_entry
 fn surrounding((name, value): (OsString, OsString)) -> Result<CString, std::ffi::NulError> {
     let process = std::process::id().to_string();
     let value = if name == WATCHDOG { OsStr::new(&process) } else { &value };

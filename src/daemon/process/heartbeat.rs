@@ -1,55 +1,63 @@
-//! Whether the worker hangs: it says at least every [`INTERVAL`] that it runs, in memory that costs nobody a wake-up.
+//! Detects a hung worker process. Each worker writes the current time to shared memory at least every
+//! [`INTERVAL`], which does not wake the supervisor.
 
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// The longest time that a worker sleeps: no longer, whatever it waits for.
+/// Maximum time between two heartbeats, and therefore the longest that a worker may sleep.
 pub(in crate::daemon) const INTERVAL: Duration = Duration::from_secs(2);
-/// A worker that is silent for so long hangs. Its peers have taken over by then, at the usual interval; what matters is
-/// that two nodes answer for the addresses no longer than this.
+/// A worker without a heartbeat for this long counts as hung. At the usual advert interval its peers have
+/// taken over by then, so this limits how long two nodes hold the same VIPs.
+//=> TIMEOUT
 pub(in crate::daemon) const PATIENCE: Duration = Duration::from_secs(5);
-/// A worker that begins reads its configuration and asks the kernel for everything that is there.
+/// Timeout for a worker's first heartbeat. At its start it loads the configuration and reads the kernel's
+/// state.
+//=> START_TIMEOUT
 pub(in crate::daemon) const PATIENCE_AT_START: Duration = Duration::from_secs(60);
-/// Who wakes up so much later than planned was not alone in that: the whole machine stood still.
+/// If a check runs this much later than planned, the whole machine is assumed to have been paused.
+//=> PAUSE_THRESHOLD
 const FROZEN: Duration = Duration::from_millis(250);
 
-/// What the supervisor makes of the signs of one worker.
+/// The hang detector for one worker process.
 #[derive(Debug)]
 pub(in crate::daemon) struct Heartbeat {
-    /// Silence counts from here at the earliest.
+    /// Missing heartbeats are counted from this time at the earliest.
     from: Instant,
-    /// When to judge next.
+    /// When the next check is due.
     next: Instant,
-    /// It has run.
+    /// The worker has sent its first heartbeat.
+    //=> has_started
     begun: bool,
 }
 
 impl Heartbeat {
-    /// For a worker that was started at `now`.
+    /// Creates the detector for a worker that was started at `now`.
     pub(in crate::daemon) fn new(now: Instant) -> Self {
         Self { from: now, next: now + PATIENCE, begun: false }
     }
 
-    /// When to call [`Self::hangs`].
+    /// Returns the time of the next check.
     pub(in crate::daemon) fn next(&self) -> Instant {
         self.next
     }
 
-    /// Whether the worker, which ran last at `sign`, hangs at `now`.
-    pub(in crate::daemon) fn hangs(&mut self, now: Instant, sign: Option<Instant>) -> bool {
-        // Who gives signs may put off the look at them.
-        let planned = sign.map_or(self.next, |sign| self.next.max(sign + PATIENCE));
+    /// Returns whether the worker is hung at `now`, given the time of its `last` heartbeat, and schedules the
+    /// next check.
+    //=> is_hung
+    pub(in crate::daemon) fn hangs(&mut self, now: Instant, last: Option<Instant>) -> bool {
+        // A worker may postpone the supervisor's timer with each heartbeat.
+        let planned = last.map_or(self.next, |last| self.next.max(last + PATIENCE));
         if now.since(planned) > FROZEN {
-            // We did not run either; it gets the time to say something.
+            // The supervisor was not running either, so the worker gets a full timeout from now.
             self.from = now;
         }
-        self.begun |= sign.is_some();
-        let patience = if self.begun { PATIENCE } else { PATIENCE_AT_START };
-        let heard = sign.unwrap_or(Instant::ZERO).max(self.from);
-        let hangs = now.since(heard) >= patience;
-        // One that has been given up and does not go is looked at again as well.
-        self.next = if hangs { now + PATIENCE } else { heard + patience };
+        self.begun |= last.is_some();
+        let timeout = if self.begun { PATIENCE } else { PATIENCE_AT_START };
+        let silent_since = last.unwrap_or(Instant::ZERO).max(self.from);
+        let hangs = now.since(silent_since) >= timeout;
+        // A worker that has been killed but does not exit is checked again.
+        self.next = if hangs { now + PATIENCE } else { silent_since + timeout };
         hangs
     }
 }
@@ -63,15 +71,16 @@ mod tests {
     }
 
     #[test]
+    //=> a_worker_with_heartbeats_is_checked_rarely
     fn a_worker_that_gives_signs_is_looked_at_once_in_a_while() {
         let mut heartbeat = Heartbeat::new(at(0));
-        let (mut now, mut looks) = (heartbeat.next(), 0);
+        let (mut now, mut checks) = (heartbeat.next(), 0);
         while now < at(60_000) {
-            // The last sign may be as old as the worker's longest sleep.
+            // The last heartbeat may be as old as the worker's longest sleep.
             assert!(!heartbeat.hangs(now, Some(now - INTERVAL)));
-            (now, looks) = (heartbeat.next(), looks + 1);
+            (now, checks) = (heartbeat.next(), checks + 1);
         }
-        assert!(looks <= 20, "{looks}");
+        assert!(checks <= 20, "{checks}");
     }
 
     #[test]
@@ -83,10 +92,11 @@ mod tests {
     }
 
     #[test]
+    //=> silence_is_noticed_in_time_after_postponed_checks
     fn silence_is_noticed_in_time_after_looks_that_were_put_off() {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.hangs(at(5_000), Some(at(4_900))));
-        // The last sign but one has put this one off.
+        // The worker's previous heartbeat has postponed this check.
         assert!(!heartbeat.hangs(at(65_000), Some(at(61_000))));
         assert!(heartbeat.hangs(heartbeat.next(), Some(at(61_000))));
         assert_eq!(heartbeat.next(), at(71_000));
@@ -96,13 +106,14 @@ mod tests {
     fn a_machine_that_stood_still_has_no_hung_worker() {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.hangs(at(5_000), Some(at(4_900))));
-        // Both slept for a minute, and the supervisor is the first to run again.
+        // The machine was paused for a minute, and the supervisor runs first.
         assert!(!heartbeat.hangs(at(70_000), Some(at(4_900))));
-        // The worker does not come back, though.
+        // The worker does not recover.
         assert!(heartbeat.hangs(at(75_000), Some(at(4_900))));
     }
 
     #[test]
+    //=> the_first_heartbeat_has_a_longer_timeout
     fn a_start_may_take_its_time_but_not_for_ever() {
         let mut heartbeat = Heartbeat::new(at(0));
         let mut now = heartbeat.next();
@@ -113,6 +124,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_heartbeat_in_the_future_postpones_the_check
     fn a_worker_may_say_how_long_it_will_be_silent() {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.hangs(at(5_000), Some(at(14_000))));

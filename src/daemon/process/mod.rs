@@ -1,8 +1,5 @@
-//! What every process of the daemon needs, whatever it is for: how a child is started and spoken to, whether it hangs, when
-//! a dead one gets a successor, the files that name it, its signals.
-//!
-//! In: what a child is to be, messages for it. Out: its messages and its end.
-//! Never here: what the messages say, VRRP.
+//! Process management that is independent of what a process does: spawning, hang detection, restarts, pid
+//! files, signals and `execve`. Nothing here depends on a particular worker.
 
 pub(super) mod background;
 pub(super) mod child;
@@ -21,4 +18,5 @@ pub(super) mod run;
 pub(super) mod run_files;
 pub(super) mod shm_owner;
 pub(super) mod signals;
+pub(super) mod supervised;
 pub(super) mod wall_clock;

@@ -1,5 +1,5 @@
-//! Daemons that run here without a lock on their pid files: keepalived took none before 2.3, and two over the same
-//! addresses would fight.
+//! Detects a running daemon that holds no lock on its pid files. keepalived took none before 2.3, and two
+//! daemons would fight over the same VIPs.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -12,17 +12,18 @@ use super::pid_file;
 use super::procfs::{ProcessId, Stat};
 use crate::cli::Options;
 
-/// Between two looks at a process that is to end.
+/// Interval between checks whether a process has exited.
+//=> POLL_INTERVAL
 const LOOK: Duration = Duration::from_millis(10);
 /// Some file systems round modification times down to whole seconds.
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(1);
 
-/// Whose process a pid file names.
+/// The kind of process that a pid file names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::daemon) enum Role {
-    /// The first one of a daemon.
+    /// The main process.
     Daemon,
-    /// The one that speaks VRRP.
+    /// The VRRP process.
     Vrrp,
     /// The checker process.
     Checker,
@@ -52,7 +53,7 @@ impl Role {
     }
 }
 
-/// A keepalived or vrrpd that runs.
+/// A running keepalived or vrrpd process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::daemon) struct OtherDaemon {
     pub(in crate::daemon) pid: i32,
@@ -60,15 +61,16 @@ pub(in crate::daemon) struct OtherDaemon {
 }
 
 impl OtherDaemon {
-    /// The one that a pid file names; `None` when it names nobody, somebody else by now, or one that does not mind us.
+    /// Returns the daemon process that a pid file names. Returns `None` if the file is empty or stale, or
+    /// names a process that does not conflict with this daemon.
     pub(in crate::daemon) fn named_in(path: &Path, role: Role) -> Option<Self> {
         let process = Process::of(pid_file::named(path)?)?;
         let program = process.program()?;
-        // In a container the numbers are small and come again: it may be one of those that started us.
+        // Pids in a container are small and soon reused, so the file may name an ancestor of this process.
         if process.has_started_us() {
             return None;
         }
-        // A child that has lost its parent gives everything up.
+        // A child whose parent has exited releases its resources and exits by itself.
         if role != Role::Daemon && process.is_orphan() {
             return None;
         }
@@ -83,19 +85,20 @@ pub(in crate::daemon) fn orphan_named_in(path: &Path) -> Option<i32> {
     (is_ours && process.is_orphan() && process.owns(path, Role::Checker)).then_some(process.pid)
 }
 
-/// Waits for the end of such a process, but no longer than this.
-pub(in crate::daemon) async fn until_gone(orphan: i32, patience: Duration) {
+/// Waits at most `timeout` for an orphaned daemon process to exit.
+//=> wait_for_exit
+pub(in crate::daemon) async fn until_gone(orphan: i32, timeout: Duration) {
     let gone = async {
         while Process::of(orphan).is_some_and(|process| process.program().is_some()) {
             tokio::time::sleep(LOOK).await;
         }
     };
-    if tokio::time::timeout(patience, gone).await.is_err() {
+    if tokio::time::timeout(timeout, gone).await.is_err() {
         warn!("process {orphan} of a daemon that was killed still runs");
     }
 }
 
-/// What /proc says of one.
+/// A process as described by `/proc`.
 struct Process {
     pid: i32,
     parent: i32,
@@ -143,22 +146,23 @@ impl Process {
         file_age.zip(self.id.age()).is_some_and(|(file, process)| file > process + TIMESTAMP_RESOLUTION)
     }
 
-    /// The name of its program if that is keepalived or vrrpd. `process_name` changes the process's own name, and a
-    /// script that is called by one of these words is none of them, so the file counts.
+    /// Returns the name of the process's binary if that is keepalived or vrrpd. The executable is checked
+    /// rather than the process name, which `process_name` changes and which a script may share.
     fn program(&self) -> Option<String> {
         let file = fs::read_link(format!("/proc/{}/exe", self.pid)).ok();
         let file = file.as_deref().and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
         let name = file.unwrap_or_else(|| self.name.clone());
-        // An upgrade has replaced it.
+        // The binary has been replaced by a package upgrade.
         let name = name.trim_end_matches(" (deleted)");
         is_of_ours(name).then(|| name.to_owned())
     }
 
-    /// Whether its parent is no such program.
+    /// Whether the process's parent is neither keepalived nor vrrpd.
     fn is_orphan(&self) -> bool {
         Self::of(self.parent).and_then(|parent| parent.program()).is_none()
     }
 
+    //=> is_our_ancestor
     fn has_started_us(&self) -> bool {
         let mut pid = i32::try_from(std::process::id()).unwrap_or_default();
         while pid > 0 {
@@ -170,13 +174,15 @@ impl Process {
         false
     }
 
-    /// What its command line asks for, when that can be understood.
+    /// Parses the process's command line, if it is valid.
     fn options(&self) -> Option<Options> {
         Options::of_other_process(self.id.arguments().into_iter().skip(1))
     }
 }
 
-/// `keepalived`, also as `keepalived.real` or `keepalived-2.2.7`; `keepalived-exporter` is something else.
+/// Whether `name` is that of a keepalived or vrrpd binary. `keepalived.real` and `keepalived-2.2.7` match;
+/// `keepalived-exporter` does not.
+//=> is_daemon_binary
 fn is_of_ours(name: &str) -> bool {
     let is_version = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     ["keepalived", "vrrpd"].iter().filter_map(|program| name.strip_prefix(program)).any(|rest| {
@@ -191,10 +197,10 @@ mod tests {
 
     use super::*;
 
-    /// Something that runs under this name until it is dropped.
+    /// A process that runs under a given binary name until it is dropped.
     struct Running {
         child: Child,
-        _folder: tempfile::TempDir,
+        _temp_dir: tempfile::TempDir,
     }
 
     impl Running {
@@ -204,9 +210,10 @@ mod tests {
 
         /// Runs a copy of `original` with a standard input that stays open.
         fn copy_of(original: &str, name: &str, arguments: &[&str]) -> Self {
-            let folder = tempfile::tempdir().unwrap();
-            let program = folder.path().join(name);
-            // By another process: a child of another test may hold what we write open, and could then not be executed.
+            let temp_dir = tempfile::tempdir().unwrap();
+            let program = temp_dir.path().join(name);
+            // Copied by a separate process: a child forked by another test could inherit a descriptor that is
+            // open for writing, and executing the copy would fail with `ETXTBSY`.
             assert!(Command::new("cp").arg(original).arg(&program).status().unwrap().success());
             let child = Command::new(&program)
                 .arg0("keepalived")
@@ -214,7 +221,7 @@ mod tests {
                 .stdin(Stdio::piped())
                 .spawn()
                 .unwrap();
-            Self { child, _folder: folder }
+            Self { child, _temp_dir: temp_dir }
         }
 
         fn pid(&self) -> i32 {
@@ -230,33 +237,35 @@ mod tests {
     }
 
     fn named(pid: impl std::fmt::Display, role: Role) -> Option<i32> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("pid");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("pid");
         fs::write(&path, format!("{pid}\n")).unwrap();
         OtherDaemon::named_in(&path, role).map(|other| other.pid)
     }
 
     #[test]
+    //=> only_a_running_daemon_is_found
     fn only_a_daemon_that_lives_is_found() {
         let other = Running::start("keepalived");
         assert_eq!(named(other.pid(), Role::Daemon), Some(other.pid()));
-        // Its parent is this test.
-        assert_eq!(named(other.pid(), Role::Vrrp), None, "a child that nobody looks after ends by itself");
+        // The parent of the process is this test, so it counts as an orphan.
+        assert_eq!(named(other.pid(), Role::Vrrp), None, "an orphan exits by itself");
         let pid = other.pid();
         drop(other);
         assert_eq!(named(pid, Role::Daemon), None, "it has ended");
-        let stranger = Running::start("keepalived-exporter");
-        assert_eq!(named(stranger.pid(), Role::Daemon), None, "its number belongs to another program");
-        for nobody in ["", "x", "0", "-1", "99999999999", "1 2"] {
-            assert_eq!(named(nobody, Role::Daemon), None, "{nobody:?}");
+        let unrelated = Running::start("keepalived-exporter");
+        assert_eq!(named(unrelated.pid(), Role::Daemon), None, "its number belongs to another program");
+        for content in ["", "x", "0", "-1", "99999999999", "1 2"] {
+            assert_eq!(named(content, Role::Daemon), None, "{content:?}");
         }
-        assert_eq!(named(std::process::id(), Role::Daemon), None, "ourselves, or who started us");
+        assert_eq!(named(std::process::id(), Role::Daemon), None, "this process or an ancestor");
     }
 
     #[tokio::test]
+    //=> an_orphan_is_waited_for
     async fn who_has_lost_its_supervisor_is_waited_for() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("pid");
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("pid");
         assert_eq!(orphan_named_in(&path), None);
         let orphan = Running::start("vrrpd");
         let pid = orphan.pid();
@@ -272,6 +281,7 @@ mod tests {
     }
 
     #[test]
+    //=> daemon_binaries_are_recognized_by_name
     fn names_of_programs_are_told_apart() {
         for (name, want) in [
             ("keepalived", true),

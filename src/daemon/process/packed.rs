@@ -1,5 +1,5 @@
-//! Values as they travel between the processes and wait for a successor: as a configuration, a fraction of what they
-//! take in use.
+//! Values kept in serialized form. A serialized configuration takes a fraction of the memory, and can be sent
+//! to another process without being decoded.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A value that nobody needs to look into at the moment. Copies share its bytes.
+/// A value serialized with postcard. Clones share the bytes.
 #[derive(Clone, Debug)]
 pub(in crate::daemon) struct Packed<T> {
     bytes: Arc<[u8]>,
@@ -15,34 +15,35 @@ pub(in crate::daemon) struct Packed<T> {
 }
 
 impl<T: Serialize + DeserializeOwned> Packed<T> {
-    /// A copy of `value`.
+    /// Serializes `value`.
     pub(in crate::daemon) fn of(value: &T) -> Self {
         Self { bytes: pack(value).into(), kind: PhantomData }
     }
 
-    /// Whether these are the same bytes.
+    /// Whether both values have identical bytes.
+    //=> has_same_bytes
     pub(in crate::daemon) fn is(&self, other: &Self) -> bool {
         self.bytes == other.bytes
     }
 
-    /// The value again.
+    /// Deserializes the value.
     pub(in crate::daemon) fn unpack(&self) -> T {
         unpack(&self.bytes)
     }
 }
 
-/// The value that one of our processes has packed to these bytes.
+/// Deserializes bytes that a process of the same binary has serialized.
 pub(in crate::daemon) fn unpack<T: DeserializeOwned>(bytes: &[u8]) -> T {
     postcard::from_bytes(bytes).expect("the same executable packed it")
 }
 
-/// Many values in one piece of memory, each behind its length.
+/// A list of serialized values in one allocation, each prefixed with its length.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(in crate::daemon) struct PackedList<T>(Packed<Vec<T>>);
 
 impl<T: Serialize> PackedList<T> {
-    /// Each value goes as soon as it is packed.
+    /// Serializes the values, dropping each one at once to limit peak memory.
     pub(in crate::daemon) fn of(values: Vec<Arc<T>>) -> Self {
         let mut bytes = Vec::new();
         for value in values {
@@ -53,7 +54,8 @@ impl<T: Serialize> PackedList<T> {
         Self(Packed { bytes: bytes.into(), kind: PhantomData })
     }
 
-    /// The bytes of each, for [`unpack`].
+    /// Iterates over the bytes of each value, which [`unpack`] decodes.
+    //=> iter
     pub(in crate::daemon) fn each(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = &self.0.bytes[..];
         std::iter::from_fn(move || {
@@ -71,10 +73,10 @@ impl<T: Serialize> Default for PackedList<T> {
 }
 
 fn pack(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("all our values say how long they are")
+    postcard::to_stdvec(value).expect("all serialized sequences have a known length")
 }
 
-/// In one piece: a configuration has millions of bytes.
+/// Serializes as one byte string rather than byte by byte, because a configuration can have megabytes.
 impl<T> Serialize for Packed<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(&self.bytes)

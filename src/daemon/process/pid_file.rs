@@ -1,9 +1,9 @@
-//! Files that say which process runs, locked while it does.
+//! Pid files, which stay locked while the daemon runs.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,37 +12,39 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
 use tracing::warn;
 
-use super::other_daemon::OtherDaemon;
-
-/// More than any number of a process has digits.
+/// Maximum number of bytes read from a pid file.
+//=> MAX_LENGTH
 const MOST_READ: u64 = 32;
-/// How long a daemon that was killed may hold its locks: the kernel takes everything else from it first.
+/// How long a killed daemon may keep its locks: the kernel releases its other resources first.
+//=> LOCK_RELEASE_TIMEOUT
 pub(in crate::daemon) const LAST_BREATH: Duration = Duration::from_millis(500);
-/// Between two looks at a lock.
+/// Interval between attempts to take a lock.
+//=> RETRY_INTERVAL
 const LOOK: Duration = Duration::from_millis(5);
 
-/// A pid file of ours; removed when dropped.
+/// A locked pid file, removed when dropped.
 pub(in crate::daemon) struct PidFile {
     path: PathBuf,
     file: File,
 }
 
-/// Why there is none.
+/// Why a pid file could not be acquired.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::daemon) enum PidFileError {
     /// Another process holds the lock.
     #[error("daemon is already running ({0} is locked)")]
     AlreadyRunning(PathBuf),
-    /// Another daemon runs that holds no lock.
-    #[error("daemon is already running ({0} names {program}, pid {pid})", program = .1.program, pid = .1.pid)]
-    Running(PathBuf, OtherDaemon),
-    /// The file cannot be made.
+    /// Another daemon is running without holding the lock.
+    #[error("daemon is already running ({path} names {program}, pid {pid})")]
+    Running { path: PathBuf, program: String, pid: i32 },
+    /// The file cannot be created or locked.
     #[error("cannot write pid file {0}: {1}")]
     Unwritable(PathBuf, #[source] io::Error),
 }
 
 impl PidFile {
-    /// Takes the file for this process tree; a stale one is overwritten. No process is written into it yet.
+    /// Creates or reuses the file and locks it, without writing a pid yet.
+    //=> acquire
     pub(in crate::daemon) fn take(path: &Path) -> Result<Self, PidFileError> {
         let unwritable = |error| PidFileError::Unwritable(path.to_owned(), error);
         loop {
@@ -62,44 +64,44 @@ impl PidFile {
                 }
                 Err(error) => return Err(unwritable(error.into())),
             }
-            // A daemon that ended between our open and our lock has removed the file that we hold.
+            // A daemon that exited between the open and the lock has unlinked the file.
             if is_still_there(&file, path) {
                 return Ok(Self { path: path.to_owned(), file });
             }
         }
     }
 
-    /// The one that the program before this one held, or another one when it has gone from its place.
+    /// Adopts a pid file inherited through an upgrade, or creates a new one if the file has been unlinked.
+    //=> inherit
     pub(in crate::daemon) fn left_open(path: &Path, file: OwnedFd) -> Result<Self, PidFileError> {
         let file = File::from(file);
         if is_still_there(&file, path) { Ok(Self { path: path.to_owned(), file }) } else { Self::take(path) }
     }
 
-    /// Writes the process into it.
-    pub(in crate::daemon) fn write(&mut self, pid: u32) {
+    /// Replaces the content of the file with `pid`.
+    pub(in crate::daemon) fn write(&self, pid: u32) {
         self.tell(&format!("{pid}\n"));
     }
 
-    /// The process is gone: its number may soon be that of another one, which nobody is to signal.
-    pub(in crate::daemon) fn clear(&mut self) {
+    /// Empties the file after the process has exited, so that no tool signals a reused pid.
+    pub(in crate::daemon) fn clear(&self) {
         self.tell("");
     }
 
-    fn tell(&mut self, text: &str) {
+    //=> write_or_warn
+    fn tell(&self, text: &str) {
         if let Err(error) = self.replace(text) {
             warn!("cannot write pid file {}: {error}", self.path.display());
         }
     }
 
-    fn replace(&mut self, text: &str) -> io::Result<()> {
-        use std::io::Seek;
+    fn replace(&self, text: &str) -> io::Result<()> {
         self.file.set_len(0)?;
-        self.file.rewind()?;
-        self.file.write_all(text.as_bytes())
+        self.file.write_all_at(text.as_bytes(), 0)
     }
 }
 
-/// Whoever has it holds the lock.
+/// The lock belongs to the open file description, so a duplicate of this descriptor keeps it.
 impl AsFd for PidFile {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.file.as_fd()
@@ -116,12 +118,13 @@ impl Drop for PidFile {
     }
 }
 
-/// The process that is named in the file, whether or not it runs.
+/// Returns the pid in the file, whether or not that process runs.
+//=> read_pid
 pub(in crate::daemon) fn named(path: &Path) -> Option<i32> {
     number_in(open(path)?)
 }
 
-/// The same if somebody holds the file.
+/// Returns the pid in the file if the file is locked.
 pub(in crate::daemon) fn holder(path: &Path) -> Option<i32> {
     named(path).filter(|_| is_locked(path))
 }
@@ -133,29 +136,30 @@ pub(in crate::daemon) fn is_locked(path: &Path) -> bool {
         && i32::from(held.l_type) != libc::F_UNLCK
 }
 
-/// To be read, without a wait for whoever writes to what is no file.
+/// Opens a pid file for reading, without blocking if the path is a FIFO.
 fn open(path: &Path) -> Option<File> {
     OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path).ok()
 }
 
+//=> parse_pid
 fn number_in(file: File) -> Option<i32> {
     let mut text = String::new();
     file.take(MOST_READ).read_to_string(&mut text).ok()?;
     text.trim().parse().ok().filter(|pid| *pid > 0)
 }
 
-/// Tries for so long.
-pub(in crate::daemon) fn lock_within(file: &File, kind: i32, patience: Duration) -> nix::Result<()> {
-    let until = Instant::now() + patience;
+/// Tries to lock the file until `timeout` has passed.
+pub(in crate::daemon) fn lock_within(file: &File, kind: i32, timeout: Duration) -> nix::Result<()> {
+    let deadline = Instant::now() + timeout;
     loop {
         match lock(file, kind) {
-            Err(Errno::EAGAIN | Errno::EACCES) if Instant::now() < until => thread::sleep(LOOK),
-            answer => return answer,
+            Err(Errno::EAGAIN | Errno::EACCES) if Instant::now() < deadline => thread::sleep(LOOK),
+            result => return result,
         }
     }
 }
 
-/// The kind of lock that keepalived takes, so that each sees the other's.
+/// Takes an open file description lock, as keepalived does, so that each daemon detects the other.
 fn lock(file: &File, kind: i32) -> nix::Result<()> {
     fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(kind))).map(drop)
 }
@@ -176,10 +180,11 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> a_second_daemon_cannot_acquire_the_file
     fn a_second_daemon_is_told_that_it_is_the_second() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("pid");
-        let mut first = PidFile::take(&path).unwrap();
+        let first = PidFile::take(&path).unwrap();
         first.write(42);
         assert!(matches!(PidFile::take(&path), Err(PidFileError::AlreadyRunning(_))));
         assert_eq!(fs::read_to_string(&path).unwrap(), "42\n");
@@ -194,12 +199,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("pid");
         fs::write(&path, "123456789\n").unwrap();
-        assert_eq!(holder(&path), None, "nobody holds it");
+        assert_eq!(holder(&path), None, "the file is not locked");
         PidFile::take(&path).unwrap().write(7);
         assert!(!path.exists());
     }
 
     #[test]
+    //=> a_fifo_or_directory_yields_no_pid_and_does_not_block
     fn what_is_no_file_names_nobody_and_holds_nobody_up() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("fifo");
@@ -208,6 +214,7 @@ mod tests {
     }
 
     #[test]
+    //=> symlinks_and_missing_directories_are_rejected
     fn links_and_missing_folders_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("link");

@@ -1,7 +1,8 @@
-//! The pid files of both processes: taken before anything is touched that a running daemon may hold.
+//! The pid files of all of the daemon's processes. They are locked before anything is touched that a running daemon may own.
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
@@ -15,25 +16,22 @@ use super::signals;
 use crate::cli::Options;
 use crate::daemon::systemd;
 
-/// How long a keepalived may take to end that a service manager stops in favour of us: it starts us at the same time.
-const HANDOVER: Duration = Duration::from_secs(10);
-/// Between two looks at it.
-const LOOK: Duration = Duration::from_millis(20);
+/// How long to wait for the exit of another daemon under systemd, which stops keepalived and starts vrrpd at the same time.
+const OTHER_DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval between checks whether another daemon has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The pid files of both processes.
-pub(in crate::daemon) struct PidFiles {
+/// The locked pid files of the supervisor and the VRRP process. The order of the fields is the order of their removal.
+pub(crate) struct PidFiles {
     /// Dropped first, while the locks still keep the next daemon from starting.
     _shm_owner: Option<ShmOwner>,
     /// False with `-P`, where the checker process only runs `lvs_sync_daemon` and the pid file belongs to another daemon.
-    writes_checkers: bool,
-    worker: PidFile,
-    /// That of the process that balances, once there was one.
-    checkers: Option<PidFile>,
-    /// The same of the process that speaks BFD.
-    bfd: Option<PidFile>,
-    /// After that, so that it is dropped later: it says that the daemon as a whole runs.
+    writes_checker: bool,
+    vrrp: Arc<PidFile>,
+    /// The checker pid file that an upgrade has handed over, until [`Self::take_checker`].
+    checker: Option<PidFile>,
+    /// Removed after the others, because it shows that the daemon as a whole is running.
     daemon: PidFile,
-    /// Their directories go last.
     directories: PidDirectories,
 }
 
@@ -48,113 +46,154 @@ impl Drop for PidDirectories {
 
 impl PidFiles {
     /// Locks the pid files, unless a running daemon owns the pid file of a process that `options` enable.
-    pub(in crate::daemon) fn take(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
-        // First, for what is taken is removed in the end.
-        let timeout = if systemd::started_us() { HANDOVER } else { LAST_BREATH };
-        until_nobody_runs(&paths, options, timeout)?;
+    pub(crate) fn acquire(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
+        // Checked first, because a pid file that has been acquired is removed on failure.
+        let timeout = if systemd::started_us() { OTHER_DAEMON_TIMEOUT } else { LAST_BREATH };
+        wait_for_other_daemon(&paths, options, timeout)?;
         paths.create_directories();
         let directories = PidDirectories(paths);
         let daemon = PidFile::take(&directories.0.daemon)?;
-        let worker = PidFile::take(&directories.0.worker)?;
-        Ok(Self::new(directories, [daemon, worker], None, options))
+        let vrrp = PidFile::take(&directories.0.worker)?;
+        Ok(Self::new(directories, [daemon, vrrp], None, options))
+    }
+
+    /// Adopts the locked pid files that the previous binary has handed over in an upgrade.
+    pub(crate) fn inherit(
+        paths: PidPaths,
+        [daemon, vrrp]: [OwnedFd; 2],
+        checker: Option<OwnedFd>,
+        options: &Options,
+    ) -> Result<Self, PidFileError> {
+        // The previous binary may have removed the directories.
+        paths.create_directories();
+        let directories = PidDirectories(paths);
+        let daemon = PidFile::left_open(&directories.0.daemon, daemon)?;
+        let vrrp = PidFile::left_open(&directories.0.worker, vrrp)?;
+        let checker = checker.map(|file| PidFile::left_open(&directories.0.others[0], file)).transpose()?;
+        Ok(Self::new(directories, [daemon, vrrp], checker, options))
     }
 
     fn new(
         directories: PidDirectories,
-        [daemon, worker]: [PidFile; 2],
-        checkers: Option<PidFile>,
+        [daemon, vrrp]: [PidFile; 2],
+        checker: Option<PidFile>,
         options: &Options,
     ) -> Self {
         let _shm_owner = ShmOwner::register(&directories.0.worker);
-        let writes_checkers = Role::Checker.is_enabled(options);
-        let checkers = checkers.filter(|_| writes_checkers);
-        Self { _shm_owner, writes_checkers, worker, checkers, bfd: None, daemon, directories }
+        let writes_checker = Role::Checker.is_enabled(options);
+        let checker = checker.filter(|_| writes_checker);
+        Self { _shm_owner, writes_checker, vrrp: Arc::new(vrrp), checker, daemon, directories }
     }
 
-    /// Those that the program before this one held: that of the daemon, of its worker, and of the process that balances.
-    pub(in crate::daemon) fn left_open(
-        paths: PidPaths,
-        [daemon, worker]: [OwnedFd; 2],
-        checkers: Option<OwnedFd>,
-        options: &Options,
-    ) -> Result<Self, PidFileError> {
-        // That program may have removed them.
-        paths.create_directories();
-        let directories = PidDirectories(paths);
-        let daemon = PidFile::left_open(&directories.0.daemon, daemon)?;
-        let worker = PidFile::left_open(&directories.0.worker, worker)?;
-        let checkers = checkers.map(|file| PidFile::left_open(&directories.0.others[0], file)).transpose()?;
-        Ok(Self::new(directories, [daemon, worker], checkers, options))
+    /// Returns the pid files of the supervisor and the VRRP process, in that order.
+    pub(crate) fn descriptors(&self) -> [BorrowedFd<'_>; 2] {
+        [self.daemon.as_fd(), self.vrrp.as_fd()]
     }
 
-    /// Them, in that order.
-    pub(in crate::daemon) fn open(&self) -> ([BorrowedFd<'_>; 2], Option<BorrowedFd<'_>>) {
-        ([self.daemon.as_fd(), self.worker.as_fd()], self.checkers.as_ref().map(AsFd::as_fd))
-    }
-
-    pub(in crate::daemon) fn note_daemon(&mut self) {
+    /// Writes the pid of this process to the daemon's pid file.
+    pub(crate) fn write_daemon_pid(&self) {
         self.daemon.write(std::process::id());
     }
 
-    pub(in crate::daemon) fn note(&mut self, worker: Option<u32>) {
-        match worker {
-            Some(pid) => self.worker.write(pid),
-            None => self.worker.clear(),
+    /// Returns the pid file for the VRRP process.
+    pub(crate) fn vrrp(&self) -> ChildPidFile {
+        ChildPidFile { storage: Storage::Permanent(self.vrrp.clone()), pid: None }
+    }
+
+    /// Returns the pid file for the checker process, including the lock that an upgrade has handed over.
+    pub(crate) fn take_checker(&mut self) -> ChildPidFile {
+        if !self.writes_checker {
+            return ChildPidFile::default();
+        }
+        ChildPidFile {
+            storage: Storage::Temporary(self.paths().others[0].clone(), self.checker.take()),
+            pid: None,
         }
     }
 
-    /// The same for the process that balances. Without its file it balances all the same.
-    pub(in crate::daemon) fn note_checkers(&mut self, pid: Option<u32>) {
-        if self.writes_checkers {
-            note(&mut self.checkers, &self.directories.0.others[0], pid);
-        }
+    /// Returns the pid file for the BFD process.
+    pub(crate) fn bfd(&self) -> ChildPidFile {
+        ChildPidFile { storage: Storage::Temporary(self.paths().others[1].clone(), None), pid: None }
     }
 
-    /// The same for the process that speaks BFD.
-    pub(in crate::daemon) fn note_bfd(&mut self, pid: Option<u32>) {
-        note(&mut self.bfd, &self.directories.0.others[1], pid);
-    }
-
-    /// Where they are.
-    pub(in crate::daemon) fn paths(&self) -> &PidPaths {
+    pub(crate) fn paths(&self) -> &PidPaths {
         &self.directories.0
     }
 }
 
-fn note(file: &mut Option<PidFile>, path: &Path, pid: Option<u32>) {
-    let Some(pid) = pid else { return *file = None };
-    if file.is_none() {
-        match PidFile::take(path) {
-            Ok(taken) => *file = Some(taken),
-            Err(error) => warn!("{error}"),
-        }
-    }
-    file.iter_mut().for_each(|file| file.write(pid));
+/// The pid file of a supervised child process; by default there is none. It must be dropped before [`PidFiles`].
+#[derive(Default)]
+pub(crate) struct ChildPidFile {
+    storage: Storage,
+    /// The pid that was written last.
+    pid: Option<u32>,
 }
 
-fn until_nobody_runs(paths: &PidPaths, options: &Options, timeout: Duration) -> Result<(), PidFileError> {
-    let until = kernel::now() + timeout;
-    let mut told = timeout == LAST_BREATH;
-    while let Some((path, other)) = who_runs(paths, options) {
-        if kernel::now() >= until {
-            return Err(PidFileError::Running(path.to_owned(), other));
+#[derive(Default)]
+enum Storage {
+    #[default]
+    None,
+    /// The file stays locked while there is no process, because its lock protects the daemon's runtime files.
+    Permanent(Arc<PidFile>),
+    /// The file exists only while there is a process. If it cannot be created, the process runs without it.
+    Temporary(PathBuf, Option<PidFile>),
+}
+
+impl ChildPidFile {
+    /// Records the pid of the running process, or that there is none. Does nothing if that has not changed.
+    pub(super) fn update(&mut self, pid: Option<u32>) {
+        if std::mem::replace(&mut self.pid, pid) == pid {
+            return;
         }
-        if !std::mem::replace(&mut told, true) {
+        match (&mut self.storage, pid) {
+            (Storage::None, _) => {}
+            (Storage::Permanent(file), Some(pid)) => file.write(pid),
+            (Storage::Permanent(file), None) => file.clear(),
+            (Storage::Temporary(_, Some(file)), Some(pid)) => file.write(pid),
+            (Storage::Temporary(path, file), Some(pid)) => match PidFile::take(path) {
+                Ok(acquired) => file.insert(acquired).write(pid),
+                Err(error) => warn!("{error}"),
+            },
+            (Storage::Temporary(_, file), None) => *file = None,
+        }
+    }
+
+    pub(super) fn as_fd(&self) -> Option<BorrowedFd<'_>> {
+        match &self.storage {
+            Storage::None => None,
+            Storage::Permanent(file) => Some(file.as_fd()),
+            Storage::Temporary(_, file) => file.as_ref().map(AsFd::as_fd),
+        }
+    }
+}
+
+fn wait_for_other_daemon(paths: &PidPaths, options: &Options, timeout: Duration) -> Result<(), PidFileError> {
+    let deadline = kernel::now() + timeout;
+    let mut should_log = timeout != LAST_BREATH;
+    while let Some((path, other)) = find_other_daemon(paths, options) {
+        if kernel::now() >= deadline {
+            return Err(PidFileError::Running {
+                path: path.to_owned(),
+                program: other.program,
+                pid: other.pid,
+            });
+        }
+        if std::mem::take(&mut should_log) {
             info!("{} still runs (pid {}); waiting for its end", other.program, other.pid);
         }
-        signals::rest(LOOK);
+        signals::rest(POLL_INTERVAL);
     }
     Ok(())
 }
 
-fn who_runs<'p>(paths: &'p PidPaths, options: &Options) -> Option<(&'p Path, OtherDaemon)> {
-    let [checkers, bfd] = &paths.others;
-    let named = [
+fn find_other_daemon<'p>(paths: &'p PidPaths, options: &Options) -> Option<(&'p Path, OtherDaemon)> {
+    let [checker, bfd] = &paths.others;
+    let files = [
         (&paths.daemon, Role::Daemon),
         (&paths.worker, Role::Vrrp),
-        (checkers, Role::Checker),
+        (checker, Role::Checker),
         (bfd, Role::Bfd),
     ];
-    let mut enabled = named.into_iter().filter(|(_, role)| role.is_enabled(options));
+    let mut enabled = files.into_iter().filter(|(_, role)| role.is_enabled(options));
     enabled.find_map(|(path, role)| Some((path.as_path(), OtherDaemon::named_in(path, role)?)))
 }

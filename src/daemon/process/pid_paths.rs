@@ -1,4 +1,4 @@
-//! Where the pid files are: as keepalived names them, or as `-p` and `-r` say.
+//! The paths of the pid files: keepalived's defaults, unless command-line options override them.
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt;
@@ -12,25 +12,29 @@ use super::other_daemon::{OtherDaemon, Role};
 use super::pid_file::is_locked;
 use crate::cli::Options;
 
-/// Folder of the files of `use_pid_dir`, `instance` and `net_namespace`.
+/// Directory of the pid files with `use_pid_dir`, `instance` or `net_namespace`.
+//=> PID_DIRECTORY
 const FOLDER: &str = "/run/keepalived";
 /// keepalived's defaults of `-c` and `-b`.
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
 const BFD_PID_FILE: &str = "/run/bfd.pid";
-/// Ends the name of the pid file that the idle VRRP process of a `-C` daemon has.
+/// Suffix of the pid file of the idle VRRP process in a daemon started with `-C`.
 const WITHOUT_VRRP: &str = ".lvs";
-/// Where sockets are.
+/// Default directory of the control sockets.
+//=> CONTROL_DIRECTORY
 const CONTROL_FOLDER: &str = "/run/vrrpd";
 
-/// Paths of the pid files, with the folders that are made for them.
+/// The paths of all pid files, and the directories that are created for them. Part of the upgrade handover
+/// format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::daemon) struct PidPaths {
     pub(in crate::daemon) daemon: PathBuf,
     pub(in crate::daemon) worker: PathBuf,
     /// The pid files of the checker process and the BFD process.
     pub(in crate::daemon) others: [PathBuf; 2],
-    /// The outermost first.
-    folders: Vec<PathBuf>,
+    /// Directories to create, outermost first.
+    #[serde(rename = "folders")]
+    directories: Vec<PathBuf>,
 }
 
 impl PidPaths {
@@ -73,7 +77,8 @@ impl PidPaths {
         Self { worker: worker.into(), ..paths }
     }
 
-    /// Where they are unless the command line says otherwise.
+    /// Returns the paths that apply when no command-line option overrides them.
+    //=> defaults
     pub(in crate::daemon) fn usual(global: &GlobalDefs) -> Self {
         Self::named([None; 4], global)
     }
@@ -81,13 +86,13 @@ impl PidPaths {
     fn named([daemon, worker, checkers, bfd]: [Option<&PathBuf>; 4], global: &GlobalDefs) -> Self {
         let place = &global.place;
         let instance = place.instance.as_ref().map_or(String::new(), |name| format!("_{name}"));
-        let mut folders = Vec::new();
+        let mut directories = Vec::new();
         if global.use_pid_dir || place.instance.is_some() || place.net_namespace.is_some() {
-            folders.push(PathBuf::from(FOLDER));
-            folders.extend(place.net_namespace.as_ref().map(|name| Path::new(FOLDER).join(name)));
+            directories.push(PathBuf::from(FOLDER));
+            directories.extend(place.net_namespace.as_ref().map(|name| Path::new(FOLDER).join(name)));
         }
         let named = |given: Option<&PathBuf>, default: &str, name: &str| {
-            let ours = folders.last().map(|folder| folder.join(format!("{name}{instance}.pid")));
+            let ours = directories.last().map(|directory| directory.join(format!("{name}{instance}.pid")));
             given.cloned().or(ours).unwrap_or_else(|| default.into())
         };
         let daemon = named(daemon, Options::PID_FILE, "keepalived");
@@ -96,37 +101,38 @@ impl PidPaths {
         let used = |directory: &PathBuf| {
             [&daemon, &worker].into_iter().chain(&others).any(|path| path.starts_with(directory))
         };
-        folders.retain(used);
-        Self { daemon, worker, others, folders }
+        directories.retain(used);
+        Self { daemon, worker, others, directories }
     }
 
-    /// Makes the folders that are missing; a file that cannot be made in one says why.
+    /// Creates missing directories. A failure is only logged, because creating the pid file then fails too.
     pub(in crate::daemon) fn create_directories(&self) {
-        for folder in &self.folders {
-            match fs::DirBuilder::new().mode(0o755).create(folder) {
-                Err(error) if !folder.is_dir() => warn!("cannot make {}: {error}", folder.display()),
+        for directory in &self.directories {
+            match fs::DirBuilder::new().mode(0o755).create(directory) {
+                Err(error) if !directory.is_dir() => warn!("cannot make {}: {error}", directory.display()),
                 _ => {}
             }
         }
     }
 
-    /// Where the daemon answers who asks how it is: in a folder of its own, beside a pid file that the operator named.
+    /// Returns the path of the read-only control socket: in `/run/vrrpd`, or in a directory next to a
+    /// non-default VRRP pid file.
     pub(in crate::daemon) fn control_socket(&self) -> PathBuf {
-        let folder = if self.worker == Path::new(Options::VRRP_PID_FILE) {
+        let directory = if self.worker == Path::new(Options::VRRP_PID_FILE) {
             PathBuf::from(CONTROL_FOLDER)
         } else {
             let mut name = self.worker.clone().into_os_string();
             name.push(".d");
             name.into()
         };
-        folder.join("read.sock")
+        directory.join("read.sock")
     }
 
-    /// Removes the folders that hold nothing any more.
+    /// Removes the pid file directories if they are empty.
     pub(in crate::daemon) fn remove_directories(&self) {
-        for folder in self.folders.iter().rev() {
-            // Another daemon of this host may have files there.
-            let _ = fs::remove_dir(folder);
+        for directory in self.directories.iter().rev() {
+            // Another daemon on this host may have files there.
+            let _ = fs::remove_dir(directory);
         }
     }
 }

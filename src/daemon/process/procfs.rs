@@ -20,7 +20,7 @@ pub(in crate::daemon) struct ProcessId {
 }
 
 impl ProcessId {
-    /// The process, unless it has been reaped.
+    /// Reads the status of the process, unless it has been reaped.
     fn stat(self) -> Option<Stat> {
         Stat::read(self.pid).filter(|stat| stat.id == self)
     }
@@ -61,7 +61,7 @@ impl ProcessId {
     fn strings(self, file: &str) -> Vec<OsString> {
         let text = fs::read(format!("/proc/{}/{file}", self.pid)).unwrap_or_default();
         let text = text.strip_suffix(b"\0").unwrap_or(&text);
-        text.split(|byte| *byte == 0).map(|word| OsString::from_vec(word.to_vec())).collect()
+        text.split(|byte| *byte == 0).map(|string| OsString::from_vec(string.to_vec())).collect()
     }
 }
 
@@ -94,7 +94,7 @@ impl Stat {
         // The name is enclosed in parentheses and may contain some itself.
         let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
         let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
-        // By the numbers of the manual page, where the name is field 2.
+        // Fields are numbered as in the manual page, where the name is field 2.
         let field = |number: usize| fields.get(number - 3).copied();
         Some(Self {
             id: ProcessId { pid, started: field(22)?.parse().ok()? },

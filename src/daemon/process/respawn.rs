@@ -1,105 +1,87 @@
-//! Whether and when a dead worker gets a successor.
+//! Decides whether and when a crashed worker process is restarted. The caller supplies the time.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use tracing::error;
 use vrrpd_model::units::{Backoff, Instant};
 
-/// Deaths within [`WINDOW`] that are answered at once.
-const AT_ONCE: usize = 5;
-/// Time that workers have run, in which their deaths count together.
+/// Number of crashes within [`WINDOW`] that are followed by an immediate restart.
+const IMMEDIATE_RESTARTS: usize = 5;
+/// Crashes count as a crash loop if the processes ran for less than this in total between them.
 const WINDOW: Duration = Duration::from_secs(60);
-/// Before each attempt for a process that is never given up, when it has died that often.
-const LAST_PAUSE: Duration = Duration::from_secs(60);
-/// Pauses of 1, 2, 4, 8, 16 and 32 s before the last attempts.
-const PAUSES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(32));
+/// Restart delays in a crash loop: 1, 2, 4, 8, 16 and 32 s.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(32));
+/// Restart delay with [`RestartPolicy::Unlimited`] once [`BACKOFF`] is exhausted.
+const MAX_DELAY: Duration = Duration::from_secs(60);
+/// Delay before a start that failed for lack of resources is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// What becomes of a daemon whose worker died.
+/// What happens when a process keeps crashing after the longest restart delay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::daemon) enum Next {
-    /// Another one takes over what is there; nobody need notice.
-    AtOnce,
-    /// Another one begins anew after this pause.
+pub(crate) enum RestartPolicy {
+    /// The daemon gives up, so that its service manager notices the failure.
+    Limited,
+    /// The process is restarted once a minute.
+    Unlimited,
+}
+
+/// When to restart a crashed process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Restart {
+    Now,
     After(Duration),
-    /// No restart helps; whoever started the daemon has to hear of it.
     Never,
 }
 
-/// The deaths that still count.
+/// The recent crashes of one kind of process, and the time of its next delayed start.
 #[derive(Debug)]
-struct Deaths {
-    /// How long workers have run in all: time between them heals nothing.
-    ran: Duration,
-    /// The value of `ran` at each death.
-    at: VecDeque<Duration>,
-    pauses: Backoff,
-}
-
-impl Default for Deaths {
-    fn default() -> Self {
-        Self { ran: Duration::ZERO, at: VecDeque::new(), pauses: PAUSES }
-    }
-}
-
-impl Deaths {
-    /// Takes note of the death of a worker that had lived for so long.
-    fn after(&mut self, lived: Duration) -> Next {
-        self.ran += lived;
-        self.at.push_back(self.ran);
-        self.at.retain(|death| self.ran - *death < WINDOW);
-        if self.at.len() <= AT_ONCE {
-            self.pauses.reset();
-            return Next::AtOnce;
-        }
-        if self.pauses.is_longest() { Next::Never } else { Next::After(self.pauses.next_pause()) }
-    }
-}
-
-/// The deaths of the processes of one kind, and when the next one is to be started while there is none.
-#[derive(Debug, Default)]
-pub(in crate::daemon) struct Restarts {
-    deaths: Deaths,
-    at: Option<Instant>,
+pub(super) struct Restarts {
+    policy: RestartPolicy,
+    /// Sum of the lifetimes of all processes so far. Time without a process does not make crashes expire.
+    run_time: Duration,
+    /// The value of `run_time` at each crash within [`WINDOW`].
+    crashes: VecDeque<Duration>,
+    backoff: Backoff,
+    due_at: Option<Instant>,
 }
 
 impl Restarts {
-    /// One that the log calls `name` had lived for so long.
-    pub(in crate::daemon) fn after(&mut self, now: Instant, lived: Duration, name: &str) -> Next {
-        let next = self.deaths.after(lived);
-        if let Next::After(pause) = next {
-            error!("{name} dies again and again; the next one starts in {} s", pause.as_secs());
+    pub(super) fn new(policy: RestartPolicy) -> Self {
+        Self { policy, run_time: Duration::ZERO, crashes: VecDeque::new(), backoff: BACKOFF, due_at: None }
+    }
+
+    /// Records that a process crashed at `now` after running for `lifetime`, and schedules its restart.
+    pub(super) fn record_exit(&mut self, now: Instant, lifetime: Duration) -> Restart {
+        self.run_time += lifetime;
+        self.crashes.push_back(self.run_time);
+        self.crashes.retain(|crash| self.run_time - *crash < WINDOW);
+        self.due_at = None;
+        if self.crashes.len() <= IMMEDIATE_RESTARTS {
+            self.backoff.reset();
+            return Restart::Now;
         }
-        self.at = match next {
-            Next::After(pause) => Some(now + pause),
-            Next::AtOnce | Next::Never => None,
+        let delay = match self.policy {
+            _ if !self.backoff.is_longest() => self.backoff.next_pause(),
+            RestartPolicy::Unlimited => MAX_DELAY,
+            RestartPolicy::Limited => return Restart::Never,
         };
-        next
+        self.due_at = Some(now + delay);
+        Restart::After(delay)
     }
 
-    /// The same for one that is never given up; answers whether to start the next one at once.
-    pub(in crate::daemon) fn always_after(&mut self, now: Instant, lived: Duration, name: &str) -> bool {
-        let next = self.after(now, lived, name);
-        if next == Next::Never {
-            error!("{name} dies again and again; the next one starts in {} s", LAST_PAUSE.as_secs());
-            self.at = Some(now + LAST_PAUSE);
-        }
-        next == Next::AtOnce
+    /// Schedules another start after [`RETRY_DELAY`] without counting a crash.
+    pub(super) fn retry_later(&mut self, now: Instant) {
+        self.due_at = Some(now + RETRY_DELAY);
     }
 
-    /// The next one starts in a second, since none can be started now.
-    pub(in crate::daemon) fn put_off(&mut self, now: Instant) {
-        self.at = Some(now + Duration::from_secs(1));
+    /// Returns the time of the scheduled start, if there is one.
+    pub(super) fn due_at(&self) -> Option<Instant> {
+        self.due_at
     }
 
-    /// When to start the next one, while there is none.
-    pub(in crate::daemon) fn at(&self) -> Option<Instant> {
-        self.at
-    }
-
-    /// It is there.
-    pub(in crate::daemon) fn begun(&mut self) {
-        self.at = None;
+    /// Cancels the scheduled start.
+    pub(super) fn cancel(&mut self) {
+        self.due_at = None;
     }
 }
 
@@ -107,35 +89,57 @@ impl Restarts {
 mod tests {
     use super::*;
 
-    fn answers(lived: Duration, deaths: usize) -> Vec<Next> {
-        let mut seen = Deaths::default();
-        (0..deaths).map(|_| seen.after(lived)).collect()
+    fn decisions(lifetime: Duration, crashes: usize) -> Vec<Restart> {
+        let mut restarts = Restarts::new(RestartPolicy::Limited);
+        (0..crashes).map(|_| restarts.record_exit(Instant::ZERO, lifetime)).collect()
     }
 
     #[test]
     fn a_crash_loop_gets_slower_and_ends() {
-        let pause = |seconds| Next::After(Duration::from_secs(seconds));
-        let mut expected = vec![Next::AtOnce; 5];
-        expected.extend([1, 2, 4, 8, 16, 32].map(pause));
-        expected.push(Next::Never);
-        assert_eq!(answers(Duration::from_millis(20), 12), expected);
-        // The same for one that takes a while to die.
-        assert_eq!(answers(Duration::from_secs(4), 12), expected);
+        let after = |seconds| Restart::After(Duration::from_secs(seconds));
+        let mut expected = vec![Restart::Now; 5];
+        expected.extend([1, 2, 4, 8, 16, 32].map(after));
+        expected.push(Restart::Never);
+        assert_eq!(decisions(Duration::from_millis(20), 12), expected);
+        assert_eq!(decisions(Duration::from_secs(4), 12), expected, "a process that takes a while to crash");
     }
 
     #[test]
+    //=> the_unlimited_policy_never_gives_up
     fn who_is_always_needed_always_gets_a_successor() {
-        let (mut restarts, mut now) = (Restarts::default(), Instant::ZERO);
+        let (mut restarts, mut now) = (Restarts::new(RestartPolicy::Unlimited), Instant::ZERO);
         for _ in 0..100 {
-            let at_once = restarts.always_after(now, Duration::ZERO, "it");
-            assert!(at_once || restarts.at().is_some_and(|at| at > now && at <= now + LAST_PAUSE));
-            now = restarts.at().unwrap_or(now);
-            restarts.begun();
+            let is_immediate = restarts.record_exit(now, Duration::ZERO) == Restart::Now;
+            assert!(is_immediate || restarts.due_at().is_some_and(|at| at > now && at <= now + MAX_DELAY));
+            now = restarts.due_at().unwrap_or(now);
+            restarts.cancel();
         }
     }
 
     #[test]
+    //=> rare_crashes_are_always_followed_by_an_immediate_restart
     fn deaths_that_are_rare_are_answered_at_once_for_ever() {
-        assert_eq!(answers(Duration::from_secs(13), 100), [Next::AtOnce; 100]);
+        assert_eq!(decisions(Duration::from_secs(13), 100), [Restart::Now; 100]);
+    }
+
+    #[test]
+    fn a_stable_run_resets_the_backoff() {
+        let mut restarts = Restarts::new(RestartPolicy::Limited);
+        for _ in 0..8 {
+            restarts.record_exit(Instant::ZERO, Duration::ZERO);
+        }
+        assert_eq!(restarts.due_at(), Some(Instant::ZERO + Duration::from_secs(4)));
+        assert_eq!(restarts.record_exit(Instant::ZERO, WINDOW), Restart::Now);
+        assert_eq!(restarts.due_at(), None);
+    }
+
+    #[test]
+    fn failed_starts_do_not_count_as_crashes() {
+        let mut restarts = Restarts::new(RestartPolicy::Limited);
+        for _ in 0..100 {
+            restarts.retry_later(Instant::ZERO);
+        }
+        assert_eq!(restarts.due_at(), Some(Instant::ZERO + RETRY_DELAY));
+        assert_eq!(restarts.record_exit(Instant::ZERO, Duration::ZERO), Restart::Now);
     }
 }

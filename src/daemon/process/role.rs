@@ -1,5 +1,7 @@
-//! What a process that the supervisor starts is to be. It hears that on its standard input before anything else, so that
-//! it can have the command line of the daemon itself: `ps`, `pgrep` and `pidof` show what they show of keepalived.
+//! The roles in which the daemon executes its own binary as a child process.
+//!
+//! A child receives its role on standard input instead of as an argument. It therefore has the same command line as the
+//! daemon, and `ps`, `pgrep` and `pidof` show what they show for keepalived.
 
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
@@ -13,86 +15,63 @@ use tokio::process::Command;
 use vrrpd_sys::log::LogSettings;
 
 use super::signals;
-use crate::cli::{ProgramName, exit};
 use crate::daemon::ipc::channel;
-use crate::daemon::supervisor::configuration::Wanted;
-use crate::daemon::supervisor::fallback::{self, Successor};
-use crate::daemon::supervisor::reader;
-use crate::daemon::workers::{bfd, checker, control, etcd, vrrp};
 
-/// Stands before it: nobody says that on a standard input by chance.
-const MARK: &[u8; 16] = b"\0vrrpd\0your role";
+/// Magic bytes that precede the role on a child's standard input.
+const MAGIC: &[u8; 16] = b"\0vrrpd\0your role";
 
-/// The processes beside the supervisor.
+/// The kind of child process to run.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum Role {
-    /// Runs the engine, and logs like this.
-    Worker(LogSettings),
-    /// Looks at real servers and balances, and logs like this.
-    Checkers(LogSettings),
-    /// Speaks BFD, and logs like this.
+pub(crate) enum Role {
+    Vrrp(LogSettings),
+    Checker(LogSettings),
     Bfd(LogSettings),
-    /// Answers who asks, and logs like this.
     Control(LogSettings),
-    /// Reads this configuration and ends.
-    Reader(Wanted),
-    /// Goes on as the supervisor if this program does not.
-    Fallback(Successor),
-    /// Asks a store what the worker wants to know.
-    Store,
+    ConfigReader,
+    /// Takes over if the process `supervisor` dies during its upgrade to `version`.
+    Rollback {
+        supervisor: i32,
+        version: String,
+    },
+    Etcd,
 }
 
-/// Whether the supervisor has started this process, to be something else than a daemon of its own.
+/// Whether this process was started by a running daemon as one of its child processes.
 pub fn has_role() -> bool {
-    let mut seen = [0; MARK.len()];
-    let look = MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT;
-    recv(io::stdin().as_raw_fd(), &mut seen, look) == Ok(MARK.len()) && seen == *MARK
-}
-
-/// Does what the supervisor started this process for; `name` is that of its command line.
-pub fn run_role(name: ProgramName) -> u8 {
-    match Role::hear() {
-        Ok(Role::Worker(log)) => vrrp::run(name, &log),
-        Ok(Role::Checkers(log)) => checker::run(name, &log),
-        Ok(Role::Bfd(log)) => bfd::run(name, &log),
-        Ok(Role::Control(log)) => control::run(name, &log),
-        Ok(Role::Store) => etcd::run(),
-        Ok(Role::Reader(wanted)) => reader::run(wanted),
-        Ok(Role::Fallback(successor)) => fallback::run(&successor),
-        // The supervisor is gone.
-        Err(_) => exit::FATAL,
-    }
+    let mut magic = [0; MAGIC.len()];
+    let flags = MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT;
+    recv(io::stdin().as_raw_fd(), &mut magic, flags) == Ok(MAGIC.len()) && magic == *MAGIC
 }
 
 impl Role {
-    /// That of this process, which [has one](has_role).
-    pub(in crate::daemon) fn hear() -> io::Result<Self> {
+    /// Reads the role of this process from standard input. Call this only if [`has_role`] is true.
+    pub(crate) fn receive() -> io::Result<Self> {
         let mut stream = supervisor()?;
-        stream.read_exact(&mut [0; MARK.len()])?;
+        stream.read_exact(&mut [0; MAGIC.len()])?;
         channel::read(&mut stream)
     }
 
-    /// Starts ourselves in this role, by `spawn`; answers the child and the socket that is its standard input, which `spawn`
-    /// may say more to before.
-    pub(in crate::daemon) fn start<Child>(
+    /// Starts a child process in this role, and returns it with the parent's end of its standard input. `spawn` completes
+    /// and runs the command, and may write to that socket first.
+    pub(crate) fn start<Child>(
         &self,
         spawn: impl FnOnce(Command, &UnixStream) -> io::Result<Child>,
     ) -> io::Result<(Child, UnixStream)> {
         let (mut ours, theirs) = UnixStream::pair()?;
-        ours.write_all(MARK)?;
+        ours.write_all(MAGIC)?;
         channel::write(&mut ours, self)?;
-        let mut words = std::env::args_os();
-        // Also after the file was replaced by an upgrade.
+        let mut args = std::env::args_os();
+        // This path leads to the running binary even after a package upgrade has replaced the file.
         let mut command = std::process::Command::new("/proc/self/exe");
-        if let Some(name) = words.next() {
+        if let Some(name) = args.next() {
             command.arg0(name);
         }
-        command.args(words).stdin(Stdio::from(OwnedFd::from(theirs)));
+        command.args(args).stdin(Stdio::from(OwnedFd::from(theirs)));
         Ok((signals::held_back_for(|| spawn(command.into(), &ours))?, ours))
     }
 }
 
-/// The socket to the supervisor, in a process with a role.
-pub(in crate::daemon) fn supervisor() -> io::Result<UnixStream> {
+/// In a child process, returns the socket to its parent.
+pub(crate) fn supervisor() -> io::Result<UnixStream> {
     Ok(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?))
 }

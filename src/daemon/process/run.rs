@@ -1,4 +1,4 @@
-//! How a process that the supervisor has started begins and ends: its log, its limits, its runtime.
+//! The setup that the child processes share: logging, resource limits and the tokio runtime.
 
 use std::io;
 
@@ -10,16 +10,16 @@ use vrrpd_sys::script::{do_without_huge_pages, open_as_many_as_allowed};
 
 use crate::cli::{ProgramName, exit};
 
-/// Does `work` on one thread and answers the exit status; `what` the log calls it.
+/// Runs `work` on a single-threaded runtime and returns the exit status. `what` names the process in the log.
 pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
     what: &str,
     name: ProgramName,
     log: &LogSettings,
     work: impl FnOnce(Option<LogHandle>) -> W,
 ) -> u8 {
-    // Before there is any memory to speak of.
+    // Done first, before much memory has been allocated.
     do_without_huge_pages();
-    // Only a second call in one process could fail.
+    // This fails only if it is called twice in one process.
     let log = start_log(log).ok();
     let _ = nix::sys::prctl::set_name(name.of_process());
     // Each link and each check takes a socket, and systemd starts services with a limit of 1,024.
@@ -28,8 +28,8 @@ pub(in crate::daemon) fn run_child<W: Future<Output = io::Result<()>>>(
     let level = os::niceness();
     blocking::on_thread_start(move || os::renice(level));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let worked = runtime.and_then(|runtime| runtime.block_on(work(log)));
-    let Err(error) = worked else { return exit::OK };
+    let result = runtime.and_then(|runtime| runtime.block_on(work(log)));
+    let Err(error) = result else { return exit::OK };
     error!("the {what} cannot go on: {}", shortage::describe(&error));
     match error.kind() {
         io::ErrorKind::PermissionDenied => exit::PERMISSION,

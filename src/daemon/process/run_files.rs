@@ -1,7 +1,8 @@
-//! Files that outlive all processes, so that a daemon that starts again knows what its predecessor left.
+//! Runtime files that outlive all processes of the daemon, so that the next daemon can recover from a crash.
 //!
-//! They stand beside the pid file of the worker, whose lock makes them ours, or in `/dev/shm` where that is on a disk:
-//! the worker writes one of them and must not wait for a disk. No other user's file is believed.
+//! They are kept next to the VRRP pid file, whose lock protects them. If that is on a disk they are kept in
+//! `/dev/shm`, because the VRRP process writes one of them and must not block on disk I/O. Files that another
+//! user could have written are rejected.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -16,14 +17,15 @@ use serde::{Deserialize, Serialize};
 
 use super::pid_file::lock_within;
 
-/// Where shared memory has its names.
+/// Mount point of POSIX shared memory.
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 /// Starts the name of every file that is kept in [`SHARED_MEMORY`] instead of beside its pid file.
 pub(super) const PREFIX: &str = "vrrpd-";
-/// More than the addresses of any configuration take.
+/// Maximum size of a runtime file that is read; far above what any configuration needs.
+//=> MAX_SIZE
 const LONGEST: u64 = 1 << 30;
 
-/// A file that a successor may find.
+/// The path of a file on a tmpfs that a later process or daemon may read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::daemon) struct RunFile(pub(super) PathBuf);
 
@@ -34,13 +36,14 @@ impl fmt::Display for RunFile {
 }
 
 impl RunFile {
-    /// The file for `what` of the worker with this pid file; `None` when there is no memory that would keep it.
-    pub(in crate::daemon) fn beside(pid_file: &Path, what: &str) -> Option<Self> {
-        let folder = pid_file.parent()?;
+    /// Returns the runtime file with this extension for the given VRRP pid file, or `None` if no tmpfs is
+    /// available.
+    pub(in crate::daemon) fn beside(pid_file: &Path, extension: &str) -> Option<Self> {
+        let directory = pid_file.parent()?;
         let mut name = pid_file.as_os_str().to_owned();
-        name.push(format!(".{what}"));
+        name.push(format!(".{extension}"));
         let name = PathBuf::from(name);
-        if is_memory(folder) {
+        if is_memory(directory) {
             return Some(Self(name));
         }
         let flat = name.to_str()?.trim_start_matches('/').replace('/', "-");
@@ -48,24 +51,24 @@ impl RunFile {
             .then(|| Self(Path::new(SHARED_MEMORY).join(format!("{PREFIX}{flat}"))))
     }
 
-    /// The file for `what` of the same worker.
-    pub(in crate::daemon) fn sibling(&self, what: &str) -> Self {
-        Self(self.0.with_extension(what))
+    /// Returns the runtime file of the same daemon with another extension.
+    pub(in crate::daemon) fn sibling(&self, extension: &str) -> Self {
+        Self(self.0.with_extension(extension))
     }
 
-    /// What a predecessor wrote; `None` when there is nothing.
+    /// Reads the file. Returns `None` if it does not exist.
     ///
     /// # Errors
-    /// It is not a file that only we could have written.
+    /// The file cannot be read, or another user could have written it.
     pub(in crate::daemon) fn read(&self) -> io::Result<Option<Vec<u8>>> {
         let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
         let file = match OpenOptions::new().read(true).custom_flags(flags).open(&self.0) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
-        let about = file.metadata()?;
-        let ours = about.is_file() && about.uid() == geteuid().as_raw() && about.mode() & 0o022 == 0;
-        if !ours || about.nlink() != 1 || about.len() > LONGEST {
+        let metadata = file.metadata()?;
+        let ours = metadata.is_file() && metadata.uid() == geteuid().as_raw() && metadata.mode() & 0o022 == 0;
+        if !ours || metadata.nlink() != 1 || metadata.len() > LONGEST {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         let mut text = Vec::new();
@@ -81,19 +84,20 @@ impl RunFile {
         lock_within(&file, libc::F_RDLCK, timeout).is_err().then_some(file)
     }
 
-    /// Puts a new file in its place, held by whoever inherits it: whoever reads finds the old text or the new one, whole.
+    /// Replaces the file atomically. The returned file is locked for as long as any process has it open.
     pub(in crate::daemon) fn replace(&self, text: &[u8]) -> io::Result<File> {
         self.replace_by(|mut file| file.write_all(text))
     }
 
-    /// The same for a text that is too long to be made in one piece.
+    /// Like [`Self::replace`], but streams content that is too large to build in memory.
+    //=> replace_with
     pub(in crate::daemon) fn replace_by(
         &self,
         write: impl FnOnce(&File) -> io::Result<()>,
     ) -> io::Result<File> {
         let mut new = self.0.clone().into_os_string();
         new.push(".new");
-        // Of a predecessor that was killed here.
+        // Left over if a previous daemon was killed at this point.
         drop(fs::remove_file(&new));
         let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&new)?;
         write(&file)?;
@@ -102,20 +106,22 @@ impl RunFile {
         Ok(file)
     }
 
-    /// To write behind what stands there.
+    /// Opens the file for appending.
+    //=> open_for_append
     pub(in crate::daemon) fn at_its_end(&self) -> io::Result<File> {
         OpenOptions::new().append(true).custom_flags(libc::O_NOFOLLOW).open(&self.0)
     }
 
-    /// Nobody has to know anything any more.
+    /// Removes the file, ignoring errors.
     pub(in crate::daemon) fn remove(&self) {
-        // What cannot be removed is too old to be believed soon.
+        // A file that cannot be removed soon becomes too old to be used.
         drop(fs::remove_file(&self.0));
     }
 }
 
-pub(super) fn is_memory(folder: &Path) -> bool {
-    statfs(folder).is_ok_and(|about| about.filesystem_type() == TMPFS_MAGIC)
+//=> is_tmpfs
+pub(super) fn is_memory(directory: &Path) -> bool {
+    statfs(directory).is_ok_and(|metadata| metadata.filesystem_type() == TMPFS_MAGIC)
 }
 
 #[cfg(test)]
@@ -125,11 +131,12 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> only_a_private_regular_file_is_read
     fn only_our_own_file_is_believed() {
-        let folder = tempfile::tempdir_in(SHARED_MEMORY).unwrap();
-        let pid_file = folder.path().join("vrrp.pid");
+        let directory = tempfile::tempdir_in(SHARED_MEMORY).unwrap();
+        let pid_file = directory.path().join("vrrp.pid");
         let file = RunFile::beside(&pid_file, "state").unwrap();
-        assert_eq!(file.0, folder.path().join("vrrp.pid.state"));
+        assert_eq!(file.0, directory.path().join("vrrp.pid.state"));
         assert_eq!(file.read().unwrap(), None);
         file.replace(b"first").unwrap();
         file.replace(b"second").unwrap();
@@ -138,18 +145,19 @@ mod tests {
         fs::set_permissions(&file.0, fs::Permissions::from_mode(0o622)).unwrap();
         assert!(file.read().is_err(), "others may write it");
         file.replace(b"third").unwrap();
-        fs::hard_link(&file.0, folder.path().join("other")).unwrap();
+        fs::hard_link(&file.0, directory.path().join("other")).unwrap();
         assert!(file.read().is_err(), "it has another name");
         file.remove();
-        symlink(folder.path().join("other"), &file.0).unwrap();
+        symlink(directory.path().join("other"), &file.0).unwrap();
         assert!(file.read().is_err(), "a link");
-        // It is replaced, not written through.
+        // The symlink is replaced, not followed.
         file.replace(b"fourth").unwrap();
-        assert_eq!(fs::read(folder.path().join("other")).unwrap(), b"third");
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+        assert_eq!(fs::read(directory.path().join("other")).unwrap(), b"third");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
     }
 
     #[test]
+    //=> runtime_files_of_a_pid_file_on_disk_are_in_shared_memory
     fn a_pid_file_on_a_disk_has_its_companions_in_memory() {
         let file = RunFile::beside(Path::new("/etc/some/vrrp.pid"), "state").unwrap();
         assert_eq!(file.0, Path::new("/dev/shm/vrrpd-etc-some-vrrp.pid.state"));

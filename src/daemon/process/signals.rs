@@ -1,4 +1,5 @@
-//! The signals that both processes know; none of the others ends or stops a daemon that holds addresses.
+//! Signal handling shared by the daemon's processes. Signals without a function are caught, so that they
+//! cannot terminate or suspend a daemon that holds VIPs.
 
 use std::io;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use vrrpd_sys::os;
 
 use crate::dump::Dump;
 
-/// A signal that asks for something.
+/// A signal that the daemon acts on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::daemon) enum Signalled {
     /// SIGTERM.
@@ -20,12 +21,12 @@ pub(in crate::daemon) enum Signalled {
     Interrupt,
     /// SIGHUP.
     Hangup,
-    /// A signal that asks for a dump.
+    /// A signal that requests a dump file.
     Dump(Dump),
 }
 
 impl Signalled {
-    /// What the signal of this number asks for, if anything.
+    /// Converts a signal number. Returns `None` if the signal has no function.
     pub(in crate::daemon) fn of(number: u32) -> Option<Self> {
         let dumps = [Dump::Data, Dump::Stats, Dump::StatsThenClear, Dump::Json].map(Self::Dump);
         let mut all = [Self::Terminate, Self::Interrupt, Self::Hangup].into_iter().chain(dumps);
@@ -42,65 +43,80 @@ impl Signalled {
     }
 }
 
-/// Time in which the runtime tells of those that have come.
+/// Time allowed for tokio to deliver signals that have already been caught.
+//=> DELIVERY_TIMEOUT
 const LAST_ONES: Duration = Duration::from_millis(5);
 
-/// Keeps signals waiting until [`Signals::new`] lets them through: what is asked for too early must not end the process,
-/// for a predecessor may have left addresses that somebody has to take away.
+/// Blocks all signals until the daemon has installed its handlers. An early signal must not terminate the
+/// process, because a previous daemon may have left VIPs that have to be removed.
+//=> block_all
 pub fn hold_back() {
-    // The only failure is a wrong argument.
+    // This fails only for an invalid argument.
     let _ = SigSet::all().thread_block();
 }
 
-/// Starts a child for which they wait until it lets them through, or one could end it before it has run. It inherits that from this
-/// thread: to say so between fork and exec would take a fork, which copies the page tables of this process.
+/// Calls `start` with all signals blocked, so that no signal kills the new child before it has installed its
+/// handlers.
+///
+/// The child inherits the mask of this thread. Setting it in `pre_exec` would force a real `fork`, which
+/// copies the page tables.
+//=> with_all_blocked
 pub(in crate::daemon) fn held_back_for<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
     let started = start();
-    // The only failure is a wrong argument.
+    // This fails only for an invalid argument.
     let _ = before.thread_set_mask();
     started
 }
 
-/// Lets all of them do what they do to any program.
+/// Unblocks all signals in the calling thread.
+//=> unblock_all
 pub fn let_through() {
     let _ = SigSet::all().thread_unblock();
 }
 
-/// Those that wait while a process has nothing to put in order.
+/// Returns a mask that blocks all signals except SIGTERM and SIGINT, for waits during which there is nothing
+/// to clean up.
+//=> all_but_termination
 pub(in crate::daemon) fn all_but_ends() -> SigSet {
     let mut others = SigSet::all();
     ends().iter().for_each(|signal| others.remove(signal));
     others
 }
 
-/// Waits for so long while there is nothing to put in order: one that asks for an end ends us.
+/// Sleeps for `pause` with SIGTERM and SIGINT unblocked, so that they terminate the process.
+//=> interruptible_sleep
 pub(in crate::daemon) fn rest(pause: Duration) {
-    // An error is a signal that ended nothing.
+    // An error means that a signal interrupted the sleep.
     let _ = ppoll(&mut [], Some(pause.into()), Some(all_but_ends()));
 }
 
-/// While signals are held back: waits for one that asks for an end, and leaves it to [`Signals`]. Needs the runtime.
+/// Waits until a blocked SIGTERM or SIGINT is pending, and leaves it pending for [`Signals`]. Requires a
+/// tokio runtime.
+//=> termination_pending
 pub(in crate::daemon) async fn end_is_wanted() -> io::Result<()> {
     os::one_waits(&ends()).await
 }
 
-/// The end that an operator would order.
+/// Raises SIGTERM, which starts an orderly shutdown.
+//=> raise_sigterm
 pub(in crate::daemon) fn end_ourselves() {
-    // The only failure is a wrong number.
+    // This fails only for an invalid signal number.
     let _ = raise(Number::SIGTERM);
 }
 
-/// The reload that an operator would order, for whoever is this process when signals are let through.
+/// Sends SIGHUP to this process. While signals are blocked it stays pending, even across `execve`.
+//=> raise_sighup
 pub(in crate::daemon) fn ask_for_reload() {
     os::pass_on(libc::SIGHUP, Pid::this());
 }
 
+//=> termination_signals
 fn ends() -> SigSet {
     [Number::SIGTERM, Number::SIGINT].into_iter().collect()
 }
 
-/// What arrives from now on.
+/// The streams of all signals that the daemon handles.
 pub(in crate::daemon) struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -113,17 +129,17 @@ pub(in crate::daemon) struct Signals {
 }
 
 impl Signals {
-    /// Needs the runtime that will wait for them.
+    /// Installs the handlers and unblocks all signals. Requires a tokio runtime.
     pub(in crate::daemon) fn new() -> io::Result<Self> {
-        let asking = |dump: Dump| signal(SignalKind::from_raw(dump.signal()));
+        let dump_signal = |dump: Dump| signal(SignalKind::from_raw(dump.signal()));
         let signals = Self {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             hangup: signal(SignalKind::hangup())?,
-            data: asking(Dump::Data)?,
-            stats: asking(Dump::Stats)?,
-            stats_then_clear: asking(Dump::StatsThenClear)?,
-            json: asking(Dump::Json)?,
+            data: dump_signal(Dump::Data)?,
+            stats: dump_signal(Dump::Stats)?,
+            stats_then_clear: dump_signal(Dump::StatsThenClear)?,
+            json: dump_signal(Dump::Json)?,
             _ignored: ignored()
                 .map(|number| signal(SignalKind::from_raw(number)))
                 .collect::<io::Result<_>>()?,
@@ -144,18 +160,21 @@ impl Signals {
         }
     }
 
-    /// For a program that is executed in the place of this one: whatever has come and is not answered waits for it.
+    /// Blocks signals and raises again those that were caught but not handled, so that they stay pending for
+    /// the binary that is executed next.
+    //=> requeue_for_exec
     pub(in crate::daemon) async fn leave_to_next(&mut self) {
         hold_back();
-        let ourselves = Pid::this();
+        let own_pid = Pid::this();
         while let Ok(signalled) = tokio::time::timeout(LAST_ONES, self.next()).await {
-            os::pass_on(signalled.number(), ourselves);
+            os::pass_on(signalled.number(), own_pid);
         }
     }
 }
 
-/// Signals whose default action would end or stop us: keepalived ignores all but those of a fault of its own. They
-/// are caught instead, because children would inherit that they are ignored.
+/// Returns the signals whose default action would terminate or suspend the process. keepalived ignores all
+/// except those that indicate a crash. They are caught instead of ignored here, because children would
+/// inherit `SIG_IGN`.
 fn ignored() -> impl Iterator<Item = i32> {
     let named = [
         libc::SIGQUIT,
@@ -166,7 +185,7 @@ fn ignored() -> impl Iterator<Item = i32> {
         libc::SIGPWR,
         libc::SIGXCPU,
         libc::SIGXFSZ,
-        // A daemon that is stopped is a master that does not speak.
+        // A suspended MASTER would keep its VIPs without sending adverts.
         libc::SIGTSTP,
         libc::SIGTTIN,
         libc::SIGTTOU,

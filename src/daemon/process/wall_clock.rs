@@ -1,40 +1,48 @@
-//! When the wall clock is set or the machine was suspended: the rules count by the monotonic clock and must hear of it.
+//! Detects steps of the wall clock and system suspends. The protocol code uses the monotonic clock and must
+//! be notified of both.
 
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel;
 
-/// A difference that is worth telling: stamps are compared by the second.
+/// Smallest clock step or suspend that is reported. Timestamps are compared in whole seconds, so smaller ones
+/// do not matter.
+//=> MIN_STEP
 const WORTH_TELLING: Duration = Duration::from_millis(10);
 
-/// What the rules know of the wall clock.
+/// The clock readings that were last reported to the protocol code.
 #[derive(Debug, Default)]
 pub(in crate::daemon) struct WallClock {
+    //=> reported
     told: Option<Duration>,
-    /// For how long the machine had been suspended by then.
+    /// Total time that the system had been suspended at the last report.
     asleep: Option<Duration>,
 }
 
-/// What the rules do not know yet.
+/// A step of the wall clock that has not been reported yet.
 #[derive(Debug, PartialEq, Eq)]
+//=> ClockStep
 pub(in crate::daemon) struct News {
-    /// The time of the wall clock at [`Instant::ZERO`].
+    /// The Unix time that corresponds to [`Instant::ZERO`].
     pub(in crate::daemon) unix_at_zero: Duration,
-    /// The machine was suspended for so long, if it was.
+    /// Duration of the system suspend that caused the step, if any.
     pub(in crate::daemon) slept: Option<Duration>,
 }
 
 impl WallClock {
-    /// What is different from what was told last.
+    /// Returns the clock step since the last call, if there was one.
+    //=> take_step
     pub(in crate::daemon) fn news(&mut self) -> Option<News> {
         let unix_at_zero = self.compare(kernel::unix_time(), kernel::now())?;
-        // A sleep moves the wall clock too; only then is a third clock asked, for which old kernels want a system call.
+        // A suspend also steps the wall clock. Only then is the third clock read, which needs a system call
+        // on old kernels.
         Some(News { unix_at_zero, slept: self.slept(kernel::time_asleep()) })
     }
 
-    /// Whether there is something different at `now`, which it is.
+    /// Whether the wall clock has been stepped since the last report. `now` must be the current time.
     #[inline]
+    //=> has_stepped
     pub(in crate::daemon) fn has_news(&self, now: Instant) -> bool {
         self.news_at(kernel::unix_time(), now).is_some()
     }
@@ -50,10 +58,11 @@ impl WallClock {
     }
 
     #[inline]
+    //=> step_at
     fn news_at(&self, unix: Duration, now: Instant) -> Option<Duration> {
-        // A wall clock before 1970 plus the time since boot says nothing to anybody.
+        // Saturates if the wall clock implies a boot before 1970.
         let at_zero = unix.saturating_sub(now.since(Instant::ZERO));
-        self.told.is_none_or(|told| told.abs_diff(at_zero) >= WORTH_TELLING).then_some(at_zero)
+        self.told.is_none_or(|previous| previous.abs_diff(at_zero) >= WORTH_TELLING).then_some(at_zero)
     }
 }
 
@@ -62,6 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> a_clock_step_is_reported_once
     fn a_clock_that_was_set_is_told_once() {
         let ms = Duration::from_millis;
         let now = |milliseconds| Instant::ZERO + ms(milliseconds);
@@ -75,6 +85,7 @@ mod tests {
     }
 
     #[test]
+    //=> a_suspend_is_reported_once_unless_it_preceded_the_start
     fn a_sleep_is_told_once_and_that_before_the_start_never() {
         let mut clock = WallClock::default();
         let asleep = [5_000, 5_001, 65_001, 65_001].map(Duration::from_millis);

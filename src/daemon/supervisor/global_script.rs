@@ -1,4 +1,4 @@
-//! `startup_script` and `shutdown_script`: what runs before the worker and after it.
+//! Runs `startup_script` before the workers start and `shutdown_script` after they have stopped.
 
 use std::future::Future;
 use std::io;
@@ -12,25 +12,24 @@ use vrrpd_sys::script::{Leader, ScriptPermissions};
 
 use crate::daemon::systemd;
 
-/// Time from SIGTERM to SIGKILL for a script that takes too long.
+/// Time from SIGTERM to SIGKILL for a script that has timed out.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Runs the script and waits for its end, for as long as it may take or until `enough`. Whatever comes of it, the daemon
-/// goes on.
-pub(in crate::daemon) async fn run(
+/// Runs the script until it exits, times out, or `cancelled` completes. The result is only logged.
+pub(crate) async fn run(
     keyword: &str,
     script: &TimedCommand,
     permissions: &mut ScriptPermissions,
-    enough: impl Future<Output = ()>,
+    cancelled: impl Future<Output = ()>,
 ) {
-    let words = script.command.argv.get(1..).unwrap_or_default();
+    let args = script.command.argv.get(1..).unwrap_or_default();
     let permission = match permissions.get(&script.command) {
         Ok(permission) => permission,
         Err(refusal) => return warn!("{keyword} {} {refusal} - disabling", script.command.argv.join(" ")),
     };
     info!("Running {keyword} {}", permission.called.display());
     systemd::extend(script.timeout + GRACE);
-    let mut leader = match tokio::time::timeout(script.timeout, Leader::start(permission, words)).await {
+    let mut leader = match tokio::time::timeout(script.timeout, Leader::start(permission, args)).await {
         Ok(Ok(leader)) => leader,
         Ok(Err(error)) => return error!("{keyword} could not be started: {error}"),
         Err(_) => return error!("{keyword} could not be started within {} s", script.timeout.as_secs()),
@@ -38,7 +37,7 @@ pub(in crate::daemon) async fn run(
     let group = leader.group();
     tokio::select! {
         ended = leader.ended() => return tell(keyword, ended),
-        () = enough => info!("The daemon is to stop; ending {keyword}"),
+        () = cancelled => info!("The daemon is to stop; ending {keyword}"),
         () = tokio::time::sleep(script.timeout) => {
             warn!("{keyword} runs for more than {} s; ending it", script.timeout.as_secs());
         }
@@ -52,6 +51,7 @@ pub(in crate::daemon) async fn run(
     drop(leader.ended().await);
 }
 
+//=> log_result
 fn tell(keyword: &str, ended: io::Result<ExitStatus>) {
     match ended {
         Ok(status) if status.success() => info!("{keyword} succeeded"),

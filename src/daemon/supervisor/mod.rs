@@ -1,44 +1,14 @@
-//! The process that the others belong to: it has the configuration read, keeps its children alive, and passes on what
-//! operators want.
-//!
-//! In: signals, a configuration that was read, what the children report. Out: orders for them; the end of the daemon.
-//! Never here: rules of VRRP, waiting for anybody.
+//! The supervisor, which is the daemon's main process. It keeps the worker processes running and handles signals, reloads,
+//! upgrades and operator commands. It never blocks on a worker, so a hung one can always be replaced or stopped.
 
-mod agentx_socket;
-mod bare;
-mod begin;
-mod bfd;
-mod bus_orders;
-pub(super) mod candidate;
-mod checkers;
-pub(super) mod command_line;
-pub(super) mod configuration;
-mod connections;
-mod control;
-mod doors;
-mod duties;
-pub(super) mod fallback;
+mod children;
+mod commands;
+mod event_loop;
 pub(super) mod global_script;
-mod handover;
-pub(super) mod heritage;
-pub(super) mod inventory;
-pub(super) mod json;
-mod known_interfaces;
-mod leftovers;
-mod moment;
-mod orders;
-pub(super) mod predecessor;
-pub(super) mod reader;
+mod kernel_model;
+pub(super) mod recovery;
 pub(super) mod reload;
-pub(super) mod reload_marker;
-mod reload_steps;
-pub(super) mod scheduled_reload;
-mod server_orders;
-mod steering;
-mod stop;
-pub(super) mod supervise;
-mod upgrade;
-pub(super) mod vrrp;
+mod service_status;
+pub(super) mod upgrade;
 
-pub(super) use begin::Beginning;
-pub(super) use supervise::Supervisor;
+pub(super) use event_loop::{Logs, Startup, Supervisor};

@@ -24,7 +24,9 @@ use super::pool_query::PoolLook;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{News, Peer, Question, Start};
+use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::doing::Doing;
+use crate::daemon::process::heartbeat;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 
@@ -77,8 +79,11 @@ fn become_somebody_else((uid, gid): (Uid, Gid)) -> nix::Result<()> {
 }
 
 async fn work() -> io::Result<()> {
+    let heartbeat = os::take_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::InvalidData)?;
+    let heartbeat = StateWriter::of(heartbeat).doing("share memory with the supervisor")?;
     let (mut news, mut questions) = channel::open::<News, Question>(role::supervisor()?)?;
     let Some(News::Start(start)) = news.next().await.doing("hear the supervisor")? else { return Ok(()) };
+    spawn_local(send_heartbeats(heartbeat));
     let service = Rc::new(Service::default());
     let mut sockets = os::take_descriptors(io::stdout())?.into_iter();
     if start.is_local {
@@ -93,6 +98,14 @@ async fn work() -> io::Result<()> {
     begin(&service, start);
     let agent = service.update(|board| board.has_objects()).then(|| MasterAgent::begin(service.clone()));
     follow(&service, agent, &mut news, &mut questions).await
+}
+
+/// Shows the supervisor that the event loop is running.
+async fn send_heartbeats(writer: StateWriter) {
+    loop {
+        writer.alive(kernel::now());
+        tokio::time::sleep(heartbeat::INTERVAL).await;
+    }
 }
 
 //=> load_initial_state

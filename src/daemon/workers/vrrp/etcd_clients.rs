@@ -21,8 +21,10 @@ use vrrpd_sys::kernel;
 
 use super::tokens::Tokens;
 use crate::daemon::ipc::etcd::{Report, Request};
-use crate::daemon::process::child::{Child, ChildEvent};
+use crate::daemon::process::child::Child;
+use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
+use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
 use crate::daemon::workers::etcd::cache::StoreCache;
 
 /// Delay before a client process is started after one has crashed.
@@ -70,7 +72,20 @@ impl Default for Stores {
     }
 }
 
-type Process = Child<Request, Report>;
+/// The etcd client process. It starts on demand and sends no heartbeats: a hang shows as an overdue query.
+struct EtcdClient;
+
+impl WorkerKind for EtcdClient {
+    type ToWorker = Request;
+    type FromWorker = Report;
+    const NAME: &'static str = "the etcd client process";
+
+    fn spawn(&mut self) -> io::Result<Child<Request, Report>> {
+        Child::spawn("store", &Role::Etcd, Stdio::null(), &[])
+    }
+}
+
+type Process = Supervised<EtcdClient>;
 
 /// The queries that one client process handles. Each kind has its own process, so that a renewal never waits for the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +126,10 @@ struct Client {
 impl Client {
     /// Starts a client process for `question`. Must be called within the tokio runtime.
     fn start(question: &ToStore) -> Self {
-        let start = || Child::start("store", &Role::Store, Stdio::null());
+        let start = || {
+            let mut process = Supervised::new(EtcdClient, ChildPidFile::default());
+            process.try_start().map(|()| process)
+        };
         Self {
             takeover: question.takeover.clone(),
             purpose: Purpose::of(question.question),
@@ -129,19 +147,19 @@ impl Client {
         self.store = request.query.store.clone();
         self.open.push((request.query.clone(), kernel::now()));
         match &mut self.process {
-            Some(process) => process.order(&request),
+            Some(process) => process.send(&request),
             None => self.waiting.push(request),
         }
     }
 
     /// Waits for the next message or the exit of the client process. Fails if it cannot be started.
     /// Cancel-safe.
-    async fn next(&mut self) -> io::Result<ChildEvent<Report>> {
+    async fn next(&mut self) -> io::Result<Event<Report>> {
         if let Some(starting) = &mut self.starting {
             let started = starting.await;
             self.starting = None;
             let process = self.process.insert(started?);
-            self.waiting.drain(..).for_each(|question| process.order(&question));
+            self.waiting.drain(..).for_each(|question| process.send(&question));
         }
         match &mut self.process {
             Some(process) => Ok(process.next().await),
@@ -233,12 +251,13 @@ impl Stores {
             let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
             let (event, index, _) = select_all(next).await;
             match event {
-                Ok(ChildEvent::Report(report)) => {
+                Ok(Event::Message(report)) => {
                     if let Some(answer) = self.handle_report(index, report) {
                         return answer;
                     }
                 }
-                Ok(ChildEvent::Ended(status)) => self.has_ended(index, status),
+                Ok(Event::Exited(exit)) => self.has_ended(index, exit.status),
+                Ok(Event::Hung | Event::RestartDue) => {}
                 Err(error) => self.start_failed(index, &error),
             }
         }

@@ -1,0 +1,21 @@
+//! Dispatches a child process to the code for its role.
+
+use super::process::role::Role;
+use super::supervisor::upgrade::rollback;
+use super::workers::{bfd, checker, config_reader, control, etcd, vrrp};
+use crate::cli::{ProgramName, exit};
+
+/// Runs the role that the parent process has assigned, and returns the exit status. `name` is the name on the command line.
+pub fn run_role(name: ProgramName) -> u8 {
+    match Role::receive() {
+        Ok(Role::Vrrp(log)) => vrrp::run(name, &log),
+        Ok(Role::Checker(log)) => checker::run(name, &log),
+        Ok(Role::Bfd(log)) => bfd::run(name, &log),
+        Ok(Role::Control(log)) => control::run(name, &log),
+        Ok(Role::Etcd) => etcd::run(),
+        Ok(Role::ConfigReader) => config_reader::run(),
+        Ok(Role::Rollback { supervisor, version }) => rollback::run(supervisor, &version),
+        // The parent has exited.
+        Err(_) => exit::FATAL,
+    }
+}

@@ -1,0 +1,220 @@
+//! Supervision of the BFD process, which runs only while the configuration has sessions.
+//!
+//! A neighbor's detection time can be as short as 30 ms, which is how long a process start takes on a busy host. A standby
+//! process therefore waits for the exit of the active one and takes over at once. The supervisor holds the session store that
+//! the two share and the sockets to the processes that track sessions, so that these outlive any crash.
+
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::process::Stdio;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::waitpid;
+use nix::unistd::Pid;
+use tokio::time::{sleep, timeout};
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::Model;
+use vrrpd_sys::log::LogSettings;
+
+use crate::daemon::ipc::bfd::{Config, ENCLOSED, Order, Problems, WAITS};
+use crate::daemon::process::child::{Child, has_hung_up, heartbeat_file};
+use crate::daemon::process::exec::{self, LeftOpen};
+use crate::daemon::process::pid_files::ChildPidFile;
+use crate::daemon::process::respawn::Restart;
+use crate::daemon::process::role::Role;
+use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
+use crate::daemon::supervisor::upgrade::{InheritedBfd, OpenBfd};
+use crate::dump::Dump;
+
+/// Time that the BFD process gets to notify its neighbors and exit.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+/// Interval between checks whether a newly started BFD process is ready.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// What each BFD process receives at its start.
+struct Kind {
+    log: LogSettings,
+    /// The three descriptors of the session store, then the sockets to the VRRP process and the checker process.
+    descriptors: [OwnedFd; ENCLOSED],
+}
+
+impl WorkerKind for Kind {
+    type ToWorker = Order;
+    type FromWorker = Problems;
+    const NAME: &'static str = "the BFD process";
+
+    fn spawn(&mut self) -> io::Result<Child<Order, Problems>> {
+        let heartbeat = heartbeat_file()?;
+        let (role, stdout) = (Role::Bfd(self.log.clone()), Stdio::from(heartbeat.share()?));
+        let descriptors = self.descriptors.each_ref().map(AsFd::as_fd);
+        Ok(Child::spawn("BFD", &role, stdout, &descriptors)?.with_heartbeat(heartbeat))
+    }
+}
+
+/// The supervised BFD process and its standby.
+pub(crate) struct BfdProcess {
+    process: Supervised<Kind>,
+    /// BFD is disabled by `-B`.
+    is_disabled: bool,
+    /// `None` while no BFD process is needed.
+    config: Option<Config>,
+    /// Pid and socket of the previous binary's BFD process, which runs until the new one is ready after an upgrade.
+    previous: Option<(Pid, OwnedFd)>,
+}
+
+/// The sockets on which the VRRP process and the checker process receive BFD session states.
+pub(crate) struct SessionSockets {
+    pub(crate) vrrp: OwnedFd,
+    pub(crate) checker: OwnedFd,
+}
+
+impl BfdProcess {
+    /// Prepares to run the sessions of `model`, without starting a process.
+    pub(crate) fn new(
+        log: LogSettings,
+        model: &Model,
+        is_disabled: bool,
+        inherited: Option<InheritedBfd>,
+        pid_file: ChildPidFile,
+    ) -> io::Result<(Self, SessionSockets)> {
+        let ([memory, inlet, outlet], previous) = match inherited {
+            Some(InheritedBfd { session_store, process }) => (session_store, process),
+            None => {
+                let (inlet, outlet) = UnixStream::pair()?;
+                ([exec::memory(&[])?.into(), inlet.into(), outlet.into()], None)
+            }
+        };
+        let (to_vrrp, vrrp) = UnixDatagram::pair()?;
+        let (to_checker, checker) = UnixDatagram::pair()?;
+        let kind = Kind { log, descriptors: [memory, inlet, outlet, to_vrrp.into(), to_checker.into()] };
+        let config = Config::of(model).filter(|_| !is_disabled);
+        let bfd = Self { process: Supervised::new(kind, pid_file), is_disabled, config, previous };
+        Ok((bfd, SessionSockets { vrrp: vrrp.into(), checker: checker.into() }))
+    }
+
+    /// Applies a reloaded configuration, starting or stopping the process as needed.
+    pub(super) fn configure(&mut self, model: &Model) {
+        self.config = Config::of(model).filter(|_| !self.is_disabled);
+        // Sent even if the sessions are unchanged: an instance that has begun to track one needs its state.
+        self.process.send(&self.run_message().unwrap_or(Order::Stop));
+        // A standby reads no messages, so it is replaced by one that starts with the new configuration.
+        self.process.discard_standby();
+        if !self.process.is_restart_pending() {
+            self.start();
+        }
+    }
+
+    /// Starts the active process if one is needed. The standby follows once that is ready.
+    pub(super) fn start(&mut self) {
+        self.process.cancel_restart();
+        if !self.process.is_running()
+            && let Some(message) = self.run_message()
+            && self.process.start().is_ok()
+        {
+            self.process.send(&message);
+        }
+    }
+
+    fn run_message(&self) -> Option<Order> {
+        self.config.clone().map(|config| Order::Run(config.into()))
+    }
+
+    fn needs_standby(&self) -> bool {
+        self.config.is_some()
+            && self.process.is_running()
+            && !self.process.has_standby()
+            && !self.process.is_restart_pending()
+    }
+
+    /// Keeps the processes running until the active one reports the problems of its sessions. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Problems {
+        loop {
+            if let Some(problems) = self.step().await {
+                return problems;
+            }
+        }
+    }
+
+    /// Handles one event, and returns the report if the event is one. Cancel-safe.
+    async fn step(&mut self) -> Option<Problems> {
+        self.replace_previous();
+        if self.needs_standby() && self.process.last_heartbeat() > Some(WAITS) {
+            self.process.start_standby(&self.run_message()?);
+        }
+        let must_poll = self.previous.is_some() || self.needs_standby();
+        let event = tokio::select! {
+            biased;
+            event = self.process.next() => event,
+            () = sleep(POLL_INTERVAL), if must_poll => return None,
+        };
+        match event {
+            Event::Message(problems) => return Some(problems),
+            Event::RestartDue => self.start(),
+            Event::Exited(exit) if self.config.is_some() => {
+                Supervised::<Kind>::log_unexpected_exit(exit.status);
+                if self.process.schedule_restart(exit.lifetime) == Restart::Now {
+                    self.start();
+                }
+            }
+            Event::Exited(_) | Event::Hung => {}
+        }
+        None
+    }
+
+    /// After an upgrade, kills the previous binary's process as soon as the new one is ready to take over, so that neighbors
+    /// notice nothing. If there is no new process, closing the socket makes the old one shut its sessions down.
+    fn replace_previous(&mut self) {
+        let is_running = self.process.is_running();
+        let Some((pid, socket)) =
+            self.previous.take_if(|_| !is_running || self.process.last_heartbeat().is_some())
+        else {
+            return;
+        };
+        // If the old process has exited, its pid may have been reused.
+        if is_running && !has_hung_up(&socket, Duration::ZERO) {
+            let _ = kill(pid, Signal::SIGKILL);
+        }
+        drop(socket);
+        tokio::spawn(blocking::run(move || waitpid(pid, None)));
+    }
+
+    /// Keeps the session store and the active process's socket open for the next binary. The process keeps running.
+    pub(super) fn hand_over(&self, descriptors: &mut LeftOpen) -> io::Result<OpenBfd> {
+        let [memory, inlet, outlet, ..] = &self.process.kind().descriptors;
+        let session_store =
+            [descriptors.leave(memory)?, descriptors.leave(inlet)?, descriptors.leave(outlet)?];
+        Ok(OpenBfd { process: self.process.hand_over(descriptors)?, session_store })
+    }
+
+    pub(super) fn dump(&mut self, dump: Dump) {
+        self.process.send(&Order::Dump(dump));
+    }
+
+    pub(super) async fn kill_standby(&mut self) {
+        self.process.kill_standby().await;
+    }
+
+    /// Kills both processes without notifying the neighbors, so that another process can resume the sessions.
+    pub(super) async fn kill(&mut self) {
+        self.process.kill_standby().await;
+        self.process.kill_and_wait(drop).await;
+    }
+
+    /// Asks the process to shut its sessions down, and waits for its exit.
+    pub(super) async fn stop(&mut self) {
+        self.config = None;
+        self.process.kill_standby().await;
+        self.process.send(&Order::Stop);
+        // Just after an upgrade, the process reads no messages until `step` has killed its predecessor.
+        let exit = async {
+            while self.process.is_running() {
+                self.step().await;
+            }
+        };
+        if timeout(STOP_TIMEOUT, exit).await.is_err() {
+            self.process.force_stop(drop).await;
+        }
+    }
+}

@@ -1,0 +1,567 @@
+//! Supervision of the checker process. As in keepalived, it runs from the first configuration that needs it until the
+//! daemon stops. While it is down, the kernel keeps balancing with the IPVS table as it is.
+
+use std::collections::HashSet;
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::process::Stdio;
+use std::time::Duration;
+
+use tracing::info;
+use vrrpd_control::{ServerDuty, ServerWish};
+use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
+use vrrpd_proto::balancer::{Part, Place, ServerOrder, ServerTask, Turn};
+use vrrpd_proto::engine::{Balanced, Unserved};
+use vrrpd_proto::vrrp::State;
+use vrrpd_sys::kernel;
+use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::notify::Alert;
+
+use super::server_overrides::{NotTaken, ServerOrders};
+use super::undo_log::TraceFile;
+use crate::daemon::ipc::checker::{Order, Report, Start, Traces};
+use crate::daemon::ipc::state_file::StateFile;
+use crate::daemon::ipc::vrrp::{WorkerConfig, listeners, take_pools};
+use crate::daemon::process::child::{Child, heartbeat_file};
+use crate::daemon::process::heartbeat;
+use crate::daemon::process::other_daemon::orphan_named_in;
+use crate::daemon::process::packed::Packed;
+use crate::daemon::process::pid_files::PidFiles;
+use crate::daemon::process::respawn::Restart;
+use crate::daemon::process::role::Role;
+use crate::daemon::process::run_files::RunFile;
+use crate::daemon::process::supervised::{Event, Exit, Supervised, WorkerKind};
+use crate::daemon::supervisor::upgrade::{CheckerState, Handover};
+use crate::daemon::systemd;
+use crate::dump::Dump;
+
+/// Reply to a `vrrpd server` command that has been saved but cannot take effect yet.
+const DEFERRED: &str = "noted; it counts as soon as virtual servers are served again";
+/// Reason shown in the status of virtual servers while the checker process is down.
+const NOT_RUNNING: &str = "the checker process is not running";
+/// How long the checker process may go without a heartbeat at shutdown.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What each checker process receives at its start.
+struct Kind {
+    log: LogSettings,
+    /// The socket on which the BFD process publishes session states.
+    sessions: OwnedFd,
+}
+
+impl WorkerKind for Kind {
+    type ToWorker = Order;
+    type FromWorker = Report;
+    const NAME: &'static str = "the healthcheck process";
+
+    fn spawn(&mut self) -> io::Result<Child<Order, Report>> {
+        let heartbeat = heartbeat_file()?;
+        let (role, stdout) = (Role::Checker(self.log.clone()), Stdio::from(heartbeat.share()?));
+        Ok(Child::spawn("Healthcheck", &role, stdout, &[self.sessions.as_fd()])?.with_heartbeat(heartbeat))
+    }
+}
+
+/// The supervised checker process, and the state that a restarted one needs.
+pub(crate) struct CheckerProcess {
+    process: Supervised<Kind>,
+    /// The checker process's part of the configuration; `None` while no configuration has needed the process.
+    config: Option<Packed<WorkerConfig>>,
+    /// The configuration has neither virtual servers nor `lvs_sync_daemon`, so the process has no status to report.
+    is_idle: bool,
+    /// The configuration that the IPVS table was last filled from. A restarted process begins with it and then reloads, so
+    /// that it removes the entries that have left the configuration meanwhile.
+    applied: Option<Packed<WorkerConfig>>,
+    /// `-I`: the process leaves the IPVS table in place when it exits.
+    keeps_table: bool,
+    marks: FirewallMarks,
+    /// A process has filled the IPVS table and has not emptied it, so the next one must not apply `lvs_flush`.
+    has_filled_table: bool,
+    /// The initial quorums have not all been reported, so a restarted process must report them.
+    quorum_pending: bool,
+    /// The process has failed, and [`CheckerEvent::Failed`] has not been returned yet.
+    has_failed: bool,
+    /// Pid of a checker process whose supervisor was killed. The first new process waits for its exit.
+    orphan: Option<i32>,
+    /// Kernel settings outside the IPVS table that must be restored at shutdown.
+    undo: Traces,
+    undo_log: TraceFile,
+    /// The VRRP instance that `lvs_sync_daemon` follows.
+    sync_instance: Option<InstanceKey>,
+    /// Whether `sync_instance` is MASTER.
+    is_master: bool,
+    /// Why the process cannot use IPVS.
+    error: Option<String>,
+    overrides: ServerOrders,
+    /// `MISC_CHECK` commands that have taken effect by succeeding, for the next checker process.
+    proven: HashSet<Command>,
+    /// Ids of the `vrrpd server` commands that the process has not answered yet.
+    pending_commands: Vec<u32>,
+    /// Ids of the commands that were pending when the process exited.
+    lost_commands: Vec<u32>,
+    /// The most recent [`Report::LastStatus`].
+    last_status: Option<Part>,
+}
+
+/// What the supervisor must pass on for the checker process.
+pub(super) enum CheckerEvent {
+    Mail(Alert),
+    /// Which virtual servers are in the IPVS table. Instances must not attract traffic for the others.
+    Balanced(Balanced),
+    /// The process has crashed, hung or failed to start. This matters only if the IPVS table has never been filled.
+    Failed(Unserved),
+    /// The status of virtual servers that the control process has requested.
+    Status(Part),
+    /// State changes of real servers and quorums.
+    Changes(Vec<Turn>),
+    /// The reply to the `vrrpd server` commands with these ids.
+    Reply(Vec<u32>, String),
+}
+
+impl CheckerProcess {
+    /// Prepares to run `config`, without starting a process. Reads the server overrides and the undo log that a previous
+    /// daemon has left.
+    pub(crate) fn new(
+        log: LogSettings,
+        config: &WorkerConfig,
+        pid_files: &mut PidFiles,
+        sessions: OwnedFd,
+    ) -> Self {
+        let paths = pid_files.paths().clone();
+        let (undo_log, undo) = TraceFile::open(RunFile::beside(&paths.worker, "balancing"));
+        let needs_undo = undo != Traces::default();
+        let mut checker = Self {
+            process: Supervised::new(Kind { log, sessions }, pid_files.take_checker()),
+            config: None,
+            is_idle: true,
+            applied: None,
+            keeps_table: config.model.global.process.keep_table,
+            marks: FirewallMarks::default(),
+            has_filled_table: false,
+            quorum_pending: false,
+            has_failed: false,
+            orphan: orphan_named_in(&paths.others[0]),
+            undo,
+            undo_log,
+            sync_instance: None,
+            is_master: false,
+            error: None,
+            overrides: ServerOrders::left_in(RunFile::beside(&paths.worker, "servers")),
+            proven: HashSet::new(),
+            pending_commands: Vec::new(),
+            lost_commands: Vec::new(),
+            last_status: None,
+        };
+        checker.set_config(config);
+        if needs_undo && checker.config.is_none() {
+            // A process that starts with an empty configuration and then stops restores the kernel settings.
+            let place = config.model.global.place.clone();
+            let model = Model { global: GlobalDefs { place, ..GlobalDefs::default() }, ..Model::default() };
+            let (pools, permissions, fifos) = Default::default();
+            checker.applied = Some(Packed::of(&WorkerConfig { model, pools, permissions, fifos }));
+        }
+        checker
+    }
+
+    /// Stores a new configuration. Returns whether server overrides were dropped because their servers are gone.
+    fn set_config(&mut self, config: &WorkerConfig) -> bool {
+        let Balancing { sync_daemon, marks, .. } = &config.model.global.balancing;
+        let name = sync_daemon.as_ref().and_then(|daemon| daemon.instance.as_ref());
+        let instance = config.model.instances.iter().find(|instance| Some(&instance.name) == name);
+        self.sync_instance = instance.map(|instance| instance.key());
+        let old_marks = std::mem::replace(&mut self.marks, marks.clone());
+        self.marks.keep(&old_marks);
+        self.undo.synchronised |= sync_daemon.is_some();
+        self.undo.marks = old_marks.table.or(self.undo.marks.take());
+        self.is_idle = config.pools.is_empty() && sync_daemon.is_none();
+        if self.config.is_some() || is_needed(config) {
+            self.config = Some(checker_part(config, &self.marks));
+            self.write_undo_log();
+        }
+        if !self.proven.is_empty() {
+            let model = self.model();
+            let configured: HashSet<_> =
+                model.virtual_servers.iter().flat_map(|server| server.commands()).collect();
+            self.proven.retain(|command| configured.contains(command));
+        }
+        if self.overrides.all().is_empty() {
+            return false;
+        }
+        let model = self.model();
+        self.overrides.forget_others(&model)
+    }
+
+    /// Writes the undo log with the current `nftables_ipvs` table, which will exist by the time the log is read.
+    fn write_undo_log(&self) {
+        let marks = self.marks.table.clone().or(self.undo.marks.clone());
+        self.undo_log.write(&Traces { marks, ..self.undo.clone() });
+    }
+
+    fn clear_undo_log(&mut self) {
+        self.undo = Traces::default();
+        self.undo_log.write(&self.undo);
+    }
+
+    /// Unpacks the checker's configuration with all real servers. The model is empty if there is none.
+    fn model(&self) -> Model {
+        self.config.as_ref().map(|config| config.unpack().whole().model).unwrap_or_default()
+    }
+
+    fn send_overrides(&mut self) {
+        self.process.send(&Order::Obey(self.overrides.all().to_vec()));
+    }
+
+    /// Saves and applies a `vrrpd server` command of the user `by`. Returns the reply if it is known at once; otherwise
+    /// [`CheckerEvent::Reply`] follows.
+    pub(super) fn override_server(
+        &mut self,
+        id: u32,
+        command: &ServerWish,
+        by: String,
+    ) -> Result<Option<String>, NotTaken> {
+        let (server, real) =
+            ServerOrders::meant(&self.model(), &command.virtual_server, &command.real_server)?;
+        let now = kernel::now();
+        let task = match command.task {
+            ServerDuty::Drain => Some(ServerTask::Drain),
+            ServerDuty::Weight(weight) => Some(ServerTask::Weight(weight)),
+            ServerDuty::Ready => None,
+        };
+        let action = task.map_or_else(|| "ready".to_owned(), |task| task.to_string());
+        let reason = command.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
+        info!("{real} of {server}: {action} asked for by {by}{reason}");
+        let entry = task.map(|task| ServerOrder {
+            server: server.clone(),
+            real: real.clone(),
+            task,
+            by,
+            reason: command.reason.clone(),
+            since: now,
+            until: command.seconds.map(|seconds| now + Duration::from_secs(seconds.into())),
+        });
+        self.overrides.set(now, (&server, &real), entry)?;
+        self.send_overrides();
+        if !self.process.is_running() || self.error.is_some() {
+            return Ok(Some(DEFERRED.to_owned()));
+        }
+        self.process.send(&Order::Tell(id, server, real));
+        self.pending_commands.push(id);
+        Ok(None)
+    }
+
+    /// Whether a `vrrpd server` command is waiting for the process's reply.
+    pub(super) fn has_pending_commands(&self) -> bool {
+        !self.pending_commands.is_empty()
+    }
+
+    /// Applies a reloaded configuration, starting the process if it is needed now.
+    pub(super) fn configure(&mut self, config: &WorkerConfig) {
+        let dropped_overrides = self.set_config(config);
+        if !self.process.is_running() {
+            return self.start();
+        }
+        // Without a configuration, the process only undoes what a killed daemon left, and exits by itself.
+        if let Some(config) = &self.config {
+            self.process.send(&Order::Reload(config.clone()));
+        }
+        if dropped_overrides {
+            // Sent after the reload, so that a drained server gets no new connections before it is removed.
+            self.send_overrides();
+        }
+    }
+
+    /// Notifies the process if the instance that `lvs_sync_daemon` follows has entered or left MASTER.
+    pub(super) fn update_sync_role(&mut self, states: &StateFile) {
+        let Some(instance) = &self.sync_instance else { return };
+        let is_master = states.records().of(instance).is_some_and(|record| record.state == State::Master);
+        if std::mem::replace(&mut self.is_master, is_master) != is_master {
+            self.process.send(&Order::IsMaster(is_master));
+        }
+    }
+
+    /// Starts the process if none is running and there is something to balance or to clean up.
+    pub(super) fn start(&mut self) {
+        if self.process.is_running() {
+            return;
+        }
+        let Some(config) = self.applied.clone().or_else(|| self.config.clone()) else { return };
+        if self.process.start().is_err() {
+            self.has_failed = true;
+            return;
+        }
+        // Used only once, because that configuration may be what crashed the previous process.
+        let applied = self.applied.take();
+        let is_first = !self.has_filled_table;
+        self.quorum_pending |= is_first;
+        self.process.send(&Order::Run(Start {
+            config,
+            is_first,
+            quorum_pending: self.quorum_pending,
+            orphan: self.orphan.take(),
+            is_master: self.is_master,
+            traces: self.undo.clone(),
+            orders: self.overrides.all().to_vec(),
+            proven: self.proven.iter().cloned().collect(),
+        }));
+        match (&self.config, &applied) {
+            (None, _) => self.process.send(&Order::RemoveAll),
+            (Some(config), Some(applied)) if !config.is(applied) => {
+                self.process.send(&Order::Reload(config.clone()))
+            }
+            (Some(_), _) => {}
+        }
+    }
+
+    /// Keeps the process running until there is something to pass on. Cancel-safe.
+    pub(super) async fn next(&mut self) -> CheckerEvent {
+        loop {
+            if !self.lost_commands.is_empty() {
+                return CheckerEvent::Reply(std::mem::take(&mut self.lost_commands), DEFERRED.to_owned());
+            }
+            if std::mem::take(&mut self.has_failed) {
+                return CheckerEvent::Failed(Unserved { reason: NOT_RUNNING.into(), addresses: None });
+            }
+            match self.process.next().await {
+                Event::Message(report) => {
+                    if let Some(event) = self.handle_report(report) {
+                        return event;
+                    }
+                }
+                Event::Hung => self.has_failed = true,
+                Event::Exited(exit) => self.handle_exit(exit),
+                Event::RestartDue => self.start(),
+            }
+        }
+    }
+
+    fn handle_report(&mut self, report: Report) -> Option<CheckerEvent> {
+        match report {
+            Report::Runs(unserved) => {
+                self.has_filled_table = true;
+                self.applied = self.config.clone().or(self.applied.take());
+                self.error = None;
+                return Some(CheckerEvent::Balanced(unserved.into()));
+            }
+            Report::Refused(unserved) => return Some(CheckerEvent::Balanced(unserved.into())),
+            Report::CannotBalance(reason) => {
+                self.error = Some(reason.clone());
+                let unserved = Unserved { reason: reason.into(), addresses: None };
+                return Some(CheckerEvent::Balanced(Balanced::Except(unserved)));
+            }
+            Report::Mail(alert) => return Some(CheckerEvent::Mail(alert)),
+            Report::Servers(status) => return Some(CheckerEvent::Status(status)),
+            Report::Turns(changes) => return Some(CheckerEvent::Changes(changes)),
+            Report::Told(id, reply) => {
+                self.pending_commands.retain(|pending| *pending != id);
+                return Some(CheckerEvent::Reply(vec![id], reply.unwrap_or_else(|| DEFERRED.to_owned())));
+            }
+            Report::Timeouts(timeouts) => {
+                // Only the first report has the original values; a restarted process finds the configured ones.
+                self.undo.timeouts.get_or_insert(timeouts);
+                self.write_undo_log();
+            }
+            Report::QuorumReported => self.quorum_pending = false,
+            Report::Proven(commands) => self.proven.extend(commands),
+            // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
+            Report::LastStatus(status) => self.last_status = Some(status),
+        }
+        None
+    }
+
+    fn handle_exit(&mut self, Exit { status, lifetime }: Exit) {
+        self.lost_commands.append(&mut self.pending_commands);
+        // `-I` keeps the table only at shutdown, not after `Order::RemoveAll`.
+        if status.success() && (!self.keeps_table || self.config.is_none()) {
+            self.has_filled_table = false;
+            self.applied = None;
+            self.clear_undo_log();
+        }
+        if self.config.is_none() && (status.success() || self.applied.is_none()) {
+            return;
+        }
+        // A process that was asked to exit may still have been cleaning up when a reload brought virtual servers back.
+        if !status.success() {
+            Supervised::<Kind>::log_unexpected_exit(status);
+        }
+        self.has_failed = true;
+        if self.process.schedule_restart(lifetime) == Restart::Now {
+            self.start();
+        }
+    }
+
+    /// Requests the status of the virtual servers from position `from` on, which arrives as [`CheckerEvent::Status`].
+    /// Returns an empty status instead if no process can provide one.
+    pub(super) fn request_status(&mut self, from: Place) -> Option<Part> {
+        let fault = match (self.process.is_running(), &self.error) {
+            _ if self.is_idle => None,
+            (true, None) => {
+                self.process.send(&Order::Look(from));
+                return None;
+            }
+            (true, Some(error)) => Some(error.clone()),
+            (false, _) => self.config.is_some().then(|| NOT_RUNNING.to_owned()),
+        };
+        Some(Part { asked: from, is_first: true, fault, ..Part::default() })
+    }
+
+    pub(super) fn dump(&mut self, dump: Dump) {
+        self.process.send(&Order::Dump(dump));
+    }
+
+    /// Asks the process to exit, and to empty the IPVS table unless `keep_table` is set.
+    pub(super) fn begin_stop(&mut self, keep_table: bool) {
+        if keep_table {
+            self.config = None;
+            self.applied = None;
+            self.process.send(&Order::Leave);
+        } else {
+            // If the process is dead, a new one has to empty the table.
+            self.start();
+            self.process.send(&Order::Stop);
+        }
+    }
+
+    /// Waits for the exit after [`Self::begin_stop`]. If the process fails, one more is started to clean up.
+    ///
+    /// Returns the status that the virtual servers had before their removal, if SNMP traps need it.
+    pub(super) async fn finish_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> Option<Part> {
+        if !self.wait_for_stop(&mut send_mail).await {
+            self.start();
+            self.process.send(&Order::Stop);
+            self.wait_for_stop(&mut send_mail).await;
+        }
+        self.last_status.take()
+    }
+
+    /// Returns whether the process, if there is one, cleans up and exits successfully.
+    async fn wait_for_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> bool {
+        if !self.process.is_running() {
+            return true;
+        }
+        let mut on_report = |report| match report {
+            Report::Mail(alert) => send_mail(alert),
+            Report::LastStatus(status) => self.last_status = Some(status),
+            _ => {}
+        };
+        // The process sends heartbeats while it waits for notify scripts, and enforces `child_wait_time` itself.
+        let is_clean = loop {
+            let since = kernel::now();
+            systemd::extend(STOP_TIMEOUT);
+            if let Some(status) = self.process.wait_for_exit(STOP_TIMEOUT, &mut on_report).await {
+                break status.success();
+            }
+            if self.process.last_heartbeat().is_none_or(|last| last < since + heartbeat::INTERVAL) {
+                self.process.force_stop(on_report).await;
+                break false;
+            }
+        };
+        if is_clean && !self.keeps_table {
+            self.clear_undo_log();
+        }
+        is_clean
+    }
+
+    /// Kills the process for an upgrade. The IPVS table stays as it is, and the next process takes it over.
+    pub(super) async fn kill(&mut self) {
+        self.process.kill_and_wait(drop).await;
+    }
+
+    pub(super) fn pid_file(&self) -> Option<BorrowedFd<'_>> {
+        self.process.pid_file()
+    }
+
+    /// Returns the state that an upgrade hands over.
+    pub(super) fn save(&self) -> CheckerState {
+        CheckerState {
+            has_filled_table: self.has_filled_table,
+            quorum_pending: self.quorum_pending,
+            undo: self.undo.clone(),
+            marks: self.marks.given.clone().into_iter().collect(),
+            proven: self.proven.iter().cloned().collect(),
+        }
+    }
+
+    /// Restores the state that the previous binary has handed over. `config` is the configuration that runs from now on.
+    pub(crate) fn restore(&mut self, config: &WorkerConfig, handover: &Handover) {
+        let CheckerState { has_filled_table, quorum_pending, undo, marks, proven } = handover.checker.clone();
+        self.proven = proven.into_iter().collect();
+        self.has_filled_table = has_filled_table;
+        self.quorum_pending = quorum_pending;
+        self.undo = undo;
+        let old = &handover.model;
+        let old_marks =
+            FirewallMarks { given: marks.into_iter().collect(), ..old.global.balancing.marks.clone() };
+        self.marks = old_marks.clone();
+        if handover.open.checkers.is_some() {
+            // The pid file was handed over, so it must name a running process again.
+            self.config = Some(checker_part(config, &self.marks));
+        }
+        self.set_config(config);
+        let new = self.model();
+        let is_same = new.virtual_servers == old.virtual_servers
+            && new.virtual_server_groups == old.virtual_server_groups;
+        if has_filled_table && !is_same {
+            // The new process starts with the old virtual servers and then removes those that are no longer configured.
+            let global =
+                GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global.clone() };
+            let mut model = Model { global, ..old.clone() };
+            let pools = take_pools(&mut model);
+            let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
+            self.applied = Some(checker_part(&WorkerConfig { model, pools, permissions, fifos }, &old_marks));
+        }
+    }
+}
+
+/// Whether this configuration needs a checker process.
+fn is_needed(WorkerConfig { model, pools, .. }: &WorkerConfig) -> bool {
+    let follows_instance =
+        model.global.balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
+    model.global.process.runs_checker || !pools.is_empty() || follows_instance
+}
+
+/// Extracts the part of the configuration that the checker process uses.
+fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig> {
+    let Model { global, virtual_server_groups, track_files, .. } = &config.model;
+    let mut own = global.clone();
+    own.balancing.marks = marks.clone();
+    let vips = config.model.instances.iter().flat_map(|instance| instance.all_addresses());
+    own.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
+    let model = Model {
+        global: own,
+        virtual_server_groups: virtual_server_groups.clone(),
+        track_files: track_files.clone(),
+        ..Model::default()
+    };
+    let fifos = listeners(global, &config.fifos, |fifo| !fifo.instances_only);
+    let (pools, permissions) = (config.pools.clone(), config.permissions.clone());
+    Packed::of(&WorkerConfig { model, pools, permissions, fifos })
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_config::{Request, read};
+
+    use super::*;
+
+    #[test]
+    //=> the_checker_process_does_not_write_to_the_vrrp_fifo
+    fn lines_about_real_servers_are_not_for_who_follows_instances() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("k.conf");
+        let part = |servers: &str| {
+            let text = format!(
+                "global_defs {{\nnotify_fifo /a\nvrrp_notify_fifo /b\nlvs_notify_fifo /c\n}}\n{servers}"
+            );
+            std::fs::write(&file, text).unwrap();
+            let mut model = read(&Request::offline(&file)).for_start().unwrap();
+            let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
+            let (marks, permissions) = Default::default();
+            let pools = take_pools(&mut model);
+            let config = WorkerConfig { model, pools, permissions, fifos };
+            is_needed(&config).then(|| checker_part(&config, &marks))
+        };
+        assert!(part("").is_none(), "no checker process is needed");
+        let server = "virtual_server 192.0.2.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n\
+                      real_server 192.0.2.2 80 {\nweight 1\n}\n}\n";
+        assert_eq!(part(server).unwrap().unpack().fifos, ["/a", "/c"]);
+    }
+}

@@ -1,0 +1,135 @@
+//! Connections to the AgentX master agent and the system D-Bus, which accept only root. The supervisor makes
+//! them on behalf of the control process.
+//!
+//! The control process requests a connection whenever it has none, but cannot choose the address. A root
+//! connection to D-Bus would give a compromised process control of the host, so the supervisor keeps that one
+//! and relays it.
+
+use std::io;
+use std::os::fd::OwnedFd;
+use std::time::Duration;
+
+use tokio::net::UnixStream;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout};
+use tracing::{info, warn};
+use vrrpd_control::{connect_to_bus, relay_bus};
+use vrrpd_model::config::MessageBus;
+
+use super::agentx_socket;
+use crate::daemon::ipc::control::Peer;
+
+/// Minimum interval between two attempts to reach the same peer.
+//=> RETRY_INTERVAL
+const PAUSE: Duration = Duration::from_secs(1);
+/// Timeout for one attempt. It lets the resolver fall back to a second name server, which takes 5 s.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(12);
+/// Maximum number of pending attempts. A control process that works correctly has one per peer.
+//=> MAX_ATTEMPTS
+const MOST: usize = 4;
+
+/// The addresses of the peers, and the connection attempts in progress.
+#[derive(Default)]
+pub(crate) struct Connections {
+    /// The address of the AgentX master agent in the syntax of `snmp_socket`; `None` without SNMP.
+    master_agent: Option<String>,
+    message_bus: MessageBus,
+    //=> attempts
+    making: JoinSet<(Peer, io::Result<UnixStream>)>,
+    /// The tasks that relay between D-Bus and a control process.
+    relays: JoinSet<()>,
+    next_agent_attempt: Option<Instant>,
+    next_bus_attempt: Option<Instant>,
+}
+
+impl Connections {
+    /// Sets the addresses of the peers. Returns whether the master agent has changed, which requires a new
+    /// control process.
+    //=> configure
+    pub(crate) fn follow(&mut self, master_agent: Option<String>, message_bus: &MessageBus) -> bool {
+        self.message_bus.clone_from(message_bus);
+        let has_changed = self.master_agent != master_agent;
+        self.master_agent = master_agent;
+        has_changed
+    }
+
+    /// Starts an attempt to connect to `peer`.
+    //=> connect
+    pub(crate) fn make(&mut self, peer: Peer) {
+        if self.making.len() >= MOST {
+            return;
+        }
+        let next = match peer {
+            Peer::MasterAgent => &mut self.next_agent_attempt,
+            Peer::MessageBus => &mut self.next_bus_attempt,
+        };
+        let begin = next.map_or_else(Instant::now, |next| next.max(Instant::now()));
+        *next = Some(begin + PAUSE);
+        let (agent, bus) = (self.master_agent.clone(), self.message_bus.clone());
+        self.making.spawn(async move {
+            sleep_until(begin).await;
+            let connecting = async {
+                match peer {
+                    Peer::MasterAgent => agentx_socket::connect(&agent.ok_or_else(unwanted)?).await,
+                    Peer::MessageBus if bus.enabled => join_bus(&bus.service_name).await,
+                    Peer::MessageBus => Err(unwanted()),
+                }
+            };
+            (peer, timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|elapsed| Err(elapsed.into())))
+        });
+    }
+
+    /// Cancels the attempts in progress, because the process that requested them has exited.
+    //=> cancel
+    pub(crate) fn forget(&mut self) {
+        self.making = JoinSet::new();
+    }
+
+    /// Waits for the end of an attempt, and returns the socket to pass to the control process. Cancel-safe.
+    //=> next_connection
+    pub(crate) async fn made(&mut self) -> (Peer, io::Result<OwnedFd>) {
+        loop {
+            match self.making.join_next().await {
+                Some(Ok((peer, result))) => {
+                    return (peer, result.and_then(|stream| self.for_process(peer, stream)));
+                }
+                Some(Err(_)) => {}
+                None => std::future::pending().await,
+            }
+        }
+    }
+
+    fn for_process(&mut self, peer: Peer, stream: UnixStream) -> io::Result<OwnedFd> {
+        let stream = match peer {
+            Peer::MasterAgent => stream,
+            Peer::MessageBus => {
+                let (ours, theirs) = UnixStream::pair()?;
+                // Collect the relays that ended with earlier control processes.
+                while self.relays.try_join_next().is_some() {}
+                self.relays.spawn(relay_bus(stream, ours));
+                theirs
+            }
+        };
+        Ok(stream.into_std()?.into())
+    }
+
+    /// Waits until the relays have forwarded the last messages of a control process that has exited.
+    pub(crate) async fn finish(&mut self) {
+        while self.relays.join_next().await.is_some() {}
+    }
+}
+
+//=> not_configured
+fn unwanted() -> io::Error {
+    io::Error::other("it is not wanted")
+}
+
+async fn join_bus(name: &str) -> io::Result<UnixStream> {
+    let (stream, is_ours) = connect_to_bus(name).await?;
+    if is_ours {
+        info!("Acquired DBus bus {name}");
+    } else {
+        warn!("another program has the name {name} on D-Bus; it is ours when that one ends");
+    }
+    Ok(stream)
+}

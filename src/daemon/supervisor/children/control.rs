@@ -1,0 +1,293 @@
+//! Supervision of the control process, which serves status requests, metrics, SNMP and D-Bus without privileges.
+//!
+//! The process starts when a client connects and exits when it is idle. With SNMP or D-Bus it runs all the time. It cannot
+//! connect to those services itself: it asks for a connection, and the supervisor passes it the socket.
+
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::time::timeout;
+use vrrpd_control::{BfdProblem, BusOrder, Changed, Daemon, History};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::Snmp;
+use vrrpd_proto::balancer::Place;
+use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::{kernel, os};
+
+use super::bus_commands::BusOrders;
+use super::connections::Connections;
+use super::listeners::Doors;
+use crate::daemon::ipc::control::{News, Peer, Question, Start};
+use crate::daemon::ipc::vrrp::WorkerConfig;
+use crate::daemon::process::child::{Child, heartbeat_file};
+use crate::daemon::process::pid_files::ChildPidFile;
+use crate::daemon::process::role::Role;
+use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
+use crate::daemon::workers::control::EmbeddedServer;
+
+/// Time for the control process to send its shutdown signals and traps.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What each control process receives at its start.
+struct Kind {
+    log: LogSettings,
+    listeners: Doors,
+    /// The other end of the latest process's standard output, through which sockets are passed to it.
+    fd_channel: Option<UnixStream>,
+}
+
+impl WorkerKind for Kind {
+    type ToWorker = News;
+    type FromWorker = Question;
+    const NAME: &'static str = "the control process";
+
+    fn spawn(&mut self) -> io::Result<Child<News, Question>> {
+        let listeners = self.listeners.hand_over();
+        let (ours, theirs) = UnixStream::pair()?;
+        os::put_descriptors(&ours, &listeners)?;
+        self.fd_channel = Some(ours);
+        let heartbeat = heartbeat_file()?;
+        let (role, stdout) = (Role::Control(self.log.clone()), Stdio::from(OwnedFd::from(theirs)));
+        Ok(Child::spawn("Control", &role, stdout, &[heartbeat.share()?.as_fd()])?.with_heartbeat(heartbeat))
+    }
+}
+
+/// The supervised control process, its listening sockets, and the state that each new process starts with.
+pub(crate) struct ControlProcess {
+    process: Supervised<Kind>,
+    /// Replaces the process while it cannot be forked.
+    embedded: Option<EmbeddedServer>,
+    /// The process must run even without clients, because it serves SNMP or D-Bus.
+    is_permanent: bool,
+    connections: Connections,
+    bus_commands: BusOrders,
+    history: History,
+    daemon: Daemon,
+    bfd_problems: Vec<BfdProblem>,
+}
+
+/// What the control process needs from the supervisor.
+pub(super) enum ControlEvent {
+    /// No control process is running, but one is needed: call [`ControlProcess::start`].
+    StartNeeded,
+    /// A request for the status of the instances from this index on.
+    Instances(usize),
+    /// A request for the status of the virtual servers from this position on.
+    Servers(Place),
+    /// Commands received over D-Bus.
+    BusCommands(BTreeSet<BusOrder>),
+}
+
+impl ControlProcess {
+    /// Prepares to listen at `path`; [`Self::configure`] opens the sockets. `sockets` and `changes` are the listening sockets
+    /// and the history that an upgrade has handed over.
+    pub(crate) fn new(log: LogSettings, path: PathBuf, sockets: Vec<OwnedFd>, changes: &[Changed]) -> Self {
+        let kind = Kind { log, listeners: Doors::new(path, sockets), fd_channel: None };
+        let mut history = History::default();
+        history.add(changes);
+        Self {
+            process: Supervised::new(kind, ChildPidFile::default()),
+            embedded: None,
+            is_permanent: false,
+            connections: Connections::default(),
+            bus_commands: BusOrders::default(),
+            history,
+            daemon: Daemon { configured: kernel::now(), ..Daemon::default() },
+            bfd_problems: Vec::new(),
+        }
+    }
+
+    /// Applies a configuration and opens or closes sockets accordingly. `node` is the node's name if it has no `router_id`.
+    pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
+        let global = &config.model.global;
+        self.history.follow(&config.model.instances);
+        let listeners = self.listeners();
+        let sockets_changed =
+            if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };
+        self.is_permanent = global.always_answers();
+        if self.connections.follow(master_agent(&global.snmp), &global.message_bus) || sockets_changed {
+            // A process receives its listening sockets only at its start.
+            self.discard_process();
+        }
+        if self.process.is_running() || self.embedded.is_some() {
+            self.send(&News::Configuration(config.description(node)));
+        }
+    }
+
+    fn listeners(&mut self) -> &mut Doors {
+        &mut self.process.kind_mut().listeners
+    }
+
+    fn discard_process(&mut self) {
+        self.process.reset();
+        self.embedded = None;
+        self.connections.forget();
+    }
+
+    /// Starts the control process, or the embedded server if that fails. `node` is the node's name if it has no `router_id`.
+    pub(crate) fn start(&mut self, config: &WorkerConfig, node: &str) {
+        let start = Start {
+            is_local: self.listeners().local().is_some(),
+            description: config.description(node),
+            history: self.history.clone(),
+            daemon: self.daemon,
+            bfd_problems: self.bfd_problems.clone(),
+        };
+        let Err(error) = self.process.start() else { return self.process.send(&News::Start(start)) };
+        if let Some(local) = self.listeners().local() {
+            let refusal = format!("vrrpd cannot start its control process: {}", shortage::describe(&error));
+            self.embedded = EmbeddedServer::new(local, start, refusal).ok();
+        }
+    }
+
+    /// Passes a requested connection to the process, or the reason why it could not be made.
+    fn pass_connection(&mut self, peer: Peer, connection: io::Result<OwnedFd>) {
+        let pass = |socket: OwnedFd| {
+            let channel = self.process.kind().fd_channel.as_ref().ok_or(io::ErrorKind::NotConnected)?;
+            os::put_descriptors(channel, &[socket.as_fd()])
+        };
+        let result = connection.and_then(pass).map_err(|error| error.to_string());
+        self.send(&News::Connection(peer, result));
+    }
+
+    /// Adds state changes of instances to the history and forwards them.
+    pub(super) fn record_changes(&mut self, changes: Vec<Changed>) {
+        self.history.add(&changes);
+        self.send(&News::Changes(changes));
+    }
+
+    /// Returns the recent state changes of all instances.
+    pub(super) fn changes(&self) -> impl Iterator<Item = Changed> {
+        self.history.changes()
+    }
+
+    /// Replaces the problems of BFD sessions that `vrrpd why` shows.
+    pub(super) fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
+        self.bfd_problems.clone_from(&problems);
+        self.send(&News::BfdProblems(problems));
+    }
+
+    /// Records the end of a reload, and whether the new configuration was applied.
+    pub(crate) fn record_reload(&mut self, is_applied: bool) {
+        let now = kernel::now();
+        self.daemon.reload = Some((now, is_applied));
+        if is_applied {
+            self.daemon.configured = now;
+        }
+        self.send(&News::Daemon(self.daemon));
+    }
+
+    /// Counts a restart of the VRRP process.
+    pub(super) fn record_vrrp_restart(&mut self) {
+        self.daemon.workers += 1;
+        self.send(&News::Daemon(self.daemon));
+    }
+
+    /// Sends a message to the control process or the embedded server, or discards it if neither is running.
+    pub(super) fn send(&mut self, message: &News) {
+        self.process.send(message);
+        if let Some(embedded) = &mut self.embedded {
+            embedded.send(message);
+        }
+    }
+
+    /// Waits until a client or the control process needs something from the supervisor. Cancel-safe.
+    pub(super) async fn next(&mut self) -> ControlEvent {
+        while let Some(embedded) = &mut self.embedded {
+            match embedded.next().await {
+                Some(Question::Instances(first)) => return ControlEvent::Instances(first),
+                Some(Question::Servers(from)) => return ControlEvent::Servers(from),
+                // SNMP and D-Bus are served only by the unprivileged process.
+                Some(Question::Order(_) | Question::Connect(_)) => {}
+                None => self.embedded = None,
+            }
+        }
+        loop {
+            let is_running = self.process.is_running();
+            // During a restart delay, clients wait in the listen backlog.
+            if !is_running && !self.process.is_restart_pending() {
+                match self.wait_until_needed().await {
+                    Ok(()) => return ControlEvent::StartNeeded,
+                    Err(error) => shortage::report("Cannot wait for status requests, retrying", &error),
+                }
+                self.process.retry_later();
+            }
+            let event = tokio::select! {
+                event = self.process.next() => event,
+                (peer, connection) = self.connections.made(), if is_running => {
+                    self.pass_connection(peer, connection);
+                    continue;
+                }
+                commands = self.bus_commands.due(), if is_running => return ControlEvent::BusCommands(commands),
+            };
+            match event {
+                Event::Message(Question::Instances(first)) => return ControlEvent::Instances(first),
+                Event::Message(Question::Servers(from)) => return ControlEvent::Servers(from),
+                Event::Message(Question::Order(command)) => self.bus_commands.add(command),
+                Event::Message(Question::Connect(peer)) => self.connections.make(peer),
+                Event::Exited(exit) => {
+                    self.connections.forget();
+                    if !exit.status.success() {
+                        Supervised::<Kind>::log_unexpected_exit(exit.status);
+                        self.process.schedule_restart(exit.lifetime);
+                    }
+                }
+                Event::Hung | Event::RestartDue => {}
+            }
+        }
+    }
+
+    async fn wait_until_needed(&mut self) -> io::Result<()> {
+        if self.is_permanent {
+            Ok(())
+        } else if self.listeners().are_closed() {
+            pending().await
+        } else {
+            self.listeners().knock().await
+        }
+    }
+
+    /// Kills the process for an upgrade. The sockets stay open, so clients wait for the next process.
+    pub(super) async fn kill(&mut self) {
+        self.connections.forget();
+        self.process.kill_and_wait(drop).await;
+    }
+
+    /// Returns the listening sockets, so that an upgrade can hand them over.
+    pub(super) fn sockets(&mut self) -> Vec<BorrowedFd<'_>> {
+        self.listeners().hand_over()
+    }
+
+    /// Lets the control process announce the shutdown on D-Bus and by SNMP, and exit.
+    pub(crate) async fn stop(&mut self) {
+        if self.is_permanent && self.process.is_running() {
+            self.process.send(&News::End);
+            let announced = async {
+                if self.process.wait_for_exit(SHUTDOWN_TIMEOUT, drop).await.is_some() {
+                    self.connections.finish().await;
+                }
+            };
+            drop(timeout(SHUTDOWN_TIMEOUT, announced).await);
+            self.process.kill();
+        }
+        self.process.disconnect();
+    }
+}
+
+impl Drop for ControlProcess {
+    fn drop(&mut self) {
+        self.discard_process();
+        self.listeners().close();
+    }
+}
+
+/// Returns the address of the AgentX master agent if SNMP is enabled.
+fn master_agent(snmp: &Snmp) -> Option<String> {
+    snmp.is_on().then(|| snmp.socket.clone().unwrap_or_else(|| Snmp::SOCKET.to_owned()))
+}

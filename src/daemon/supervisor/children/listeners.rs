@@ -1,0 +1,169 @@
+//! The listening sockets for status and metrics requests. The supervisor holds them, so they stay open while
+//! no control process runs.
+
+use std::fs;
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::net::UnixListener;
+use std::path::{Path, PathBuf};
+
+use socket2::{Domain, Protocol, Socket, Type};
+use tracing::warn;
+use vrrpd_sys::os::Doorbell;
+
+/// Listen backlog of the TCP sockets, in which clients wait for the control process to start.
+//=> BACKLOG
+const WAITING: i32 = 128;
+
+/// The local Unix socket and the TCP sockets for metrics.
+#[derive(Default)]
+//=> Listeners
+pub(crate) struct Doors {
+    local: Option<UnixListener>,
+    path: PathBuf,
+    remote: Vec<(SocketAddr, OwnedFd)>,
+    /// Detects a new client while no control process is accepting connections.
+    //=> watcher
+    bell: Option<Doorbell>,
+    /// The addresses whose failure to open has been logged, so that each is logged only once.
+    //=> failed
+    complained: Vec<String>,
+}
+
+impl Doors {
+    /// Creates the set with the local socket at `path`. `sockets` are those that an upgrade has handed over, if any.
+    pub(crate) fn new(path: PathBuf, sockets: Vec<OwnedFd>) -> Self {
+        let mut listeners = Self { path, ..Self::default() };
+        for socket in sockets.into_iter().map(Socket::from) {
+            match socket.local_addr().ok().and_then(|address| address.as_socket()) {
+                Some(address) => listeners.remote.push((address, socket.into())),
+                None => listeners.local = Some(OwnedFd::from(socket).into()),
+            }
+        }
+        listeners
+    }
+
+    /// Opens the local socket and the TCP sockets at `addresses`, and closes all others. Returns whether
+    /// anything has changed.
+    pub(crate) fn open(&mut self, addresses: &[SocketAddr]) -> bool {
+        // No client can connect to a socket whose file has been removed.
+        let mut changed = self.local.take_if(|_| matches!(self.path.try_exists(), Ok(false))).is_some();
+        if self.local.is_none() {
+            let opened = listen(&self.path);
+            self.local = self.opened(&self.path.display().to_string(), opened);
+            changed |= self.local.is_some();
+        }
+        let before = self.remote.len();
+        self.remote.retain(|(address, _)| addresses.contains(address));
+        changed |= self.remote.len() != before;
+        for address in addresses {
+            if self.remote.iter().all(|(open, _)| open != address)
+                && let Some(socket) = self.opened(&address.to_string(), listen_at(*address))
+            {
+                self.remote.push((*address, socket));
+                changed = true;
+            }
+        }
+        if changed {
+            self.bell = None;
+        }
+        changed
+    }
+
+    //=> log_failure
+    fn opened<T>(&mut self, place: &str, opened: io::Result<T>) -> Option<T> {
+        match opened {
+            Ok(socket) => {
+                self.complained.retain(|known| known != place);
+                Some(socket)
+            }
+            Err(error) => {
+                if !self.complained.iter().any(|known| known == place) {
+                    warn!("cannot listen for status requests at {place}: {error}");
+                    self.complained.push(place.to_owned());
+                }
+                None
+            }
+        }
+    }
+
+    /// Closes all sockets, and returns whether any was open.
+    pub(crate) fn close(&mut self) -> bool {
+        let were_open = !self.are_closed();
+        self.remote.clear();
+        self.bell = None;
+        if self.local.take().is_some() {
+            // If the file cannot be removed, the next daemon replaces it.
+            drop(fs::remove_file(&self.path));
+            drop(self.path.parent().map(fs::remove_dir));
+        }
+        were_open
+    }
+
+    pub(crate) fn are_closed(&self) -> bool {
+        self.local.is_none() && self.remote.is_empty()
+    }
+
+    /// Returns the local socket, if it is open.
+    pub(crate) fn local(&self) -> Option<BorrowedFd<'_>> {
+        self.local.as_ref().map(AsFd::as_fd)
+    }
+
+    /// Stops watching for clients, and returns all sockets for the process that will accept them, the local one first.
+    pub(crate) fn hand_over(&mut self) -> Vec<BorrowedFd<'_>> {
+        self.bell = None;
+        self.local().into_iter().chain(self.remote.iter().map(|(_, socket)| socket.as_fd())).collect()
+    }
+
+    /// Waits until a client connects to any of the sockets, without accepting the connection. Cancel-safe.
+    //=> wait_for_client
+    pub(crate) async fn knock(&mut self) -> io::Result<()> {
+        let bell = match self.bell.take() {
+            Some(bell) => bell,
+            None => Doorbell::at(&self.hand_over())?,
+        };
+        self.bell.insert(bell).rings().await
+    }
+}
+
+/// Creates the local socket, to which every user may connect.
+fn listen(path: &Path) -> io::Result<UnixListener> {
+    if let Some(directory) = path.parent() {
+        match fs::DirBuilder::new().mode(0o755).create(directory) {
+            // The daemon's umask is restrictive.
+            Ok(()) => fs::set_permissions(directory, fs::Permissions::from_mode(0o755))?,
+            Err(_) if directory.is_dir() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    // Any existing file belongs to a dead daemon, since this one holds the pid file.
+    drop(fs::remove_file(path));
+    let listener = UnixListener::bind(path)?;
+    listener.set_nonblocking(true)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o666))?;
+    Ok(listener)
+}
+
+fn listen_at(address: SocketAddr) -> io::Result<OwnedFd> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+    socket.set_nonblocking(true)?;
+    socket.set_reuse_address(true)?;
+    if address.is_ipv6() {
+        socket.set_only_v6(true)?;
+    }
+    if let Err(error) = socket.bind(&address.into()) {
+        if error.kind() != io::ErrorKind::AddrNotAvailable {
+            return Err(error);
+        }
+        // The address is a VIP, or has not been configured yet.
+        match address {
+            SocketAddr::V4(_) => socket.set_freebind_v4(true)?,
+            SocketAddr::V6(_) => socket.set_freebind_v6(true)?,
+        }
+        socket.bind(&address.into())?;
+    }
+    socket.listen(WAITING)?;
+    Ok(socket.into())
+}

@@ -1,0 +1,19 @@
+//! The supervisor's child processes (VRRP, checker, BFD and control), and the routing of messages between them.
+
+mod agentx_socket;
+mod bfd;
+mod bus_commands;
+mod checker;
+mod connections;
+mod control;
+mod listeners;
+mod router;
+mod server_overrides;
+mod undo_log;
+mod vrrp;
+
+pub(super) use bfd::BfdProcess;
+pub(super) use checker::CheckerProcess;
+pub(super) use control::ControlProcess;
+pub(super) use router::{Children, ChildrenEvent};
+pub(super) use vrrp::{AfterExit, VrrpProcess};

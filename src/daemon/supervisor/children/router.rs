@@ -1,0 +1,264 @@
+//! Owns the four kinds of child process, and forwards the messages that one of them needs from another.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use vrrpd_control::{BusOrder, Outcome, Refused, ServerWish};
+use vrrpd_proto::engine::Balanced;
+use vrrpd_sys::notify::Alert;
+
+use super::bfd::BfdProcess;
+use super::checker::{CheckerEvent, CheckerProcess};
+use super::control::{ControlEvent, ControlProcess};
+use super::server_overrides::NotTaken;
+use super::vrrp::{AfterExit, VrrpProcess};
+use crate::daemon::ipc::control::News;
+use crate::daemon::ipc::vrrp::{Order, Report, WorkerConfig};
+use crate::daemon::process::exec::LeftOpen;
+use crate::daemon::process::supervised::{Event, Exit};
+use crate::daemon::supervisor::upgrade::{Handover, Open};
+use crate::dump::Dump;
+
+/// The supervisor's long-running child processes.
+pub(crate) struct Children {
+    vrrp: VrrpProcess,
+    checker: CheckerProcess,
+    bfd: BfdProcess,
+    control: ControlProcess,
+    /// The availability of virtual servers as it was last sent to the VRRP process.
+    balanced: Balanced,
+}
+
+/// An event of a child process that concerns the rest of the supervisor.
+pub(crate) enum ChildrenEvent {
+    /// A message from the VRRP process that is not meant for another child.
+    Report(Report),
+    /// VRRP instances have changed their state.
+    StatesChanged,
+    VrrpExited(Exit),
+    /// The delay before the restart of the VRRP process has passed.
+    VrrpRestartDue,
+    /// The control process must be started.
+    ControlNeeded,
+    /// Commands received over D-Bus.
+    BusCommands(BTreeSet<BusOrder>),
+    /// The reply to the `vrrpd server` commands with these ids.
+    ServerReply(Vec<u32>, String),
+    /// An email from the checker process.
+    Mail(Alert),
+}
+
+impl Children {
+    /// `is_table_filled` is true if the IPVS table already holds the configured virtual servers, or there are none.
+    pub(crate) fn new(
+        vrrp: VrrpProcess,
+        checker: CheckerProcess,
+        bfd: BfdProcess,
+        control: ControlProcess,
+        is_table_filled: bool,
+    ) -> Self {
+        Self {
+            vrrp,
+            checker,
+            bfd,
+            control,
+            balanced: if is_table_filled { Balanced::All } else { Balanced::NotYet },
+        }
+    }
+
+    pub(crate) fn vrrp(&self) -> &VrrpProcess {
+        &self.vrrp
+    }
+
+    pub(crate) fn vrrp_mut(&mut self) -> &mut VrrpProcess {
+        &mut self.vrrp
+    }
+
+    pub(crate) fn control_mut(&mut self) -> &mut ControlProcess {
+        &mut self.control
+    }
+
+    /// Returns the availability of virtual servers that a new VRRP process starts with.
+    pub(crate) fn balanced(&self) -> Balanced {
+        self.balanced.clone()
+    }
+
+    /// Starts the BFD process if the configuration needs it.
+    pub(crate) fn start_bfd(&mut self) {
+        self.bfd.start();
+    }
+
+    /// Starts the checker process if the configuration needs it.
+    pub(crate) fn start_checker(&mut self) {
+        self.checker.start();
+    }
+
+    /// Starts a new VRRP process, which waits for its configuration. Returns what to do instead if that fails.
+    pub(crate) fn restart_vrrp(&mut self) -> Result<(), AfterExit> {
+        self.vrrp.restart()?;
+        self.control.record_vrrp_restart();
+        Ok(())
+    }
+
+    /// Applies a reloaded configuration to all children except the VRRP process. `node` is the node's name if it has no
+    /// `router_id`.
+    pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
+        self.bfd.configure(&config.model);
+        self.checker.configure(config);
+        self.update_sync_role();
+        self.control.configure(config, node);
+    }
+
+    /// Notifies the checker process if the instance that `lvs_sync_daemon` follows has entered or left MASTER.
+    pub(crate) fn update_sync_role(&mut self) {
+        self.checker.update_sync_role(self.vrrp.states());
+    }
+
+    /// Asks the checker and BFD processes, and optionally the VRRP process, to write a dump file.
+    pub(crate) fn dump(&mut self, dump: Dump, include_vrrp: bool) {
+        if include_vrrp {
+            self.vrrp.send(&Order::Dump(dump));
+        }
+        self.checker.dump(dump);
+        self.bfd.dump(dump);
+    }
+
+    /// Executes a `vrrpd server` command of the user `by`. Returns the outcome if it is known at once; otherwise
+    /// [`ChildrenEvent::ServerReply`] follows.
+    pub(crate) fn override_server(&mut self, id: u32, command: &ServerWish, by: String) -> Option<Outcome> {
+        match self.checker.override_server(id, command, by) {
+            Ok(reply) => reply.map(Outcome::Done),
+            Err(NotTaken::Unknown(message, did_you_mean)) => {
+                Some(Outcome::Refused { why: Refused::UnknownName, message, did_you_mean })
+            }
+            Err(NotTaken::Unwritten(error)) => {
+                Some(Outcome::NotDone(format!("nothing was changed: it cannot be written down: {error}")))
+            }
+        }
+    }
+
+    /// Waits for one event of any child. Returns `None` if it has been handled here. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Option<ChildrenEvent> {
+        tokio::select! {
+            biased;
+            event = self.vrrp.next() => match event {
+                Event::Message(report) => self.route_vrrp(report),
+                Event::Hung => None,
+                Event::Exited(exit) => Some(ChildrenEvent::VrrpExited(exit)),
+                Event::RestartDue => Some(ChildrenEvent::VrrpRestartDue),
+            },
+            // Second, because BFD neighbors wait only for milliseconds.
+            problems = self.bfd.next() => {
+                self.control.set_bfd_problems(problems);
+                None
+            }
+            event = self.checker.next() => self.route_checker(event),
+            event = self.control.next() => self.route_control(event),
+        }
+    }
+
+    fn route_vrrp(&mut self, report: Report) -> Option<ChildrenEvent> {
+        match report {
+            Report::Changes(changes) => {
+                self.update_sync_role();
+                self.control.record_changes(changes);
+                return Some(ChildrenEvent::StatesChanged);
+            }
+            Report::Rejections(rejections) => self.control.send(&News::Rejections(rejections)),
+            Report::Instances(status) => self.control.send(&News::Instances(status)),
+            Report::Steered(_) => {
+                // The next status request must show the effect of the command.
+                self.control.send(&News::Invalidate);
+                return Some(ChildrenEvent::Report(report));
+            }
+            _ => return Some(ChildrenEvent::Report(report)),
+        }
+        None
+    }
+
+    fn route_checker(&mut self, event: CheckerEvent) -> Option<ChildrenEvent> {
+        match event {
+            CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
+            CheckerEvent::Reply(ids, reply) => return Some(ChildrenEvent::ServerReply(ids, reply)),
+            CheckerEvent::Status(status) => self.control.send(&News::Servers(status)),
+            CheckerEvent::Changes(changes) => self.control.send(&News::Turns(changes)),
+            CheckerEvent::Balanced(balanced) => self.set_balanced(balanced),
+            CheckerEvent::Failed(reason) if self.balanced == Balanced::NotYet => {
+                self.set_balanced(Balanced::Except(reason))
+            }
+            // The kernel keeps balancing with the table that the process has filled.
+            CheckerEvent::Failed(_) => {}
+        }
+        None
+    }
+
+    fn set_balanced(&mut self, balanced: Balanced) {
+        if balanced != self.balanced {
+            self.vrrp.send(&Order::Balanced(balanced.clone()));
+            self.balanced = balanced;
+        }
+    }
+
+    fn route_control(&mut self, event: ControlEvent) -> Option<ChildrenEvent> {
+        match event {
+            ControlEvent::StartNeeded => return Some(ChildrenEvent::ControlNeeded),
+            ControlEvent::BusCommands(commands) => return Some(ChildrenEvent::BusCommands(commands)),
+            ControlEvent::Instances(first) => self.vrrp.send(&Order::Look(first)),
+            ControlEvent::Servers(from) => {
+                if let Some(status) = self.checker.request_status(from) {
+                    self.control.send(&News::Servers(status));
+                }
+            }
+        }
+        None
+    }
+
+    /// Whether a start or a command is in progress that an upgrade would interrupt.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.vrrp.is_settled() || self.checker.has_pending_commands()
+    }
+
+    /// Kills the children that must not run during an upgrade. The VRRP process and the active BFD process keep running.
+    pub(crate) async fn pause_for_upgrade(&mut self) {
+        self.checker.kill().await;
+        self.bfd.kill_standby().await;
+        self.control.kill().await;
+    }
+
+    /// Kills the checker, BFD and control processes before the previous binary is executed again.
+    pub(crate) async fn pause_for_rollback(&mut self) {
+        self.checker.kill().await;
+        self.bfd.kill().await;
+        self.control.kill().await;
+    }
+
+    /// Adds the checker's state and the history of state changes to an upgrade handover.
+    pub(crate) fn save(&self, handover: &mut Handover) {
+        handover.checker = self.checker.save();
+        handover.changes =
+            self.control.changes().filter_map(|change| serde_json::to_value(change).ok()).collect();
+    }
+
+    /// Keeps the children's descriptors open for the next binary, and records their numbers in `open`.
+    pub(crate) fn hand_over(&mut self, open: &mut Open, descriptors: &mut LeftOpen) -> io::Result<()> {
+        open.checkers = self.checker.pid_file().map(|file| descriptors.leave(file)).transpose()?;
+        let listeners = self.control.sockets().into_iter().map(|socket| descriptors.leave(socket));
+        open.listeners = listeners.collect::<io::Result<_>>()?;
+        open.bfd = Some(self.bfd.hand_over(descriptors)?);
+        self.vrrp.hand_over(open, descriptors)
+    }
+
+    /// Begins the shutdown of the checker process, which proceeds while the VRRP process stops. `keep_table` is `-I`.
+    pub(crate) fn begin_stop(&mut self, keep_table: bool) {
+        self.checker.begin_stop(keep_table);
+    }
+
+    /// Stops the BFD process and waits for the checker process. Call this after the VRRP process has stopped: it tracks BFD
+    /// sessions, and would otherwise run its notify scripts for their end.
+    pub(crate) async fn finish_stop(&mut self, send_mail: impl FnMut(Alert)) {
+        self.bfd.stop().await;
+        if let Some(last_status) = self.checker.finish_stop(send_mail).await {
+            self.control.send(&News::ServersRemoved(last_status));
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The overrides that `vrrpd server` sets for real servers. They are kept in a runtime file, so a drained
+//! server stays drained across reloads, crashes and restarts, until the override is removed or expires, or
+//! the host reboots.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+use tracing::{info, warn};
+use vrrpd_control::is_called;
+use vrrpd_model::config::Model;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::{ServerOrder, titles};
+
+use crate::daemon::process::run_files::RunFile;
+
+/// The JSON format of the override file, which other versions also read.
+#[derive(Debug, Default, Serialize, Deserialize)]
+//=> OverrideFile
+struct Written {
+    orders: Vec<ServerOrder>,
+}
+
+/// The current overrides of real servers, and their file.
+#[derive(Debug, Default)]
+//=> ServerOverrides
+pub(crate) struct ServerOrders {
+    file: Option<RunFile>,
+    orders: Vec<ServerOrder>,
+}
+
+/// Why a `vrrpd server` command has not been accepted.
+#[derive(Debug, PartialEq, Eq)]
+//=> OverrideError
+pub(crate) enum NotTaken {
+    /// No server has this name. Holds the error message and a similar name, if any.
+    Unknown(String, Option<String>),
+    /// The override file could not be written.
+    //=> WriteFailed
+    Unwritten(String),
+}
+
+impl ServerOrders {
+    /// Loads the overrides that a previous daemon has left. A damaged file is ignored, because using a
+    /// drained server is better than using none.
+    //=> load
+    pub(crate) fn left_in(file: Option<RunFile>) -> Self {
+        let Some(file) = file else { return Self::default() };
+        let read = file.read().and_then(|text| match text {
+            Some(text) => serde_json::from_slice::<Written>(&text).map_err(io::Error::from),
+            None => Ok(Written::default()),
+        });
+        let Written { orders } = read.unwrap_or_else(|error| {
+            warn!("real servers are as their file says; ignoring {file}: {error}");
+            Written::default()
+        });
+        Self { file: Some(file), orders }
+    }
+
+    pub(crate) fn all(&self) -> &[ServerOrder] {
+        &self.orders
+    }
+
+    /// Resolves the names in a command to the canonical names of a virtual server and one of its real
+    /// servers.
+    //=> resolve
+    pub(crate) fn meant(model: &Model, server: &str, real: &str) -> Result<(String, String), NotTaken> {
+        let unknown = |what: &str, name: &str, names: &[String]| {
+            let similar = vrrpd_model::text::nearest(name, names.iter().map(String::as_str));
+            NotTaken::Unknown(format!("no {what} \"{name}\""), similar.map(ToOwned::to_owned))
+        };
+        let all: Vec<(String, Vec<String>)> = titles(model).collect();
+        let mut matching = all.iter().filter(|(title, _)| is_called(title, server));
+        let Some((title, _)) = matching.next() else {
+            let names: Vec<String> = all.into_iter().map(|(title, _)| title).collect();
+            return Err(unknown("virtual server", server, &names));
+        };
+        if let Some((other, _)) = matching.find(|(other, _)| other != title) {
+            let message = format!("\"{server}\" may be {title} or {other}");
+            return Err(NotTaken::Unknown(message, None));
+        }
+        // The IPv4 and the IPv6 service of a fwmark have the same title.
+        let same_title = all.iter().filter(|(other, _)| other == title);
+        let reals: Vec<String> = same_title.flat_map(|(_, reals)| reals.clone()).collect();
+        match reals.iter().find(|name| is_called(name, real)) {
+            Some(real) => Ok((title.clone(), real.clone())),
+            None => Err(unknown(&format!("real server of {title} is called"), real, &reals)),
+        }
+    }
+
+    /// Sets or removes the override of a real server, and drops expired ones. Nothing changes if the file
+    /// cannot be written.
+    pub(crate) fn set(
+        &mut self,
+        now: Instant,
+        (server, real): (&str, &str),
+        order: Option<ServerOrder>,
+    ) -> Result<(), NotTaken> {
+        let is_kept = |known: &&ServerOrder| {
+            (known.server != server || known.real != real) && known.until.is_none_or(|until| until > now)
+        };
+        let orders: Vec<ServerOrder> = self.orders.iter().filter(is_kept).cloned().chain(order).collect();
+        self.write(&orders).map_err(|error| NotTaken::Unwritten(error.to_string()))?;
+        self.orders = orders;
+        Ok(())
+    }
+
+    /// Drops the overrides of servers that are not in `model`, and returns whether there were any.
+    //=> retain_configured
+    pub(crate) fn forget_others(&mut self, model: &Model) -> bool {
+        if self.orders.is_empty() {
+            return false;
+        }
+        let mut known = std::collections::HashMap::<String, Vec<String>>::new();
+        for (title, reals) in titles(model) {
+            known.entry(title).or_default().extend(reals);
+        }
+        let before = self.orders.len();
+        self.orders.retain(|order| {
+            let stays = known.get(&order.server).is_some_and(|reals| reals.contains(&order.real));
+            if !stays {
+                info!("{} of {} is gone, and so is its order: {order}", order.real, order.server);
+            }
+            stays
+        });
+        let has_dropped = self.orders.len() != before;
+        if has_dropped && let Err(error) = self.write(&self.orders) {
+            warn!("what was ordered for real servers cannot be written: {error}");
+        }
+        has_dropped
+    }
+
+    /// Writes the file, or removes it if there are no overrides. It is on a tmpfs, so no `fsync` is needed.
+    fn write(&self, orders: &[ServerOrder]) -> io::Result<()> {
+        let Some(file) = &self.file else {
+            return Err(io::Error::other("there is no memory that outlives the daemon"));
+        };
+        if orders.is_empty() {
+            file.remove();
+            return Ok(());
+        }
+        let text = serde_json::to_vec(&Written { orders: orders.to_vec() })?;
+        file.replace(&text).map(drop)
+    }
+}
+
+#[cfg(test)]
+#[path = "server_overrides_tests.rs"]
+mod tests;

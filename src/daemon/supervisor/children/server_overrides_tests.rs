@@ -1,0 +1,128 @@
+//! Tests of real server overrides and their file.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use vrrpd_config::{Request, read};
+use vrrpd_proto::balancer::ServerTask;
+
+use super::*;
+
+fn model(text: &str) -> Model {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("k.conf");
+    fs::write(&file, text).unwrap();
+    let request = Request::offline(&file);
+    read(&request).for_start().unwrap()
+}
+
+fn server(address: &str, protocol: &str, reals: &[&str]) -> String {
+    let reals: String = reals.iter().map(|real| format!("real_server {real} 80 {{\n}}\n")).collect();
+    format!("virtual_server {address} {{\nprotocol {protocol}\nlb_algo rr\nlb_kind NAT\n{reals}}}\n")
+}
+
+const NOW: Instant = Instant::from_nanos(1_000_000_000_000);
+const SERVER: &str = "10.0.0.100:80/tcp";
+
+fn drained(real: &str, until: Option<Instant>) -> ServerOrder {
+    ServerOrder {
+        server: SERVER.to_owned(),
+        real: real.to_owned(),
+        task: ServerTask::Drain,
+        by: "alice".to_owned(),
+        reason: None,
+        since: NOW,
+        until,
+    }
+}
+
+fn file(directory: &Path) -> Option<RunFile> {
+    RunFile::beside(&directory.join("vrrp.pid"), "servers")
+}
+
+#[test]
+//=> overrides_outlive_the_daemon_and_a_damaged_file_is_ignored
+fn what_was_ordered_outlives_the_daemon_and_a_damaged_file_is_none() {
+    let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let mut overrides = ServerOrders::left_in(file(directory.path()));
+    let hour = Some(NOW + Duration::from_secs(3600));
+    for (real, until) in [("10.0.0.5:80", None), ("10.0.0.6:80", hour)] {
+        overrides.set(NOW, (SERVER, real), Some(drained(real, until))).unwrap();
+    }
+    let mut next = ServerOrders::left_in(file(directory.path()));
+    assert_eq!(next.all(), overrides.all());
+    assert_eq!(next.all().len(), 2);
+    // A write drops the overrides that have expired.
+    let later = NOW + Duration::from_secs(7200);
+    next.set(later, (SERVER, "10.0.0.7:80"), None).unwrap();
+    assert_eq!(next.all(), [drained("10.0.0.5:80", None)]);
+    fs::write(directory.path().join("vrrp.pid.servers"), "{\"orders\":[{").unwrap();
+    assert_eq!(ServerOrders::left_in(file(directory.path())).all(), []);
+    next.set(later, (SERVER, "10.0.0.5:80"), None).unwrap();
+    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0, "the empty file is removed");
+    drop(directory);
+    let unwritten = next.set(NOW, (SERVER, "10.0.0.5:80"), Some(drained("10.0.0.5:80", None)));
+    assert!(matches!(unwritten, Err(NotTaken::Unwritten(_))));
+    assert_eq!(next.all(), [], "nothing was changed");
+}
+
+#[test]
+//=> removing_a_server_drops_its_override
+fn a_server_that_left_the_file_takes_its_order_along() {
+    let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let mut overrides = ServerOrders::left_in(file(directory.path()));
+    for real in ["10.0.0.5:80", "10.0.0.6:80"] {
+        overrides.set(NOW, (SERVER, real), Some(drained(real, None))).unwrap();
+    }
+    let both = model(&server("10.0.0.100 80", "TCP", &["10.0.0.5", "10.0.0.6"]));
+    assert!(!overrides.forget_others(&both));
+    assert!(overrides.forget_others(&model(&server("10.0.0.100 80", "TCP", &["10.0.0.6"]))));
+    assert_eq!(ServerOrders::left_in(file(directory.path())).all(), [drained("10.0.0.6:80", None)]);
+}
+
+#[test]
+fn names_are_found_and_wrong_ones_get_a_hint() {
+    let reals = ["10.0.0.5", "10.0.0.6"];
+    let text = server("10.0.0.100 80", "TCP", &reals)
+        + &server("10.0.0.100 80", "UDP", &reals)
+        + &server("fwmark 3", "TCP", &reals);
+    let model = model(&text);
+    let meant = |server, real| ServerOrders::meant(&model, server, real);
+    let found = Ok((SERVER.to_owned(), "10.0.0.5:80".to_owned()));
+    assert_eq!(meant(SERVER, "10.0.0.5:80"), found);
+    assert!(meant("fwmark:3", "10.0.0.6:80").is_ok());
+    let hint = |name: &str| Some(name.to_owned());
+    for (server, real, message, suggestion) in [
+        ("fwmark:4", "10.0.0.5:80", "no virtual server \"fwmark:4\"", hint("fwmark:3")),
+        (
+            "fwmark:3",
+            "10.0.0.7:80",
+            "no real server of fwmark:3 is called \"10.0.0.7:80\"",
+            hint("10.0.0.5:80"),
+        ),
+        (
+            "10.0.0.100:80",
+            "10.0.0.5:80",
+            "\"10.0.0.100:80\" may be 10.0.0.100:80/tcp or 10.0.0.100:80/udp",
+            None,
+        ),
+    ] {
+        assert_eq!(meant(server, real), Err(NotTaken::Unknown(message.to_owned(), suggestion)));
+    }
+}
+
+#[test]
+fn a_fwmark_used_by_both_families_accepts_the_real_servers_of_either() {
+    let ipv4 = server("fwmark 5", "TCP\nip_family inet", &["10.0.0.5"]);
+    let model = model(&(ipv4 + &server("fwmark 5", "TCP\nip_family inet6", &["fd00::5"])));
+    let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let mut overrides = ServerOrders::left_in(file(directory.path()));
+    for real in ["10.0.0.5:80", "[fd00::5]:80"] {
+        let (server, found) = ServerOrders::meant(&model, "fwmark:5", real).unwrap();
+        assert_eq!(found, real);
+        let order = ServerOrder { server: server.clone(), ..drained(real, None) };
+        overrides.set(NOW, (&server, real), Some(order)).unwrap();
+    }
+    assert!(!overrides.forget_others(&model));
+}

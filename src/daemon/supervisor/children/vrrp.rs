@@ -1,0 +1,244 @@
+//! Supervision of the VRRP process. The state that survives its crash is kept by `recovery`.
+
+use std::future::pending;
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{debug, error, info};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::units::Instant;
+use vrrpd_sys::kernel::DeadlineTimer;
+use vrrpd_sys::log::LogSettings;
+
+use crate::cli::exit;
+use crate::daemon::ipc::state_file::StateFile;
+use crate::daemon::ipc::vrrp::{Order, Report};
+use crate::daemon::process::child::Child;
+use crate::daemon::process::exec::LeftOpen;
+use crate::daemon::process::pid_files::ChildPidFile;
+use crate::daemon::process::respawn::{Restart, RestartPolicy};
+use crate::daemon::process::role::Role;
+use crate::daemon::process::supervised::{Event, Exit, KILL_TIMEOUT, Supervised, WorkerKind};
+use crate::daemon::supervisor::upgrade::Open;
+use crate::daemon::systemd;
+
+/// Time that the VRRP process gets at shutdown beyond the timeouts of its notify scripts.
+const STOP_GRACE: Duration = Duration::from_secs(1);
+
+/// What each VRRP process receives at its start.
+struct Kind {
+    log: LogSettings,
+    states: Arc<StateFile>,
+    /// The socket on which the BFD process publishes session states.
+    sessions: OwnedFd,
+    /// Triggers the heartbeat check. The process postpones it with each heartbeat, so an idle supervisor never wakes up.
+    check_timer: DeadlineTimer,
+    /// The socket to the rollback process while an upgrade is unconfirmed.
+    rollback: Option<OwnedFd>,
+}
+
+impl WorkerKind for Kind {
+    type ToWorker = Order;
+    type FromWorker = Report;
+    const NAME: &'static str = "the worker";
+    const RESTART: RestartPolicy = RestartPolicy::Limited;
+
+    fn spawn(&mut self) -> io::Result<Child<Order, Report>> {
+        self.states.reset_sign()?;
+        let (role, stdout) = (Role::Vrrp(self.log.clone()), Stdio::from(self.states.share()?));
+        let mut descriptors = vec![self.sessions.as_fd(), self.check_timer.as_fd()];
+        descriptors.extend(self.rollback.as_ref().map(AsFd::as_fd));
+        Ok(Child::spawn("VRRP", &role, stdout, &descriptors)?.with_heartbeat(self.states.clone()))
+    }
+
+    async fn wait_for_check(&mut self, deadline: Instant) {
+        if let Err(error) = self.check_timer.set(Some(deadline)) {
+            debug!("a worker that hangs will be noticed late: {error}");
+            return pending().await;
+        }
+        drop(self.check_timer.expired().await);
+    }
+}
+
+/// The supervised VRRP process.
+pub(crate) struct VrrpProcess {
+    process: Supervised<Kind>,
+    /// The process has been killed on purpose, so its exit is not a crash.
+    is_being_replaced: bool,
+    /// Some VRRP process has completed its startup, which proves that the configuration and the permissions work.
+    has_been_ready: bool,
+}
+
+/// What the supervisor must do after the VRRP process has exited or could not be started.
+pub(crate) enum AfterExit {
+    /// Start a new process that resumes the states of the old one. The VIPs stay, and peers notice nothing.
+    Resume,
+    /// Start a new process with all instances in INIT, because the old one has released everything.
+    StartClean,
+    /// Remove the VIPs, because peers receive no adverts and will take over. With `Ok` a delayed restart has been scheduled;
+    /// an error is the exit status with which the daemon gives up.
+    Release(Result<(), u8>),
+}
+
+impl VrrpProcess {
+    /// Starts the first VRRP process, which waits for its configuration. Requires a tokio runtime.
+    pub(crate) fn start(
+        log: LogSettings,
+        states: Arc<StateFile>,
+        sessions: OwnedFd,
+        rollback: Option<OwnedFd>,
+        pid_file: ChildPidFile,
+    ) -> io::Result<Self> {
+        let kind = Kind { log, states, sessions, check_timer: DeadlineTimer::new()?, rollback };
+        let mut process = Supervised::new(kind, pid_file);
+        process.try_start()?;
+        Ok(Self { process, is_being_replaced: false, has_been_ready: false })
+    }
+
+    /// Starts a new process in place of one that has exited. Returns what to do instead if that fails.
+    pub(crate) fn restart(&mut self) -> Result<(), AfterExit> {
+        self.process.try_start().map_err(|error| {
+            if shortage::is_shortage(&error) {
+                shortage::report("Cannot start the VRRP process, retrying", &error);
+                return self.wait_for_resources();
+            }
+            error!("cannot start the worker: {error}");
+            self.after_crash(Duration::ZERO, AfterExit::Resume)
+        })
+    }
+
+    /// Decides what follows an exit of the process. `may_restart` is false with `--dont-respawn`.
+    pub(crate) fn handle_exit(&mut self, Exit { status, lifetime }: Exit, may_restart: bool) -> AfterExit {
+        if std::mem::take(&mut self.is_being_replaced) {
+            return AfterExit::Resume;
+        }
+        Supervised::<Kind>::log_unexpected_exit(status);
+        let code = status.code().and_then(|code| u8::try_from(code).ok());
+        match code {
+            // The first process could not start and has logged why.
+            Some(code @ (1 | 2 | 4)) if !self.has_been_ready => AfterExit::Release(Err(code)),
+            Some(exit::SHORTAGE) if !self.has_been_ready => AfterExit::Release(Err(exit::FATAL)),
+            _ if !may_restart => {
+                error!("the worker is not started again");
+                AfterExit::Release(Err(exit::FATAL))
+            }
+            Some(exit::SHORTAGE) => self.wait_for_resources(),
+            // The process was sent SIGTERM, and has released its VIPs and run its notify scripts.
+            Some(exit::OK) => self.after_crash(lifetime, AfterExit::StartClean),
+            _ => self.after_crash(lifetime, AfterExit::Resume),
+        }
+    }
+
+    fn after_crash(&mut self, lifetime: Duration, immediately: AfterExit) -> AfterExit {
+        match self.process.schedule_restart(lifetime) {
+            Restart::Now => immediately,
+            Restart::After(_) => AfterExit::Release(Ok(())),
+            Restart::Never => AfterExit::Release(Err(exit::FATAL)),
+        }
+    }
+
+    /// A resource shortage is not a crash loop, so the start is retried without limit.
+    fn wait_for_resources(&mut self) -> AfterExit {
+        self.process.retry_later();
+        AfterExit::Release(Ok(()))
+    }
+
+    /// Kills the process so that a new one starts with privileges that this one has dropped.
+    pub(crate) fn replace(&mut self) {
+        info!("Another worker takes over, with the privileges that the configuration needs now");
+        self.is_being_replaced = true;
+        self.process.kill();
+    }
+
+    /// Confirms an upgrade: the process no longer leaves the VIPs to the rollback process if the supervisor dies.
+    pub(crate) fn confirm_upgrade(&mut self) {
+        self.process.send(&Order::Stay);
+        self.process.kind_mut().rollback = None;
+    }
+
+    /// Whether any VRRP process has completed its startup since this binary began to run.
+    pub(crate) fn has_been_ready(&self) -> bool {
+        self.has_been_ready
+    }
+
+    /// Whether a process exists. There is none while a delayed restart is pending.
+    pub(crate) fn is_running(&self) -> bool {
+        self.process.is_running()
+    }
+
+    /// Whether the first startup is complete and no restart is in progress.
+    pub(super) fn is_settled(&self) -> bool {
+        self.has_been_ready && !self.is_being_replaced && self.is_running()
+    }
+
+    pub(super) fn states(&self) -> &StateFile {
+        &self.process.kind().states
+    }
+
+    pub(crate) fn send(&mut self, message: &Order) {
+        self.process.send(message);
+    }
+
+    /// Kills the process if its heartbeat is overdue, and returns whether it was.
+    pub(crate) fn kill_if_hung(&mut self) -> bool {
+        self.process.kill_if_hung()
+    }
+
+    /// Waits for the next event. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Event<Report> {
+        let event = self.process.next().await;
+        self.has_been_ready |= matches!(event, Event::Message(Report::Ready));
+        event
+    }
+
+    /// Keeps the state file and the process's socket open for the next binary. The process keeps running.
+    pub(super) fn hand_over(&self, open: &mut Open, descriptors: &mut LeftOpen) -> io::Result<()> {
+        open.states = descriptors.leave(self.states().share()?)?;
+        open.worker = self.process.hand_over(descriptors)?;
+        Ok(())
+    }
+
+    /// Asks the process to stop, and kills it if it takes much longer than `expected`. Returns whether it stopped cleanly.
+    pub(crate) async fn stop(&mut self, expected: Duration, mut on_report: impl FnMut(Report)) -> bool {
+        let limit = expected + STOP_GRACE;
+        systemd::extend(limit + KILL_TIMEOUT);
+        self.process.send(&Order::Stop);
+        if let Some(status) = self.process.wait_for_exit(limit, &mut on_report).await {
+            return check_exit(status);
+        }
+        self.process.force_stop(on_report).await;
+        false
+    }
+
+    /// Asks the process to stop, and waits for as long as it sends heartbeats. Returns whether it stopped cleanly.
+    ///
+    /// No fixed timeout would cover a service start in progress, probes, and services that a reload has removed. The process
+    /// enforces the timeout of each action itself.
+    pub(crate) async fn stop_unless_hung(
+        &mut self,
+        expected: Duration,
+        mut on_report: impl FnMut(Report),
+    ) -> bool {
+        self.process.send(&Order::Stop);
+        while self.is_running() && !self.process.kill_if_hung() {
+            let next_check = self.process.time_to_next_check();
+            systemd::extend(next_check + expected + STOP_GRACE);
+            if let Some(status) = self.process.wait_for_exit(next_check, &mut on_report).await {
+                return check_exit(status);
+            }
+        }
+        self.process.kill_and_wait(on_report).await;
+        false
+    }
+}
+
+/// Returns whether the VRRP process exited successfully, and logs its status if not.
+fn check_exit(status: ExitStatus) -> bool {
+    if !status.success() {
+        Supervised::<Kind>::log_unexpected_exit(status);
+    }
+    status.success()
+}

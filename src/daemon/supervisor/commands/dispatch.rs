@@ -1,0 +1,276 @@
+//! Translates operator commands into requests to the supervisor, and tracks each one until its reply has been sent.
+
+use std::io;
+use std::os::fd::{BorrowedFd, OwnedFd};
+use std::sync::Arc;
+
+use tracing::{info, warn};
+use vrrpd_control::{Order, Outcome, Refused, STEERING, ServerWish, outcome_of};
+use vrrpd_model::config::{GlobalDefs, InstanceKey};
+use vrrpd_proto::engine::{Ordered, Remark, ServiceAction, Steer, Steered, Task, Unmanaged};
+use vrrpd_sys::kernel;
+
+use super::admin_state::{Duties, Then};
+use super::socket::{OrderNumber, Received, Steering, Who};
+use crate::daemon::process::pid_paths::PidPaths;
+
+/// The command socket, the commands in progress, and the administrative state.
+pub(crate) struct Commands {
+    socket: Steering,
+    admin_state: Duties,
+    /// Commands that the VRRP process has not answered yet.
+    awaiting_vrrp: Vec<OrderNumber>,
+    /// `vrrpd reload` commands that the reload in progress will answer.
+    awaiting_reload: Vec<OrderNumber>,
+    /// `vrrpd reload` commands that arrived too late for the reload in progress.
+    awaiting_next_reload: Vec<OrderNumber>,
+    /// The problems that the reload in progress has found in the configuration, one per line.
+    reload_problems: Vec<String>,
+}
+
+/// An operator command that another part of the supervisor must execute.
+pub(crate) enum Request {
+    /// `vrrpd upgrade`, with the client's connection, on which the new binary replies.
+    Upgrade {
+        id: OrderNumber,
+        by: Who,
+        connection: Option<OwnedFd>,
+    },
+    Reload {
+        id: OrderNumber,
+        by: Who,
+    },
+    /// `vrrpd server`, for the checker process.
+    Server {
+        id: OrderNumber,
+        by: Who,
+        command: ServerWish,
+    },
+    /// A command for the VRRP process.
+    Vrrp(Steer),
+}
+
+impl Request {
+    /// Creates a request to announce the VIPs of these instances, for which no reply is sent.
+    pub(crate) fn announce(names: Vec<String>) -> Self {
+        Self::Vrrp(vrrp_command(OrderNumber::default(), names, Task::Announce, Remark::default()))
+    }
+}
+
+impl Commands {
+    /// Loads the administrative state. [`Self::configure`] opens the command socket, or uses the `inherited` one after an
+    /// upgrade.
+    pub(crate) fn new(paths: &PidPaths, inherited: Option<OwnedFd>) -> Self {
+        Self {
+            socket: Steering::new(paths.control_socket().with_file_name(STEERING), inherited),
+            admin_state: Duties::of(&paths.worker),
+            awaiting_vrrp: Vec::new(),
+            awaiting_reload: Vec::new(),
+            awaiting_next_reload: Vec::new(),
+            reload_problems: Vec::new(),
+        }
+    }
+
+    /// Opens or closes the command socket according to `control` and `control_group`.
+    pub(crate) fn configure(&mut self, global: &GlobalDefs) {
+        self.socket.follow(global);
+    }
+
+    /// Returns the listening socket, so that an upgrade can hand it over.
+    pub(crate) fn socket(&self) -> Option<BorrowedFd<'_>> {
+        self.socket.socket()
+    }
+
+    /// Whether a command or a write is in progress that an upgrade would interrupt.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.awaiting_vrrp.is_empty() || self.admin_state.is_writing()
+    }
+
+    /// Sends the reply to a command.
+    pub(crate) fn reply(&mut self, id: OrderNumber, outcome: Outcome) {
+        self.socket.answer(id, outcome);
+    }
+
+    /// Waits for a command or for the end of a write. Returns `None` if the supervisor has nothing to do. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Option<Request> {
+        tokio::select! {
+            biased;
+            (then, result) = self.admin_state.written() => self.continue_after_write(then, result),
+            received = self.socket.next() => self.translate(received),
+        }
+    }
+
+    fn translate(&mut self, Received { id, command, by, connection }: Received) -> Option<Request> {
+        let (names, task, remark) = match command {
+            Order::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
+            Order::Reload {} => return Some(Request::Reload { id, by }),
+            Order::Server(command) => return Some(Request::Server { id, by, command }),
+            Order::Service { name, action, lasts } => {
+                info!("{action} of service {} requested by {by}", name.escape_debug());
+                // Times are stored in whole seconds. Monitoring must not resume early, in the middle of manual work.
+                (vec![name], Task::Service(action), remark(&by, lasts.map(|seconds| seconds + 1)))
+            }
+            Order::Announce { names, .. } => {
+                info!("announcements of {} asked for by {by}", describe(&names));
+                (names, Task::Announce, Remark::default())
+            }
+            Order::Fenced { names } => {
+                info!("{} switched off: so says {by}", describe(&names));
+                (names, Task::ConfirmFenced, Remark::default())
+            }
+            Order::Switchover { names, back: true, .. } => {
+                info!("the way back of {} asked for by {by}", describe(&names));
+                (names, Task::Return, Remark::default())
+            }
+            Order::Switchover { names, release, force, lasts, .. } => {
+                info!("switchover of {} asked for by {by}", describe(&names));
+                let task =
+                    if force { Task::ForceSwitchOver { release } } else { Task::SwitchOver { release } };
+                (names, task, remark(&by, lasts))
+            }
+            Order::Maintenance { on: false, names, .. } => {
+                info!("end of the maintenance of {} asked for by {by}", describe(&names));
+                (names, Task::LeaveMaintenance, Remark::default())
+            }
+            Order::Maintenance { names, reason, lasts, until_boot, release, force, .. } => {
+                info!("maintenance of {} asked for by {by}", describe(&names));
+                (
+                    names,
+                    Task::EnterMaintenance { release, force },
+                    Remark { reason, until_boot, ..remark(&by, lasts) },
+                )
+            }
+        };
+        let must_persist =
+            matches!(task, Task::EnterMaintenance { .. } | Task::Service(ServiceAction::Unmanage));
+        let command = vrrp_command(id, names, task, remark);
+        if must_persist {
+            // These states must survive a reboot, so the command starts only if its result can be saved.
+            self.admin_state.begin(command);
+            return None;
+        }
+        Some(Request::Vrrp(command))
+    }
+
+    fn continue_after_write(&mut self, then: Then, result: io::Result<()>) -> Option<Request> {
+        let file = self.admin_state.file().display();
+        let failure = result.err().map(|error| format!("{file} cannot be written: {error}"));
+        match (then, failure) {
+            (Then::Begin(command), None) => return Some(Request::Vrrp(command)),
+            (Then::Begin(command), Some(failure)) => {
+                self.reply(command.number, Outcome::NotDone(failure + "; nothing was changed"));
+            }
+            (Then::Answer(id, mut outcome), failure) => {
+                if let (Outcome::Done(text) | Outcome::NotDone(text), Some(failure)) = (&mut outcome, failure)
+                {
+                    *text = format!("{text}\n{failure}; this will not outlive the daemon");
+                }
+                self.reply(id, outcome);
+            }
+            (Then::Nothing, None) => {}
+            (Then::Nothing, Some(failure)) => warn!("{failure}"),
+        }
+        None
+    }
+
+    /// Records that a command is being sent to the VRRP process. If none is running, refuses the command and returns false.
+    pub(crate) fn await_vrrp(&mut self, id: OrderNumber, is_running: bool) -> bool {
+        if is_running {
+            self.awaiting_vrrp.push(id);
+        } else {
+            self.reply(id, Outcome::refused(Refused::Unanswered, "no worker runs that could do it"));
+        }
+        is_running
+    }
+
+    /// Replies with the results from the VRRP process, once the administrative state that they changed is on disk.
+    pub(crate) fn vrrp_answered(&mut self, results: Vec<(OrderNumber, Steered)>) {
+        for (id, result) in results {
+            self.awaiting_vrrp.retain(|pending| *pending != id);
+            self.admin_state.answer(id, outcome_of(&result));
+        }
+    }
+
+    /// Fails the commands that the VRRP process had not answered when it exited.
+    pub(crate) fn vrrp_exited(&mut self) {
+        for id in std::mem::take(&mut self.awaiting_vrrp) {
+            let message = "the worker died meanwhile, another one goes on; nothing of the order counts";
+            self.reply(id, Outcome::NotDone(message.to_owned()));
+        }
+    }
+
+    /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
+    pub(crate) fn admin_state(&self) -> (Vec<(InstanceKey, Ordered)>, Unmanaged) {
+        (self.admin_state.kept(), self.admin_state.unmanaged())
+    }
+
+    /// Replaces and saves the administrative states of instances.
+    pub(crate) fn set_instance_states(&mut self, states: Vec<(InstanceKey, Ordered)>) {
+        self.admin_state.note(states);
+    }
+
+    /// Replaces and saves the unmanaged services.
+    pub(crate) fn set_unmanaged(&mut self, services: Unmanaged) {
+        self.admin_state.set_unmanaged(services);
+    }
+
+    /// Defers the reply to `vrrpd reload` until the end of the current reload if `is_covered`, or else of the next one.
+    pub(crate) fn await_reload(&mut self, id: OrderNumber, is_covered: bool) {
+        if is_covered { &mut self.awaiting_reload } else { &mut self.awaiting_next_reload }.push(id);
+    }
+
+    /// Assigns all waiting `vrrpd reload` commands to the reload that starts now.
+    pub(crate) fn reload_started(&mut self) {
+        self.awaiting_reload.append(&mut self.awaiting_next_reload);
+        self.reload_problems.clear();
+    }
+
+    /// Stores the problems of the configuration for the replies to `vrrpd reload`.
+    pub(crate) fn set_reload_problems(&mut self, lines: Vec<String>) {
+        self.reload_problems = lines;
+    }
+
+    /// Makes the commands of a reload that was cut short wait for the next one.
+    pub(crate) fn reload_superseded(&mut self) {
+        self.awaiting_next_reload.append(&mut self.awaiting_reload);
+    }
+
+    /// Replies to the commands of the reload that has ended. `failure` is the reason if the configuration was rejected.
+    pub(crate) fn reload_finished(&mut self, failure: Option<&str>) {
+        let mut lines = std::mem::take(&mut self.reload_problems);
+        lines.push(failure.unwrap_or("the configuration runs").to_owned());
+        let text = lines.join("\n");
+        let outcome = if failure.is_some() { Outcome::NotDone(text) } else { Outcome::Done(text) };
+        for id in std::mem::take(&mut self.awaiting_reload) {
+            self.reply(id, outcome.clone());
+        }
+    }
+}
+
+fn vrrp_command(number: OrderNumber, names: Vec<String>, task: Task, remark: Remark) -> Steer {
+    Steer { number, names, task, remark: Arc::new(remark) }
+}
+
+/// Records the user, the time and the optional duration in seconds of a command with a lasting effect, for `vrrpd status`.
+fn remark(by: &Who, duration: Option<u64>) -> Remark {
+    let at = kernel::unix_time().as_secs();
+    Remark {
+        at,
+        by: by.short(),
+        until: duration.map(|seconds| at.saturating_add(seconds)),
+        ..Remark::default()
+    }
+}
+
+/// Formats the instance names of a command for the log.
+fn describe(names: &[String]) -> String {
+    const MAX_SHOWN: usize = 8;
+    let more = names.len().saturating_sub(MAX_SHOWN);
+    // Escaped, so that a client cannot forge log lines.
+    let shown = names[..names.len() - more].join(", ").escape_debug().to_string();
+    match (names.len(), more) {
+        (0, _) => "all instances".to_owned(),
+        (_, 0) => shown,
+        _ => format!("{shown} and {more} more"),
+    }
+}

@@ -1,0 +1,7 @@
+//! Operator commands: the socket that receives them, their replies, and the administrative state that they change.
+
+mod admin_state;
+mod dispatch;
+mod socket;
+
+pub(super) use dispatch::{Commands, Request};

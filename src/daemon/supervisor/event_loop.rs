@@ -1,0 +1,801 @@
+//! The supervisor's event loop, and the steps that involve more than one of its parts.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::io;
+use std::path::PathBuf;
+
+use tracing::{error, info};
+use vrrpd_control::{BusOrder, Outcome, Refused};
+use vrrpd_model::config::Model;
+use vrrpd_proto::vrrp::{Past, State};
+use vrrpd_sys::log::{LogAside, LogHandle, LogSettings};
+use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Hooks, Mailer};
+use vrrpd_sys::{kernel, os};
+
+use super::children::{
+    AfterExit, BfdProcess, CheckerProcess, Children, ChildrenEvent, ControlProcess, VrrpProcess,
+};
+use super::commands::{Commands, Request};
+use super::global_script;
+use super::recovery::Recovery;
+use super::reload::{Reload, ReloadEvent};
+use super::service_status::ServiceStatus;
+use super::upgrade::{
+    Handover, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
+};
+use crate::cli::{Options, exit};
+use crate::daemon::ipc::vrrp::{Order, Report, Start, StoredConfig, WorkerConfig};
+use crate::daemon::process::background::Caller;
+use crate::daemon::process::exec::LeftOpen;
+use crate::daemon::process::heartbeat;
+use crate::daemon::process::pid_files::PidFiles;
+use crate::daemon::process::signals::{self, Signalled, Signals};
+use crate::daemon::process::supervised::Exit;
+use crate::daemon::workers::config_reader::LoadedConfig;
+use crate::daemon::workers::vrrp::privileges;
+use crate::daemon::{dumps, systemd};
+use crate::dump::{Dump, DumpFile, DumpWriter};
+
+/// Number of VRRP processes that are started, one after another, to finish stopping services after a crash at shutdown.
+const STOP_ATTEMPTS: usize = 3;
+
+/// The log settings of the child processes.
+pub(crate) struct Logs {
+    pub(crate) vrrp: LogSettings,
+    pub(crate) checker: LogSettings,
+    pub(crate) bfd: LogSettings,
+    pub(crate) control: LogSettings,
+}
+
+/// What the startup code has read and opened for the supervisor.
+pub(crate) struct Startup {
+    pub(crate) logs: Logs,
+    /// The supervisor's own log.
+    pub(crate) log: Option<LogHandle>,
+    /// The working directory at startup, against which relative paths on the command line are resolved.
+    pub(crate) directory: Option<PathBuf>,
+    pub(crate) config: WorkerConfig,
+    pub(crate) envelope: Envelope,
+    pub(crate) fifos: FifoFiles,
+    pub(crate) pid_files: PidFiles,
+    pub(crate) caller: Caller,
+    /// Present if this binary was executed by an upgrade or a rollback.
+    pub(crate) inherited: Option<InheritedState>,
+}
+
+/// The daemon's main process.
+pub(crate) struct Supervisor<'a> {
+    options: &'a Options,
+    /// The running configuration.
+    config: StoredConfig,
+    children: Children,
+    reload: Reload,
+    upgrade: Upgrade,
+    commands: Commands,
+    recovery: Recovery,
+    service: ServiceStatus,
+    signals: Signals,
+    /// The notify FIFOs, which the supervisor holds open so that no line is lost when a worker crashes.
+    fifos: FifoFiles,
+    /// Sends email from this process, because the SMTP server may be slow and the last email outlives the VRRP process.
+    mailer: Mailer,
+    /// Decides which events of VRRP instances cause an email.
+    alerts: Alerts,
+    dumps: DumpWriter,
+    pid_files: PidFiles,
+    /// The foreground process that waits for the result of the startup.
+    caller: Caller,
+    log: Option<LogHandle>,
+    /// The thread that writes the log file. Dropping it flushes the log.
+    log_thread: Option<LogAside>,
+}
+
+impl<'a> Supervisor<'a> {
+    /// Opens the control sockets and starts the VRRP process, which waits for its configuration. Requires a tokio runtime.
+    pub(crate) fn new(options: &'a Options, startup: Startup) -> io::Result<Self> {
+        let Startup {
+            logs,
+            log,
+            directory,
+            mut config,
+            envelope,
+            mut fifos,
+            mut pid_files,
+            caller,
+            mut inherited,
+        } = startup;
+        let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
+        let previous = inherited.as_ref();
+        let handover = previous.map(InheritedState::handover);
+        let model = &config.model;
+        let inherited_bfd = previous.and_then(InheritedState::bfd);
+        let (bfd, sessions) =
+            BfdProcess::new(logs.bfd, model, options.without_bfd, inherited_bfd, pid_files.bfd())?;
+        let signals = Signals::new()?;
+
+        let mut recovery = Recovery::new(&pid_files.paths().worker, !options.without_vrrp, model, handover)?;
+        let rollback = previous.map_or(Ok(None), InheritedState::rollback_socket)?;
+        let vrrp = VrrpProcess::start(
+            logs.vrrp,
+            recovery.states().clone(),
+            sessions.vrrp,
+            rollback,
+            pid_files.vrrp(),
+        )?;
+        if handover.is_none() {
+            recovery.clean_up_predecessor(model);
+            kernel::write_initial_contents(&model.track_files);
+        }
+        fifos.settle(&mut config.permissions);
+
+        let listeners = previous.map(InheritedState::listeners).unwrap_or_default();
+        let mut control =
+            ControlProcess::new(logs.control, pid_files.paths().control_socket(), listeners, &changes);
+        control.configure(&config, &options.config_id);
+        let mut commands =
+            Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
+        commands.configure(&model.global);
+
+        let mut checker = CheckerProcess::new(logs.checker, &config, &mut pid_files, sessions.checker);
+        if let Some(handover) = handover {
+            checker.restore(&config, handover);
+        }
+        let is_table_filled =
+            handover.is_some_and(|handover| handover.checker.has_filled_table) || config.pools.is_empty();
+        Ok(Self {
+            options,
+            service: ServiceStatus::new()?,
+            children: Children::new(vrrp, checker, bfd, control, is_table_filled),
+            reload: Reload::new(model, handover),
+            mailer: Mailer::start(envelope),
+            alerts: Alerts::new(model.global.mail.faults),
+            config: StoredConfig::new(config),
+            upgrade: Upgrade::new(inherited, directory),
+            commands,
+            recovery,
+            signals,
+            fifos,
+            dumps: DumpWriter::default(),
+            pid_files,
+            caller,
+            log_thread: log.as_ref().map(LogHandle::write_aside),
+            log,
+        })
+    }
+
+    /// Runs until the daemon is stopped or gives up, then sends the remaining notifications. An error is the exit status.
+    pub(crate) async fn supervise(mut self) -> Result<(), u8> {
+        let result = self.run().await;
+        if let Some(inherited) = self.upgrade.inherited() {
+            inherited.dismiss_rollback_process();
+        }
+        systemd::stopping();
+        self.recovery.finish(self.options.keep_at_stop);
+        systemd::extend(Mailer::AT_STOP);
+        tokio::join!(self.fifos.finish(), self.mailer.finish(), self.children.control_mut().stop());
+        if let Some(script) = &self.config.global.process.shutdown {
+            let mut permissions = self.config.config.unpack().permissions;
+            global_script::run("shutdown_script", script, &mut permissions, pending()).await;
+        }
+        info!("Stopped {}", self.options.name.with_version());
+        // The children hold their own pid files, which must be removed before the daemon's.
+        drop(self.children);
+        drop(self.pid_files);
+        self.caller.tell(result.err().unwrap_or(exit::OK));
+        result
+    }
+
+    async fn run(&mut self) -> Result<(), u8> {
+        self.start_children().await;
+        loop {
+            tokio::select! {
+                biased;
+                // First, so that a storm of signals cannot hide the death of the VRRP process.
+                event = self.children.next() => if let Some(event) = event {
+                    self.handle_child(event).await?;
+                },
+                request = self.commands.next() => if let Some(request) = request {
+                    self.handle_request(request);
+                },
+                signal = self.signals.next() => match signal {
+                    Signalled::Terminate | Signalled::Interrupt => break,
+                    Signalled::Hangup => self.request_reload(),
+                    Signalled::Dump(dump) => self.dump(dump),
+                },
+                event = self.reload.next(&mut self.fifos) => self.advance_reload(event),
+                result = self.upgrade.preflight_finished() => if let Err(error) = result {
+                    self.fail_upgrade(&error);
+                },
+                () = self.service.due() => self.notify_systemd(),
+            }
+            if let Err(error) = self.advance_upgrade().await {
+                self.fail_upgrade(&error);
+            }
+        }
+        self.stop().await;
+        Ok(())
+    }
+
+    async fn start_children(&mut self) {
+        if self.config.global.place.disable_local_igmp {
+            self.recovery.disable_local_igmp();
+        }
+        let resumed = match self.upgrade.inherited() {
+            Some(inherited) => {
+                let model = self.config.config.unpack().model;
+                let records = inherited.cut_over(&model).await;
+                self.recovery.inherit(&model, inherited.handover(), &records)
+            }
+            None => self.recovery.take_resumed(),
+        };
+        self.run_vrrp(resumed, false);
+        self.children.update_sync_role();
+        self.children.start_bfd();
+        // After an upgrade, `vrrp_ready` starts the checker process.
+        if self.upgrade.inherited().is_none() {
+            self.children.start_checker();
+        }
+    }
+
+    /// An error is the exit status with which the daemon gives up.
+    async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), u8> {
+        match event {
+            ChildrenEvent::Report(report) => self.handle_report(report),
+            ChildrenEvent::StatesChanged => self.service.states_changed(),
+            ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
+            ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
+            ChildrenEvent::ControlNeeded => {
+                self.children.control_mut().start(&self.config.unpack(), &self.options.config_id);
+                os::give_memory_back();
+            }
+            ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
+            ChildrenEvent::ServerReply(ids, reply) => {
+                for id in ids {
+                    self.commands.reply(id, Outcome::Done(reply.clone()));
+                }
+            }
+            ChildrenEvent::Mail(alert) => self.mailer.alert(&alert),
+        }
+        Ok(())
+    }
+
+    fn handle_report(&mut self, report: Report) {
+        let changes_settings = matches!(report, Report::Settings(_));
+        match record(report, &mut self.recovery, &mut self.alerts, &mut self.mailer) {
+            None if changes_settings => self.write_inventory(),
+            Some(Report::Ready) => self.vrrp_ready(),
+            Some(Report::CannotBegin(reason)) => {
+                self.caller.hear(&format!("the worker cannot go on: {reason}"));
+                if let Some(inherited) = self.upgrade.inherited() {
+                    inherited.set_start_error(reason);
+                }
+            }
+            Some(Report::Reloaded) => {
+                self.complete_reload();
+                self.start_queued_reload();
+            }
+            Some(Report::NotReloaded(reason)) => {
+                self.revert_reload();
+                self.reject_reload(Some(reason));
+            }
+            Some(Report::ReloadWanted) => self.request_reload(),
+            Some(Report::Duties(states)) => self.commands.set_instance_states(states),
+            Some(Report::Unmanaged(services)) => self.commands.set_unmanaged(services),
+            Some(Report::Steered(results)) => self.commands.vrrp_answered(results),
+            Some(Report::Interfaces(names)) => self.reload.record_interfaces(names),
+            // `record` and `Children` have handled these.
+            None
+            | Some(
+                Report::Memories(_)
+                | Report::Settings(_)
+                | Report::Proven(_)
+                | Report::Notices(_)
+                | Report::Changes(_)
+                | Report::Rejections(_)
+                | Report::Instances(_),
+            ) => {}
+        }
+    }
+
+    fn handle_request(&mut self, request: Request) {
+        match request {
+            Request::Vrrp(command) => {
+                let vrrp = self.children.vrrp_mut();
+                if self.commands.await_vrrp(command.number, vrrp.is_running()) {
+                    vrrp.send(&Order::Steer(command));
+                }
+            }
+            Request::Server { id, by, command } => {
+                if let Some(outcome) = self.children.override_server(id, &command, by.to_string()) {
+                    self.commands.reply(id, outcome);
+                }
+            }
+            Request::Reload { id, .. } if self.upgrade.has_begun() => {
+                let message = "an upgrade is under way, which reads the file as well";
+                self.commands.reply(id, Outcome::refused(Refused::Busy, message));
+            }
+            Request::Reload { id, by } => {
+                info!("reload asked for by {by}");
+                self.commands.await_reload(id, self.can_start_reload() || self.reload.has_yet_to_read());
+                self.request_reload();
+            }
+            // Only the user who installs binaries may decide which one runs.
+            Request::Upgrade { id, by, .. } if !by.is_root() => {
+                let message = "only root may have another program take over";
+                self.commands.reply(id, Outcome::refused(Refused::NotPermitted, message));
+            }
+            Request::Upgrade { id, .. } if !self.upgrade.is_idle() => {
+                self.commands.reply(id, Outcome::refused(Refused::Busy, "an upgrade is under way"));
+            }
+            Request::Upgrade { id, by, connection } => {
+                info!("upgrade asked for by {by}");
+                self.upgrade.request(id, connection);
+            }
+        }
+    }
+
+    fn handle_bus_commands(&mut self, commands: impl IntoIterator<Item = BusOrder>) {
+        let mut announced = Vec::new();
+        for command in commands {
+            match command {
+                BusOrder::PrintData => {
+                    info!("Printing VRRP data on DBus request");
+                    self.dump(Dump::Data);
+                }
+                BusOrder::PrintStats => {
+                    info!("Printing VRRP stats on DBus request");
+                    self.dump(Dump::Stats);
+                }
+                BusOrder::PrintStatsClear => {
+                    info!("Printing and clearing VRRP stats on DBus request");
+                    self.dump(Dump::StatsThenClear);
+                }
+                BusOrder::Announce(name) => announced.push(name),
+                BusOrder::Reload => {
+                    info!("reload asked for on D-Bus");
+                    self.request_reload();
+                }
+            }
+        }
+        if !announced.is_empty() {
+            info!("announcements asked for on D-Bus");
+            self.handle_request(Request::announce(announced));
+        }
+    }
+
+    fn dump(&mut self, dump: Dump) {
+        if dump == Dump::Data {
+            self.dumps.write(DumpFile::ParentData, dumps::of_supervisor(&self.config.global));
+        }
+        // With `-C`, the VRRP dump files belong to another daemon.
+        self.children.dump(dump, !self.options.without_vrrp);
+    }
+
+    /// Pings the watchdog and updates the status line, unless the VRRP process hangs.
+    fn notify_systemd(&mut self) {
+        if self.children.vrrp_mut().kill_if_hung() {
+            return;
+        }
+        // A rollback process pings the watchdog itself.
+        if !self.upgrade.has_rollback_process() {
+            self.service.ping();
+        }
+        if self.children.vrrp().has_been_ready() {
+            self.service.show(self.recovery.summary());
+        }
+    }
+
+    // The life cycle of the VRRP process.
+
+    /// Sends a new VRRP process its configuration and the states to resume. `is_stopping` keeps it from starting services.
+    fn run_vrrp(&mut self, past: Vec<Past>, is_stopping: bool) {
+        if !self.children.vrrp().has_been_ready() && !self.upgrade.has_rollback_process() {
+            systemd::extend(heartbeat::PATIENCE_AT_START);
+        }
+        let (duties, unmanaged) = self.commands.admin_state();
+        let start = Start {
+            config: self.config.config.clone(),
+            past,
+            settings: self.recovery.changed_settings(),
+            proven: self.recovery.proven_checks(),
+            duties,
+            unmanaged,
+            balanced: self.children.balanced(),
+            takeover_file: self.recovery.states().takeover_file(),
+            is_stopping,
+        };
+        self.children.vrrp_mut().send(&Order::Run(start));
+        self.write_inventory();
+    }
+
+    fn vrrp_ready(&mut self) {
+        info!("Startup complete");
+        if let Some(inherited) = self.upgrade.take_inherited() {
+            // The VRRP process first: until it is confirmed, it leaves the VIPs to the rollback process if this one dies.
+            self.children.vrrp_mut().confirm_upgrade();
+            // Not started earlier, because it would empty the IPVS table if this binary died before a rollback.
+            self.children.start_checker();
+            inherited.complete();
+            os::give_memory_back();
+        }
+        systemd::ready();
+        if !self.caller.tell(exit::OK) {
+            signals::end_ourselves();
+        }
+        self.service.show(self.recovery.summary());
+        if self.reload.is_idle() {
+            // If the previous VRRP process died during a reload, this one has started with the new configuration.
+            self.commands.reload_finished(None);
+        }
+        self.start_queued_reload();
+    }
+
+    async fn vrrp_exited(&mut self, exit: Exit) -> Result<(), u8> {
+        self.roll_back(&format!("its worker ended ({})", exit.status)).await;
+        self.commands.vrrp_exited();
+        match self.children.vrrp_mut().handle_exit(exit, !self.options.dont_respawn) {
+            AfterExit::Resume => self.restart_vrrp(self.resume_states(), false),
+            AfterExit::StartClean => self.restart_vrrp(Vec::new(), false),
+            AfterExit::Release(result) => {
+                self.remove_vips();
+                result
+            }
+        }
+    }
+
+    /// Starts a new VRRP process that resumes `past`. If that fails, removes the VIPs and retries later. An error is the exit
+    /// status with which the daemon gives up.
+    fn restart_vrrp(&mut self, past: Vec<Past>, is_stopping: bool) -> Result<(), u8> {
+        if let Some(config) = self.reload.take_applying() {
+            // The previous process may have applied any part of the reload, so the new configuration takes effect.
+            let mut new = config.unpack();
+            self.recovery.remove_difference(&self.config.config.unpack().model, &new.model);
+            self.config = config;
+            self.configure(&mut new);
+        }
+        // The new process numbers its instances from scratch.
+        self.alerts = Alerts::new(self.config.global.mail.faults);
+        while let Err(next) = self.children.restart_vrrp() {
+            if let AfterExit::Release(result) = next {
+                self.remove_vips();
+                return result;
+            }
+        }
+        self.run_vrrp(past, is_stopping);
+        Ok(())
+    }
+
+    fn resume_states(&self) -> Vec<Past> {
+        self.recovery.resume_states(&self.config.config.unpack().model)
+    }
+
+    /// Unpacks the configurations whose entries may be in the kernel: the running one, and the new one during a reload.
+    fn models(&self) -> Vec<Model> {
+        let configs = [Some(&self.config), self.reload.applying()];
+        configs.into_iter().flatten().map(|config| config.config.unpack().model).collect()
+    }
+
+    fn write_inventory(&self) {
+        self.recovery.write_inventory(self.models());
+        os::give_memory_back();
+    }
+
+    /// Removes the VIPs and everything else that a dead VRRP process has left in the kernel.
+    fn remove_vips(&mut self) {
+        let has_services = !self.config.longest_stop.is_zero();
+        if has_services && self.recovery.states().records().count(State::Master) > 0 {
+            error!(
+                "Releasing the VIPs without a VRRP process to stop the services: they may still be running here"
+            );
+        }
+        self.recovery.remove_all(&self.models());
+        self.children.update_sync_role();
+    }
+
+    // Reload.
+
+    fn can_start_reload(&self) -> bool {
+        self.reload.is_idle() && self.children.vrrp().has_been_ready() && !self.upgrade.has_begun()
+    }
+
+    /// Starts a reload, or queues it if none can start now.
+    fn request_reload(&mut self) {
+        if self.can_start_reload() { self.start_reload() } else { self.reload.enqueue() }
+    }
+
+    fn start_queued_reload(&mut self) {
+        if self.reload.take_queued() {
+            self.request_reload();
+        }
+    }
+
+    fn start_reload(&mut self) {
+        info!("Reloading ...");
+        systemd::reloading();
+        self.commands.reload_started();
+        self.reload.start(self.options, &self.config);
+    }
+
+    fn advance_reload(&mut self, event: ReloadEvent) {
+        match event {
+            ReloadEvent::Due => self.request_reload(),
+            ReloadEvent::Read(result) => {
+                self.commands.set_reload_problems(
+                    (*result).as_ref().map(|findings| findings.lines()).unwrap_or_default(),
+                );
+                match self.reload.validate(*result, &self.config) {
+                    Ok(()) => self.fifos.end_readers(),
+                    Err(error) => self.reject_reload(error.reason()),
+                }
+            }
+            ReloadEvent::Ready(config) => self.send_reload(*config),
+        }
+    }
+
+    /// Prepares email, the FIFOs and the inventory for a new configuration, and sends it to the VRRP process.
+    fn send_reload(&mut self, mut loaded: LoadedConfig) {
+        if loaded.needs_names {
+            loaded = loaded.with_instances();
+        }
+        let LoadedConfig { mut model, instances, needs_names, pools, permissions, envelope } = loaded;
+        self.recovery.apply_proven_checks(&mut model);
+        self.mailer.reload(envelope);
+        self.alerts.set_faults(model.global.mail.faults);
+        let config = if needs_names {
+            StoredConfig::new(WorkerConfig::new(model, pools, permissions, &mut self.fifos))
+        } else {
+            let config =
+                WorkerConfig::with_names(model, !instances.is_empty(), pools, permissions, &mut self.fifos);
+            StoredConfig::with_instances(config, instances)
+        };
+        self.recovery.extend_inventory(&self.config.config, &config.config);
+        systemd::extend(heartbeat::PATIENCE_AT_START);
+        self.children.vrrp_mut().send(&Order::Reload(config.config.clone()));
+        self.reload.set_applying(config);
+    }
+
+    /// Undoes [`Self::send_reload`] after the VRRP process has rejected the configuration.
+    fn revert_reload(&mut self) {
+        drop(self.reload.take_applying());
+        let WorkerConfig { model, mut permissions, .. } = self.config.config.unpack();
+        self.mailer.reload(Envelope::new(&model.global));
+        self.alerts.set_faults(model.global.mail.faults);
+        self.fifos.prepare(&model.global.fifos, &permissions);
+        self.fifos.settle(&mut permissions);
+        self.write_inventory();
+    }
+
+    /// Reports a reload that has changed nothing. `reason` is `None` if the log already explains it.
+    fn reject_reload(&mut self, reason: Option<String>) {
+        let reason = reason.map_or(String::new(), |reason| format!(": {reason}"));
+        if self.reload.was_superseded() {
+            info!("the configuration is read again for the next reload{reason}");
+            self.commands.reload_superseded();
+        } else {
+            let retry = if self.reload.will_retry() { "; the reload will be retried" } else { "" };
+            let message =
+                format!("the new configuration is not usable; the old one stays in force{reason}{retry}");
+            error!("{message}");
+            self.commands.reload_finished(Some(&message));
+            self.children.control_mut().record_reload(false);
+        }
+        systemd::ready();
+        self.start_queued_reload();
+    }
+
+    /// Makes the configuration that the VRRP process has confirmed the running one.
+    fn complete_reload(&mut self) {
+        let Some(config) = self.reload.take_applying() else { return };
+        let old_privileges = privileges::needed(&self.config.config.without_instances());
+        self.config = config;
+        // Done first, so that only one configuration is unpacked at a time: this is the peak memory use of a reload.
+        self.write_inventory();
+        let mut config = self.config.unpack();
+        if !privileges::needed(&config).is_subset(&old_privileges) {
+            // A process cannot regain the capabilities that it has dropped.
+            self.children.vrrp_mut().replace();
+        }
+        self.configure(&mut config);
+        self.children.control_mut().record_reload(true);
+        info!("Reload complete");
+        self.commands.reload_finished(None);
+        systemd::ready();
+        self.service.show(self.recovery.summary());
+        drop(config);
+        os::give_memory_back();
+    }
+
+    /// Applies a new running configuration to everything except the VRRP process.
+    fn configure(&mut self, config: &mut WorkerConfig) {
+        self.reload.configure(&config.model);
+        self.fifos.settle(&mut config.permissions);
+        self.recovery.retain_instances(&config.model);
+        self.children.configure(config, &self.options.config_id);
+        self.commands.configure(&config.model.global);
+    }
+
+    // Upgrade.
+
+    /// Takes the next step of a requested upgrade, unless that would interrupt something. Does not return if the new binary
+    /// is executed.
+    async fn advance_upgrade(&mut self) -> Result<(), UpgradeError> {
+        if !self.reload.is_idle() || self.children.is_busy() || self.commands.is_busy() {
+            return Ok(());
+        }
+        match self.upgrade.next_step() {
+            None => {}
+            Some(Step::Preflight) => self.upgrade.start_preflight(&self.handover())?,
+            Some(Step::Reload) => self.start_reload(),
+            Some(Step::Execute(binary)) => {
+                let source = self.switch_to(&binary).await;
+                return Err(UpgradeError::Execute { version: binary.version().to_owned(), source });
+            }
+        }
+        Ok(())
+    }
+
+    fn fail_upgrade(&mut self, error: &UpgradeError) {
+        if let Some((id, outcome)) = self.upgrade.fail(error) {
+            self.commands.reply(id, outcome);
+        }
+        self.start_queued_reload();
+    }
+
+    /// Collects the state for the next binary, without descriptors.
+    fn handover(&self) -> Handover {
+        let model = self.config.unpack().whole().model;
+        let mut handover = Handover::new(&model, self.pid_files.paths());
+        handover.fifos =
+            self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
+        self.reload.save(&mut handover);
+        self.recovery.save(&model, &mut handover);
+        self.children.save(&mut handover);
+        handover
+    }
+
+    /// Pauses the supervisor's work and executes the new binary. If that fails, resumes the work and returns the error.
+    async fn switch_to(&mut self, binary: &NewBinary) -> io::Error {
+        info!("{} takes over", binary.version());
+        systemd::reloading();
+        let envelope = Envelope::new(&self.config.global);
+        // The new binary restarts the FIFO scripts. Unread lines stay in the FIFOs.
+        self.stop_fifo_scripts().await;
+        std::mem::replace(&mut self.mailer, Mailer::start(envelope.clone())).finish().await;
+        self.children.pause_for_upgrade().await;
+        self.signals.leave_to_next().await;
+        if self.reload.take_queued() {
+            signals::ask_for_reload();
+        }
+        self.log_thread = None;
+        let Err(error) = self.execute(binary, envelope);
+        self.resume_after_failed_exec();
+        error
+    }
+
+    fn execute(&mut self, binary: &NewBinary, envelope: Envelope) -> io::Result<Infallible> {
+        let mut descriptors = LeftOpen::default();
+        let mut handover = self.handover();
+        for (fifo, (_, file, _)) in handover.fifos.iter_mut().zip(self.fifos.held()) {
+            fifo.open = descriptors.leave(file)?;
+        }
+        let open = &mut handover.open;
+        let [daemon, vrrp] = self.pid_files.descriptors();
+        open.pid_files = [descriptors.leave(daemon)?, descriptors.leave(vrrp)?];
+        open.command_socket = self.commands.socket().map(|socket| descriptors.leave(socket)).transpose()?;
+        self.children.hand_over(open, &mut descriptors)?;
+        let WorkerConfig { model, pools, permissions, .. } = self.config.unpack();
+        let running = PreparedConfig { model, pools, permissions, envelope, warnings: Vec::new() };
+        self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
+    }
+
+    /// Executes the previous binary again if an upgrade to this one is unconfirmed. Returns if not, or if that fails.
+    async fn roll_back(&mut self, reason: &str) {
+        if self.upgrade.inherited().is_none_or(|inherited| inherited.is_rollback()) {
+            return;
+        }
+        self.stop_fifo_scripts().await;
+        self.children.pause_for_rollback().await;
+        self.signals.leave_to_next().await;
+        self.log_thread = None;
+        if let Some(inherited) = self.upgrade.inherited() {
+            inherited.roll_back(reason);
+        }
+        self.resume_after_failed_exec();
+    }
+
+    async fn stop_fifo_scripts(&mut self) {
+        self.fifos.end_readers();
+        self.fifos.readers_have_ended().await;
+    }
+
+    fn resume_after_failed_exec(&mut self) {
+        self.log_thread = self.log.as_ref().map(LogHandle::write_aside);
+        signals::let_through();
+        self.fifos.settle(&mut self.config.unpack().permissions);
+        self.children.start_bfd();
+        self.children.start_checker();
+        systemd::ready();
+    }
+
+    // Shutdown.
+
+    async fn stop(&mut self) {
+        info!("Stopping");
+        systemd::stopping();
+        self.reload.cancel();
+        self.fifos.stop();
+        self.children.begin_stop(self.options.keep_ipvs);
+        let has_takeovers =
+            !self.config.longest_stop.is_zero() || self.recovery.states().records().has_takeovers();
+        let is_clean =
+            if has_takeovers { self.stop_with_services().await } else { self.stop_without_services().await };
+        if !is_clean && !self.options.keep_at_stop {
+            self.remove_vips();
+        }
+        self.children.finish_stop(|alert| self.mailer.alert(&alert)).await;
+    }
+
+    /// Stops the VRRP process and returns whether its VIPs are gone. If it crashes as MASTER, a new one is started to send
+    /// the priority 0 adverts that spare the peers their timeout.
+    async fn stop_without_services(&mut self) -> bool {
+        // The VIPs were removed when the restart was postponed.
+        if !self.children.vrrp().is_running() || self.stop_vrrp(false).await {
+            return true;
+        }
+        let past = self.resume_states();
+        past.iter().any(|past| past.state == State::Master)
+            && self.restart_to_stop(past)
+            && self.stop_vrrp(false).await
+    }
+
+    /// Stops a VRRP process that has takeovers, and returns whether it stopped cleanly. If it crashes or hangs, a new one
+    /// adopts the running agent and stops the remaining services.
+    async fn stop_with_services(&mut self) -> bool {
+        if self.children.vrrp().is_running() && self.stop_vrrp(true).await {
+            return true;
+        }
+        for _ in 0..STOP_ATTEMPTS {
+            if !self.restart_to_stop(self.resume_states()) {
+                break;
+            }
+            if self.stop_vrrp(true).await {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Starts a VRRP process during the shutdown, and returns whether that has succeeded.
+    fn restart_to_stop(&mut self, past: Vec<Past>) -> bool {
+        self.restart_vrrp(past, !self.options.keep_at_stop).is_ok() && self.children.vrrp().is_running()
+    }
+
+    /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
+    async fn stop_vrrp(&mut self, has_services: bool) -> bool {
+        let scripts = Hooks::longest_stop(self.config.global.child_wait_time);
+        let on_report = |report| drop(record(report, &mut self.recovery, &mut self.alerts, &mut self.mailer));
+        let vrrp = self.children.vrrp_mut();
+        if has_services {
+            vrrp.stop_unless_hung(scripts + self.config.longest_stop, on_report).await
+        } else {
+            vrrp.stop(scripts, on_report).await
+        }
+    }
+}
+
+/// Handles the reports of the VRRP process that matter even during a shutdown: recovery state, and events that may cause an
+/// email. Returns any other report.
+fn record(
+    report: Report,
+    recovery: &mut Recovery,
+    alerts: &mut Alerts,
+    mailer: &mut Mailer,
+) -> Option<Report> {
+    let report = recovery.record(report)?;
+    let Report::Notices(notices) = &report else { return Some(report) };
+    for alert in notices.iter().filter_map(|(id, notice)| alerts.alert(*id, notice)) {
+        mailer.alert(&alert);
+    }
+    None
+}

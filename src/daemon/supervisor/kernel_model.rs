@@ -1,0 +1,96 @@
+//! The part of a configuration that describes kernel state, as the inventory and the upgrade handover store
+//! it for other versions.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer};
+use vrrpd_model::config::{
+    Authentication, Balancing, FirewallTable, GlobalDefs, Model, RouteTable, Statics, VirtualServer,
+    VirtualServerGroup, VrrpInstance,
+};
+use vrrpd_model::units::IfName;
+
+/// Reduces `model` to its instances, static entries and firewall table, without passwords or notify scripts.
+//=> kernel_part
+pub(super) fn bare(mut model: Model) -> Model {
+    let no_hooks = Arc::default();
+    // Modified in place: there may be thousands, and most are not shared.
+    for instance in &mut model.instances {
+        let bare = Arc::make_mut(instance);
+        bare.authentication = Authentication::None;
+        bare.notify = Arc::clone(&no_hooks);
+    }
+    Model {
+        global: GlobalDefs { firewall: model.global.firewall, ..GlobalDefs::default() },
+        instances: model.instances,
+        statics: model.statics,
+        ..Model::default()
+    }
+}
+
+/// The interfaces that instances, static entries and link settings name; names may repeat.
+pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
+    let instances = || model.instances.iter();
+    let own = instances().flat_map(|instance| instance.interface.iter().chain(&instance.vrf));
+    let tracked = instances().flat_map(|instance| &instance.track_interfaces).map(|tracked| &tracked.name);
+    let addresses = instances().flat_map(|instance| instance.all_addresses()).chain(&model.statics.addresses);
+    let routes = instances().flat_map(|instance| &instance.routes).chain(&model.statics.routes);
+    let rules = instances().flat_map(|instance| &instance.rules).chain(&model.statics.rules);
+    own.chain(tracked)
+        .chain(addresses.flat_map(|address| &address.dev))
+        .chain(routes.flat_map(|route| {
+            let vrf = match &route.table {
+                RouteTable::Vrf(name) => Some(name),
+                RouteTable::Number(_) => None,
+            };
+            route.dev.iter().chain(route.next_hops.iter().flat_map(|hop| &hop.dev)).chain(vrf)
+        }))
+        .chain(rules.flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing)))
+        .chain(model.announce_limits.groups.iter().flat_map(|group| &group.interfaces))
+        .chain(model.link_delays.iter().map(|delay| &delay.name))
+        .chain(model.linkbeats.iter().map(|(name, _)| name))
+}
+
+/// The fields that are read from a stored `Model`. All others are ignored and get their defaults.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+//=> StoredModel
+struct Text {
+    global: Global,
+    instances: Vec<Arc<VrrpInstance>>,
+    statics: Statics,
+    virtual_server_groups: Vec<VirtualServerGroup>,
+    virtual_servers: Vec<VirtualServer>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+//=> StoredGlobal
+struct Global {
+    firewall: FirewallTable,
+    balancing: Balancing,
+}
+
+impl From<Text> for Model {
+    fn from(stored: Text) -> Self {
+        let Text { global: Global { firewall, balancing }, .. } = stored;
+        Self {
+            global: GlobalDefs { firewall, balancing, ..GlobalDefs::default() },
+            instances: stored.instances,
+            statics: stored.statics,
+            virtual_server_groups: stored.virtual_server_groups,
+            virtual_servers: stored.virtual_servers,
+            ..Self::default()
+        }
+    }
+}
+
+/// Deserializes one stored `Model`.
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(stored: D) -> Result<Model, D::Error> {
+    Text::deserialize(stored).map(Model::from)
+}
+
+/// Deserializes a list of stored `Model`s.
+pub(super) fn deserialize_all<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Model>, D::Error> {
+    Ok(Vec::<Text>::deserialize(deserializer)?.into_iter().map(Model::from).collect())
+}

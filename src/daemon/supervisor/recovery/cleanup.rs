@@ -1,0 +1,141 @@
+//! Removal of addresses, routes, rules and interfaces by the supervisor, when no VRRP process is left to do
+//! it.
+
+use std::fmt::Display;
+
+use nix::net::if_::if_nametoindex;
+use tracing::{error, warn};
+use vrrpd_model::config::{FirewallTable, Model, Route, Rule, VirtualAddress};
+use vrrpd_model::units::{IfIndex, IfName};
+use vrrpd_proto::vrrp::{InterfaceAddress, InterfaceRoute, Routing};
+use vrrpd_sys::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnRemovals, RoutingTables};
+
+/// The addresses, routes, rules and firewall table that a configuration adds to the kernel.
+#[derive(Default)]
+//=> KernelEntries
+pub(crate) struct Leftovers {
+    addresses: Vec<InterfaceAddress>,
+    routing: Vec<Routing>,
+    firewall: Option<FirewallTable>,
+}
+
+impl Leftovers {
+    /// Returns the entries of `model` that exist only in MASTER state, and its firewall table.
+    pub(crate) fn virtual_of(model: &Model) -> Self {
+        let firewall = (!model.global.process.without_vrrp).then(|| model.global.firewall.clone());
+        let mut leftovers = Self { firewall, ..Self::default() };
+        for instance in &model.instances {
+            for address in instance.all_addresses() {
+                leftovers.address(address, instance.device_of(address));
+            }
+            leftovers.routing(&instance.routes, &instance.rules);
+        }
+        leftovers
+    }
+
+    /// Returns all entries of `model`, including the static ones.
+    pub(crate) fn all_of(model: &Model) -> Self {
+        let mut leftovers = Self::virtual_of(model);
+        for address in &model.statics.addresses {
+            leftovers.address(address, address.dev.as_ref());
+        }
+        leftovers.routing(&model.statics.routes, &model.statics.rules);
+        leftovers
+    }
+
+    /// Drops the entries that `other` has too.
+    pub(crate) fn except(mut self, other: &Self) -> Self {
+        self.addresses.retain(|address| !other.addresses.contains(address));
+        self.routing.retain(|routing| !other.routing.contains(routing));
+        self.firewall = self.firewall.filter(|table| other.firewall.as_ref() != Some(table));
+        self
+    }
+
+    /// Removes the entries from the kernel: first rules and routes, then addresses, then the firewall table.
+    pub(crate) fn remove(&self) {
+        if !self.routing.is_empty() {
+            match RoutingTables::new() {
+                Ok(mut tables) => complain(&tables.remove(None, &self.routing)),
+                Err(error) => warn!("virtual routes and rules may stay behind: {error}"),
+            }
+        }
+        if !self.addresses.is_empty() {
+            let removed = Addresses::new(OwnRemovals::default())
+                .and_then(|mut addresses| addresses.remove_found(&self.addresses));
+            match removed {
+                Ok(failed) => complain(&failed),
+                Err(error) => warn!("virtual addresses may stay behind: {error}"),
+            }
+        }
+        // The firewall goes last, so that no VIP accepts packets just before its removal.
+        if let Some(table) = &self.firewall {
+            Firewall::sweep_now(table);
+        }
+    }
+
+    fn address(&mut self, address: &VirtualAddress, device: Option<&IfName>) {
+        let interface = device.and_then(index);
+        let placed = interface.map(|interface| InterfaceAddress { interface, address: address.clone() });
+        self.addresses.extend(placed);
+    }
+
+    fn routing(&mut self, routes: &[Route], rules: &[Rule]) {
+        self.routing.extend(routes.iter().filter_map(placed_route));
+        self.routing.extend(rules.iter().map(|rule| Routing::Rule(Box::new(rule.clone()))));
+    }
+}
+
+/// Removes the interfaces that were created for `model` and that `successor` does not need, and restores the
+/// sysctls that were `changed` for them. Returns the sysctls that remain changed.
+pub(crate) fn remove_interfaces(
+    model: &Model,
+    successor: Option<&Model>,
+    changed: &[ChangedSetting],
+) -> Vec<ChangedSetting> {
+    let stay = successor.map(Model::own_interfaces).unwrap_or_default();
+    let mut gone = model.own_interfaces();
+    gone.retain(|own| !stay.iter().any(|other| other.is_same_as(own) && other.name == own.name));
+    let changed = changed.to_vec();
+    let stays =
+        |name: &IfName| successor.is_some_and(|successor| successor.promoted().any(|other| other == name));
+    let demoted: Vec<&IfName> = model.promoted().filter(|name| !stays(name)).collect();
+    if gone.is_empty() && demoted.is_empty() {
+        return changed;
+    }
+    let mut own_interfaces = match OwnInterfaces::new(changed.clone()) {
+        Ok(own_interfaces) => own_interfaces,
+        Err(error) => {
+            warn!("interfaces may stay behind: {error}");
+            return changed;
+        }
+    };
+    for own in &gone {
+        if let Err(error) = own_interfaces.remove(own) {
+            error!("interface {} stays behind: {error}", own.name);
+        }
+    }
+    demoted.into_iter().for_each(|name| own_interfaces.demote_secondaries(name));
+    own_interfaces.changed_settings().unwrap_or(changed)
+}
+
+//=> log_failures
+fn complain(failed: &[(usize, impl Display)]) {
+    failed.iter().for_each(|(_, error)| error!("cannot remove what is virtual: {error}"));
+}
+
+/// Resolves the interfaces of a route. Returns `None` if one is gone, because the kernel has then removed the
+/// route.
+//=> resolve_route
+fn placed_route(route: &Route) -> Option<Routing> {
+    let number = |dev: &Option<IfName>| match dev {
+        Some(name) => index(name).map(Some),
+        None => Some(None),
+    };
+    let hops: Option<Vec<_>> = route.next_hops.iter().map(|hop| number(&hop.dev)).collect();
+    let placed = InterfaceRoute { interface: number(&route.dev)?, hops: hops?, route: route.clone() };
+    Some(Routing::Route(Box::new(placed)))
+}
+
+fn index(name: &IfName) -> Option<IfIndex> {
+    if_nametoindex(name.as_str()).ok().and_then(IfIndex::new)
+}

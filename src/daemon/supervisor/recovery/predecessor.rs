@@ -1,0 +1,132 @@
+//! Startup after all processes of a daemon were killed. An instance that was MASTER resumes if its peers
+//! cannot have noticed yet; everything else is removed from the kernel before any instance starts.
+
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tracing::{error, info, warn};
+use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::vrrp::{Memory, Past, State};
+use vrrpd_sys::kernel::{self, ChangedSetting};
+
+use super::cleanup::{Leftovers, remove_interfaces};
+use super::inventory::Inventory;
+use crate::daemon::ipc::state_file::{Record, Records, last_sign};
+use crate::daemon::process::heartbeat::Heartbeat;
+use crate::daemon::process::procfs::Stat;
+use crate::daemon::process::run_files::RunFile;
+use crate::daemon::systemd;
+
+/// Time for a worker without a supervisor to remove its VIPs, unless it has services to stop. Its notify scripts may take longer.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The states and the inventory that a killed daemon has left; empty if there was none.
+#[derive(Debug, Default)]
+pub(crate) struct Predecessor {
+    records: Records,
+    inventory: Inventory,
+}
+
+impl Predecessor {
+    /// Waits for the exit of the previous daemon's VRRP process, then reads its runtime files.
+    pub(crate) fn find(states: Option<&RunFile>, inventory: Option<&RunFile>) -> Self {
+        if let Some(states) = states {
+            wait_for_worker(states);
+        }
+        Self { records: Records::left_in(states), inventory: Inventory::left_in(inventory) }
+    }
+
+    /// Returns the instances of `model` that can resume as MASTER at `now`, and the initial content of the
+    /// state file.
+    pub(crate) fn resumable(&self, model: &Model, now: Instant) -> (Vec<Past>, Records) {
+        let resumed = |instance: &Arc<VrrpInstance>| {
+            let key = instance.key();
+            let record = self.records.of(&key)?;
+            // The VIPs were unattended meanwhile, so this limit is stricter than the peers'
+            // Master_Down_Interval.
+            let is_recent = now.since(record.last_advert) < instance.advert_interval.duration() * 2;
+            // A master whose VIPs wait for services is recorded in another state. The worker decides whether it resumes.
+            let may_be_master = record.state == State::Master || may_withhold(model, instance, record);
+            (may_be_master && is_recent).then(|| past(instance, record, Memory::default()))
+        };
+        let resumed: Vec<_> = model.instances.iter().filter_map(resumed).collect();
+        let records = self.records.resumed(&resumed);
+        (resumed, records)
+    }
+
+    /// Removes from the kernel what belongs neither to `resumed` nor to the static entries of `model`.
+    /// Returns the sysctls that remain changed.
+    //=> clean_up
+    pub(crate) fn clear_away(&self, model: &Model, resumed: &[Past]) -> Vec<ChangedSetting> {
+        let stays = |instance: &&Arc<VrrpInstance>| {
+            resumed.iter().any(|past| past.key == instance.key() && past.state == State::Master)
+        };
+        let stays = Leftovers::all_of(&Model {
+            instances: model.instances.iter().filter(stays).cloned().collect(),
+            statics: model.statics.clone(),
+            global: model.global.clone(),
+            ..Model::default()
+        });
+        // There may be no inventory, for example after keepalived.
+        Leftovers::virtual_of(model).except(&stays).remove();
+        let mut settings = self.inventory.settings.clone();
+        for old in &self.inventory.models {
+            Leftovers::all_of(old).except(&stays).remove();
+            settings = remove_interfaces(old, Some(model), &settings);
+        }
+        settings
+    }
+}
+
+/// Waits for a worker whose supervisor was killed. It advertises and calls agents until its services have stopped, so no other
+/// worker may run meanwhile.
+fn wait_for_worker(states: &RunFile) {
+    let Some(file) = states.still_held_after(EXIT_TIMEOUT) else { return };
+    if Records::left_in(Some(states)).has_takeovers() {
+        info!("Waiting for the worker of the previous daemon to stop its services");
+        let mut heartbeat = Heartbeat::new(kernel::now());
+        while !heartbeat.hangs(kernel::now(), last_sign(&file)) {
+            let next_check = heartbeat.next().since(kernel::now());
+            systemd::extend(next_check + EXIT_TIMEOUT);
+            if states.still_held_after(next_check).is_none() {
+                return;
+            }
+        }
+        error!("The worker of the previous daemon hangs; killing it");
+        kill_worker(&file);
+        if states.still_held_after(EXIT_TIMEOUT).is_none() {
+            return;
+        }
+    }
+    warn!("{states} is still in use by the worker of the previous daemon");
+}
+
+/// Kills the worker that writes this state file, which is its standard output.
+fn kill_worker(states: &File) {
+    let inode = |file: fs::Metadata| (file.dev(), file.ino());
+    let Ok(wanted) = states.metadata().map(inode) else { return };
+    for pid in Stat::all_running().map(|stat| stat.id.pid) {
+        if fs::metadata(format!("/proc/{pid}/fd/1")).is_ok_and(|output| inode(output) == wanted) {
+            // The process may have exited by now.
+            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+        }
+    }
+}
+
+/// Whether `instance` may have been advertising while its VIPs waited for services.
+pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &Record) -> bool {
+    record.last_advert != Instant::ZERO
+        && model.takeovers.iter().any(|one| one.members.contains(&instance.name))
+}
+
+/// Converts a record of the state file into the state from which `instance` resumes.
+//=> resume_state
+pub(crate) fn past(instance: &VrrpInstance, record: &Record, memory: Memory) -> Past {
+    let Record { state, last_advert, hooks_wait } = *record;
+    Past { key: instance.key(), state, last_advert, hooks_wait, memory }
+}

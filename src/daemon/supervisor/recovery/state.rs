@@ -1,0 +1,216 @@
+//! The state that the supervisor keeps on behalf of the VRRP process, so that it survives a crash or an upgrade.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use tracing::warn;
+use vrrpd_model::config::{InstanceKey, Model, Test, VrrpInstance};
+use vrrpd_proto::vrrp::{Memory, Past, State};
+use vrrpd_sys::kernel::{self, ChangedSetting, LocalIgmp};
+
+use super::cleanup::{Leftovers, remove_interfaces};
+use super::inventory::Inventory;
+use super::predecessor::{Predecessor, may_withhold, past};
+use crate::daemon::ipc::state_file::{Records, StateFile, number};
+use crate::daemon::ipc::vrrp::{PackedConfig, Report};
+use crate::daemon::process::run_files::RunFile;
+use crate::daemon::supervisor::kernel_model::bare;
+use crate::daemon::supervisor::upgrade::{Handover, Known};
+
+/// Everything that is needed to resume the work of a VRRP process, or to undo it.
+pub(crate) struct Recovery {
+    /// Shared memory in which the VRRP process records the states of its instances.
+    states: Arc<StateFile>,
+    /// The file that lists what the daemon may have added to the kernel.
+    inventory: Option<RunFile>,
+    /// What each instance remembers of earlier packets, as the VRRP process has reported it.
+    memories: FxHashMap<InstanceKey, Memory>,
+    /// The sysctls that have been changed and must be restored.
+    settings: Vec<ChangedSetting>,
+    /// Health checks that were ignored until their first success. They stay in effect after a restart or a reload.
+    proven: Vec<Test>,
+    /// The original value of the sysctl that `disable_local_igmp` changes.
+    local_igmp: LocalIgmp,
+    /// The remains of a previous daemon, until [`Self::clean_up_predecessor`].
+    predecessor: Option<Predecessor>,
+    /// The instances that a killed daemon left in MASTER recently enough to be resumed.
+    resumed: Vec<Past>,
+}
+
+impl Recovery {
+    /// Creates the state file next to the VRRP pid file. Without a `handover` from an upgrade, first waits for the VRRP
+    /// process of a killed daemon to exit and reads what it has left.
+    ///
+    /// `has_vrrp` is false with `-C`. Such a daemon keeps no inventory, since that names a firewall table it does not own.
+    pub(crate) fn new(
+        pid_file: &Path,
+        has_vrrp: bool,
+        model: &Model,
+        handover: Option<&Handover>,
+    ) -> io::Result<Self> {
+        let states = RunFile::beside(pid_file, "state");
+        let inventory = RunFile::beside(pid_file, "inventory").filter(|_| has_vrrp);
+        // In an upgrade the previous VRRP process is still running; `inherit` takes over its states later.
+        let predecessor = handover.is_none().then(|| Predecessor::find(states.as_ref(), inventory.as_ref()));
+        let (resumed, records) =
+            predecessor.as_ref().map(|found| found.resumable(model, kernel::now())).unwrap_or_default();
+        Ok(Self {
+            states: Arc::new(StateFile::create(states, &records)?),
+            inventory,
+            memories: FxHashMap::default(),
+            settings: Vec::new(),
+            proven: Vec::new(),
+            local_igmp: handover.map(|handover| handover.local_igmp.clone()).unwrap_or_default(),
+            predecessor,
+            resumed,
+        })
+    }
+
+    /// Removes from the kernel what a killed daemon has left and this one does not resume.
+    pub(crate) fn clean_up_predecessor(&mut self, model: &Model) {
+        if let Some(predecessor) = self.predecessor.take() {
+            self.settings = predecessor.clear_away(model, &self.resumed);
+        }
+    }
+
+    /// Returns the instances of a killed daemon that the first VRRP process resumes.
+    pub(crate) fn take_resumed(&mut self) -> Vec<Past> {
+        std::mem::take(&mut self.resumed)
+    }
+
+    /// Takes over from the previous binary's VRRP process, which has exited and left `records`. Removes from the kernel what
+    /// `model` no longer has, and returns the states to resume.
+    pub(crate) fn inherit(&mut self, model: &Model, handover: &Handover, records: &Records) -> Vec<Past> {
+        self.memories =
+            handover.instances.iter().map(|saved| (saved.instance.clone(), saved.memory.clone())).collect();
+        self.settings.clone_from(&handover.settings);
+        self.proven.clone_from(&handover.proven);
+        if let Err(error) = self.states.fill(records) {
+            warn!("cannot write the file of states: {error}");
+        }
+        let (old, new) = (&handover.model, bare(model.clone()));
+        if new.instances != old.instances
+            || new.statics != old.statics
+            || new.global.firewall != old.global.firewall
+        {
+            self.remove_difference(old, model);
+        }
+        self.resume_states(model)
+    }
+
+    /// Adds the state of the instances of `model`, and the changed sysctls, to an upgrade handover.
+    pub(crate) fn save(&self, model: &Model, handover: &mut Handover) {
+        let save = |instance: &Arc<VrrpInstance>| {
+            let instance = instance.key();
+            Known { number: number(&instance), memory: self.memory(&instance), instance }
+        };
+        handover.instances = model.instances.iter().map(save).collect();
+        handover.local_igmp = self.local_igmp.clone();
+        handover.settings.clone_from(&self.settings);
+        handover.proven.clone_from(&self.proven);
+    }
+
+    fn memory(&self, instance: &InstanceKey) -> Memory {
+        self.memories.get(instance).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn states(&self) -> &Arc<StateFile> {
+        &self.states
+    }
+
+    pub(crate) fn changed_settings(&self) -> Vec<ChangedSetting> {
+        self.settings.clone()
+    }
+
+    pub(crate) fn proven_checks(&self) -> Vec<Test> {
+        self.proven.clone()
+    }
+
+    /// Stores a report that a later VRRP process needs. Returns any other report.
+    pub(crate) fn record(&mut self, report: Report) -> Option<Report> {
+        match report {
+            Report::Memories(memories) => self.memories.extend(memories),
+            Report::Settings(changed) => self.settings = changed,
+            Report::Proven(proven) => self.proven.extend(proven),
+            other => return Some(other),
+        }
+        None
+    }
+
+    /// Puts the health checks of a reloaded `model` into effect that have succeeded before, and forgets those it does not have.
+    pub(crate) fn apply_proven_checks(&mut self, model: &mut Model) {
+        let checks: FxHashSet<&Test> = model.scripts.iter().map(|script| &script.test).collect();
+        self.proven.retain(|test| checks.contains(test));
+        model.trust(&self.proven);
+    }
+
+    /// Forgets the instances that are not in `model`.
+    pub(crate) fn retain_instances(&mut self, model: &Model) {
+        let keys: FxHashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
+        self.memories.retain(|key, _| keys.contains(key));
+    }
+
+    /// Returns the last recorded state of each instance of `model`, for a new VRRP process to resume.
+    pub(crate) fn resume_states(&self, model: &Model) -> Vec<Past> {
+        let records = self.states.records();
+        let resume = |instance: &Arc<VrrpInstance>| {
+            let key = instance.key();
+            let record = records
+                .of(&key)
+                .filter(|record| record.state != State::Init || may_withhold(model, instance, record))?;
+            Some(past(instance, record, self.memory(&key)))
+        };
+        model.instances.iter().filter_map(resume).collect()
+    }
+
+    /// Returns the number of instances in each state as a line for `systemctl status`.
+    pub(crate) fn summary(&self) -> String {
+        let records = self.states.records();
+        let counts = [State::Master, State::Backup, State::Fault, State::Init]
+            .map(|state| (records.count(state), state));
+        let parts =
+            counts.iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("{count} {state}"));
+        parts.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Replaces the inventory with what these configurations may add to the kernel.
+    pub(crate) fn write_inventory(&self, models: Vec<Model>) {
+        Inventory::write(self.inventory.as_ref(), models, &self.settings);
+    }
+
+    /// Appends to the inventory what a reload from `old` to `new` may add to the kernel.
+    pub(crate) fn extend_inventory(&self, old: &PackedConfig, new: &PackedConfig) {
+        Inventory::add(self.inventory.as_ref(), old, new, &self.settings);
+    }
+
+    /// Removes the addresses, routes, rules and interfaces of `models` from the kernel, and resets the recorded states.
+    pub(crate) fn remove_all(&mut self, models: &[Model]) {
+        for model in models {
+            Leftovers::all_of(model).remove();
+            self.settings = remove_interfaces(model, None, &self.settings);
+        }
+        self.states.forget();
+    }
+
+    /// Removes the addresses, routes, rules and interfaces from the kernel that `old` has and `new` does not.
+    pub(crate) fn remove_difference(&mut self, old: &Model, new: &Model) {
+        Leftovers::all_of(old).except(&Leftovers::all_of(new)).remove();
+        self.settings = remove_interfaces(old, Some(new), &self.settings);
+    }
+
+    /// Applies `disable_local_igmp`; [`Self::finish`] undoes it.
+    pub(crate) fn disable_local_igmp(&mut self) {
+        self.local_igmp.disable();
+    }
+
+    /// Restores the IGMP sysctl and removes the runtime files at shutdown. `keep_inventory` is set if VIPs stay in the kernel.
+    pub(crate) fn finish(&mut self, keep_inventory: bool) {
+        self.local_igmp.restore();
+        self.states.remove();
+        if let Some(inventory) = self.inventory.as_ref().filter(|_| !keep_inventory) {
+            inventory.remove();
+        }
+    }
+}

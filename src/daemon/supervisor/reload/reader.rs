@@ -1,0 +1,122 @@
+//! The supervisor's side of the configuration reader process.
+//!
+//! A file system or a name service may block, while the supervisor must keep handling signals, restarting workers and pinging
+//! the watchdog. A reader that takes too long or uses too much memory is killed.
+
+use std::io;
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::process::Child;
+use tokio::time::{Instant, timeout, timeout_at};
+use vrrpd_host::resources::shortage;
+
+use crate::daemon::ipc::channel::{self, Receiver, Sender};
+use crate::daemon::process::role::Role;
+use crate::daemon::systemd;
+use crate::daemon::workers::config_reader::{Findings, FromReader, Rejection, Wanted};
+
+/// Time that a reader has left once another reload is waiting for it.
+const SUPERSEDED_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for the exit of a reader that has closed its socket.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Why no usable configuration has been read. The `&str` fields describe what the reader was doing.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("cannot start the process that reads the configuration: {}", shortage::describe(.0))]
+    NotStarted(#[from] io::Error),
+    #[error("{0} takes more than {time} s", time = .1.as_secs())]
+    TimedOut(&'static str, Duration),
+    #[error("{0} took too long, and the next reload waits")]
+    Superseded(&'static str),
+    #[error("the process that reads the configuration ended ({0})")]
+    Exited(String),
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
+}
+
+impl ReadError {
+    /// Returns the reason for the log, unless the problems of the configuration have already been logged and say it all.
+    pub(crate) fn reason(&self) -> Option<String> {
+        (!matches!(self, Self::Rejected(Rejection::Invalid))).then(|| self.to_string())
+    }
+}
+
+/// A running configuration reader process, which is killed when this is dropped.
+pub(crate) struct Reader {
+    child: Child,
+    receiver: Receiver<FromReader>,
+    /// Holds the part of the request that did not fit into the socket buffer.
+    sender: Sender<Wanted>,
+    time_limit: Duration,
+    deadline: Instant,
+    /// Another reload is waiting for this reader.
+    is_superseded: bool,
+    has_begun: bool,
+    /// What the process is doing, for error messages.
+    activity: &'static str,
+}
+
+impl Reader {
+    /// Starts the process. Requires a tokio runtime.
+    pub(crate) fn start(request: &Wanted) -> Result<Self, ReadError> {
+        let (child, socket) = Role::ConfigReader
+            .start(|mut command, _| command.stdout(Stdio::null()).kill_on_drop(true).spawn())?;
+        let (receiver, mut sender) = channel::open(socket)?;
+        sender.send(request)?;
+        let time_limit = request.time_limit();
+        systemd::extend(time_limit);
+        let (deadline, activity) = (Instant::now() + time_limit, "reading the configuration");
+        Ok(Self {
+            child,
+            receiver,
+            sender,
+            time_limit,
+            deadline,
+            is_superseded: false,
+            has_begun: false,
+            activity,
+        })
+    }
+
+    /// Whether the process has begun to read, and may therefore miss a change that is made now.
+    pub(super) fn has_begun(&self) -> bool {
+        self.has_begun
+    }
+
+    /// Shortens the deadline because another reload is waiting.
+    pub(super) fn hurry(&mut self) {
+        self.is_superseded = true;
+        self.deadline = self.deadline.min(Instant::now() + SUPERSEDED_TIMEOUT);
+    }
+
+    /// Waits for the result. Cancel-safe.
+    pub(crate) async fn result(&mut self) -> Result<Findings, ReadError> {
+        loop {
+            let message = async {
+                self.sender.flush().await?;
+                self.receiver.next().await
+            };
+            match timeout_at(self.deadline, message).await {
+                Ok(Ok(Some(FromReader::Reading))) => self.has_begun = true,
+                Ok(Ok(Some(FromReader::LookingUp))) => {
+                    self.activity = "looking up users and paths of scripts"
+                }
+                // The exit is not awaited, because a cancellation during that wait would lose the result.
+                Ok(Ok(Some(FromReader::Done(findings)))) => return Ok(*findings),
+                Ok(Ok(None) | Err(_)) => return Err(ReadError::Exited(self.describe_exit().await)),
+                Err(_) if self.is_superseded => return Err(ReadError::Superseded(self.activity)),
+                Err(_) => return Err(ReadError::TimedOut(self.activity, self.time_limit)),
+            }
+        }
+    }
+
+    async fn describe_exit(&mut self) -> String {
+        match timeout(EXIT_TIMEOUT, self.child.wait()).await {
+            Ok(Ok(status)) => status.to_string(),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "without a word".to_owned(),
+        }
+    }
+}

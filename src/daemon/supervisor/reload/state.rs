@@ -1,0 +1,239 @@
+//! The state machine of a reload. The supervisor keeps handling other events during each stage.
+
+use std::future::pending;
+use std::time::Duration;
+
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::Model;
+use vrrpd_model::units::{IfName, Instant};
+use vrrpd_sys::kernel;
+use vrrpd_sys::notify::FifoFiles;
+
+use super::known_interfaces::KnownInterfaces;
+use super::marker::ReloadMarker;
+use super::reader::{ReadError, Reader};
+use super::schedule::ScheduledReload;
+use crate::cli::Options;
+use crate::daemon::ipc::vrrp::StoredConfig;
+use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::supervisor::upgrade::Handover;
+use crate::daemon::workers::config_reader::{Findings, LoadedConfig, Wanted};
+
+/// Delay before a reload that failed because of a resource shortage is repeated.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The reload in progress, if any, and the requests for further ones.
+pub(crate) struct Reload {
+    stage: Stage,
+    /// Exists while a reload is in progress, if `reload_file` is configured.
+    marker: Option<ReloadMarker>,
+    /// Number of reloads so far, which numbers the copies in `config_save_dir`.
+    count: u32,
+    /// A reload was requested when it could not start, or too late for the one in progress.
+    is_queued: bool,
+    /// The last read was cut short in favor of the next reload. The next one is not, or a large configuration would never be
+    /// read while reloads are requested every few seconds.
+    was_superseded: bool,
+    /// When to repeat the last reload, if it failed because of a resource shortage.
+    retry_at: Option<Instant>,
+    schedule: ScheduledReload,
+    interfaces: KnownInterfaces,
+}
+
+#[derive(Default)]
+enum Stage {
+    #[default]
+    Idle,
+    /// The reader process is reading the configuration.
+    Reading(Box<Reader>),
+    /// The configuration has been read, or reading it has failed.
+    Read(Box<Result<Findings, ReadError>>),
+    /// The configuration is valid, and waits for the exit of the scripts that read the notify FIFOs.
+    StoppingFifoScripts(Box<LoadedConfig>),
+    /// The configuration has been sent to the VRRP process, which has not confirmed it yet.
+    Applying(Box<StoredConfig>),
+}
+
+/// The next step of a reload.
+pub(crate) enum ReloadEvent {
+    /// A scheduled reload, or the retry of a failed one, is due.
+    Due,
+    /// The configuration has been read: call [`Reload::validate`].
+    Read(Box<Result<Findings, ReadError>>),
+    /// The configuration can be sent to the VRRP process: call [`Reload::set_applying`].
+    Ready(Box<LoadedConfig>),
+}
+
+impl Reload {
+    /// Creates the idle state for a daemon that runs `model`, after an upgrade if there is a `handover`.
+    pub(crate) fn new(model: &Model, handover: Option<&Handover>) -> Self {
+        Self {
+            stage: Stage::Idle,
+            marker: None,
+            count: handover.map_or(0, |handover| handover.reloads + 1),
+            is_queued: false,
+            was_superseded: false,
+            retry_at: None,
+            schedule: ScheduledReload::new(&model.global.reload),
+            interfaces: KnownInterfaces::new(model, handover),
+        }
+    }
+
+    /// Adds the reload count and the known interfaces to an upgrade handover.
+    pub(crate) fn save(&self, handover: &mut Handover) {
+        handover.reloads = self.count;
+        handover.interfaces = self.interfaces.names();
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        matches!(self.stage, Stage::Idle)
+    }
+
+    /// Whether a reload is in progress that will still see a change made to the configuration now.
+    pub(crate) fn has_yet_to_read(&self) -> bool {
+        matches!(&self.stage, Stage::Reading(reader) if !reader.has_begun())
+    }
+
+    /// Starts a reload of a daemon that runs `current`. No reload may be in progress.
+    pub(crate) fn start(&mut self, options: &Options, current: &StoredConfig) {
+        self.marker = ReloadMarker::make(&current.global);
+        self.count = self.count.wrapping_add(1);
+        self.retry_at = None;
+        let request = Wanted::for_reload(options, &current.global, self.count)
+            .after(current)
+            .with_known_interfaces(self.interfaces.names());
+        self.stage = match Reader::start(&request) {
+            Ok(reader) => Stage::Reading(Box::new(reader)),
+            // Only when PIDs are exhausted: without memory or descriptors the supervisor could not read it either.
+            Err(ReadError::NotStarted(error)) if error.raw_os_error() == Some(libc::EAGAIN) => {
+                shortage::report("Cannot fork, reading the configuration in the main process", &error);
+                request.settle();
+                Stage::Read(Box::new(Ok(request.read(|| {}))))
+            }
+            Err(error) => Stage::Read(Box::new(Err(error))),
+        };
+    }
+
+    /// Remembers a request for a reload that cannot start now, unless the reload in progress covers it.
+    pub(crate) fn enqueue(&mut self) {
+        match &mut self.stage {
+            Stage::Reading(reader) if !reader.has_begun() => return,
+            Stage::Reading(reader) if !self.was_superseded => reader.hurry(),
+            _ => {}
+        }
+        self.is_queued = true;
+    }
+
+    /// Returns whether a reload is queued, and removes it from the queue.
+    pub(crate) fn take_queued(&mut self) -> bool {
+        std::mem::take(&mut self.is_queued)
+    }
+
+    /// Waits for the next step. Cancel-safe.
+    pub(crate) async fn next(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
+        tokio::select! {
+            biased;
+            () = self.schedule.due() => ReloadEvent::Due,
+            () = sleep_until(self.retry_at) => {
+                self.retry_at = None;
+                ReloadEvent::Due
+            }
+            event = self.stage.finished(fifos) => event,
+        }
+    }
+
+    /// Decides whether a configuration that has been read may replace `current`. If not, the reload ends.
+    pub(crate) fn validate(
+        &mut self,
+        result: Result<Findings, ReadError>,
+        current: &StoredConfig,
+    ) -> Result<(), ReadError> {
+        self.was_superseded = matches!(result, Err(ReadError::Superseded(_)));
+        let hit_shortage = match &result {
+            Ok(findings) => findings.hit_shortage(),
+            Err(error) => matches!(error, ReadError::NotStarted(error) if shortage::is_shortage(error)),
+        };
+        self.retry_at = hit_shortage.then(|| kernel::now() + RETRY_INTERVAL);
+        let marker = self.marker.take();
+        let running = || current.config.unpack().model.instances;
+        let config = result?.for_reload(&current.global.place, current.pools(), running)?;
+        self.stage = Stage::StoppingFifoScripts(Box::new(config));
+        self.marker = marker;
+        Ok(())
+    }
+
+    /// Records that `config` is being sent to the VRRP process.
+    pub(crate) fn set_applying(&mut self, config: StoredConfig) {
+        self.stage = Stage::Applying(Box::new(config));
+    }
+
+    /// Returns the configuration that the VRRP process has been sent and has not confirmed yet.
+    pub(crate) fn applying(&self) -> Option<&StoredConfig> {
+        match &self.stage {
+            Stage::Applying(config) => Some(config),
+            _ => None,
+        }
+    }
+
+    /// Ends the reload and returns its configuration, if that has been sent to the VRRP process.
+    pub(crate) fn take_applying(&mut self) -> Option<StoredConfig> {
+        match std::mem::take(&mut self.stage) {
+            Stage::Applying(config) => {
+                self.marker = None;
+                Some(*config)
+            }
+            other => {
+                self.stage = other;
+                None
+            }
+        }
+    }
+
+    /// Abandons the reload in progress, unless the VRRP process is already applying it.
+    pub(crate) fn cancel(&mut self) {
+        if self.applying().is_none() {
+            self.stage = Stage::Idle;
+            self.marker = None;
+        }
+    }
+
+    /// Whether the last reload was cut short in favor of the next one.
+    pub(crate) fn was_superseded(&self) -> bool {
+        self.was_superseded
+    }
+
+    /// Whether the last reload failed because of a resource shortage and will be repeated.
+    pub(crate) fn will_retry(&self) -> bool {
+        self.retry_at.is_some()
+    }
+
+    /// Takes the reload schedule and the configured interfaces from the configuration that runs from now on.
+    pub(crate) fn configure(&mut self, model: &Model) {
+        self.schedule.follow(&model.global.reload);
+        self.interfaces.set_configuration(model);
+    }
+
+    /// Records interfaces that have appeared, so that a later reload accepts their names.
+    pub(crate) fn record_interfaces(&mut self, names: Vec<IfName>) {
+        self.interfaces.record(names);
+    }
+}
+
+impl Stage {
+    /// Waits until the stage is complete, and leaves `Idle` in its place. Cancel-safe.
+    async fn finished(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
+        match self {
+            Self::Idle | Self::Applying(_) | Self::Read(_) => {}
+            Self::Reading(reader) => *self = Self::Read(Box::new(reader.result().await)),
+            Self::StoppingFifoScripts(_) => fifos.readers_have_ended().await,
+        }
+        match std::mem::take(self) {
+            Self::Read(result) => ReloadEvent::Read(result),
+            Self::StoppingFifoScripts(config) => ReloadEvent::Ready(config),
+            other => {
+                *self = other;
+                pending().await
+            }
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! The handover: the JSON document in which a supervisor passes its state to the binary that replaces it.
+//!
+//! The reader may be another version, so the JSON names must not change. A new field needs `#[serde(default)]`. Removing a
+//! field or changing its meaning needs a new [`FORMAT`].
+
+use std::fs::File;
+use std::io;
+use std::os::fd::RawFd;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use vrrpd_model::config::virtual_server::Protocol;
+use vrrpd_model::config::{Command, Fifo, InstanceKey, Model, Place, Test};
+use vrrpd_model::units::IfName;
+use vrrpd_proto::vrrp::Memory;
+use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
+
+use crate::cli::ProgramName;
+use crate::daemon::ipc::checker::Traces;
+use crate::daemon::ipc::state_file::MAGIC;
+use crate::daemon::process::exec;
+use crate::daemon::process::pid_paths::PidPaths;
+use crate::daemon::supervisor::kernel_model::{self, bare, interface_names};
+
+/// Version of the handover format.
+const FORMAT: u32 = 1;
+/// Name and version of this binary.
+pub(super) const VERSION: &str = ProgramName::Vrrpd.with_version();
+
+/// The state that a supervisor passes to the next binary.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Handover {
+    #[serde(rename = "form")]
+    format: u32,
+    /// The magic number of the state file, which identifies its layout.
+    #[serde(rename = "states")]
+    state_file_magic: u64,
+    /// Name and version of the binary that wrote the handover.
+    pub(super) version: String,
+    /// Set in a rollback, which returns the handover to its writer: why the new binary could not take over.
+    #[serde(default)]
+    pub(super) failed: Option<String>,
+    pub(crate) open: Open,
+    /// The network namespace and the other settings that cannot change while the daemon runs.
+    pub(super) place: Place,
+    pub(super) pid_files: PidPaths,
+    /// Number of reloads so far.
+    #[serde(rename = "readings")]
+    pub(crate) reloads: u32,
+    pub(crate) local_igmp: LocalIgmp,
+    /// The sysctls that have been changed and must be restored.
+    pub(crate) settings: Vec<ChangedSetting>,
+    /// Health checks that were ignored until their first success, and have succeeded.
+    pub(crate) proven: Vec<Test>,
+    pub(crate) instances: Vec<Known>,
+    pub(crate) fifos: Vec<OpenFifo>,
+    /// The parts of the running configuration that may have been added to the kernel.
+    #[serde(deserialize_with = "kernel_model::deserialize")]
+    pub(crate) model: Model,
+    #[serde(rename = "balancing")]
+    pub(crate) checker: CheckerState,
+    /// Recent state changes of instances. Each is parsed separately, so that an unknown kind loses only that entry.
+    #[serde(default)]
+    pub(crate) changes: Vec<Value>,
+    /// Interfaces that the configuration may name even if they have been deleted.
+    #[serde(default)]
+    pub(crate) interfaces: Vec<IfName>,
+}
+
+/// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.
+#[derive(Debug, Default, Serialize, Deserialize)]
+//=> OpenFiles
+pub(crate) struct Open {
+    /// The binary that takes over.
+    #[serde(rename = "successor")]
+    pub(super) new_binary: RawFd,
+    /// The binary that has run so far, for a rollback.
+    #[serde(rename = "program")]
+    pub(super) old_binary: RawFd,
+    /// The running configuration as the old binary has serialized it, for a rollback.
+    #[serde(rename = "running")]
+    pub(super) old_config: RawFd,
+    /// The configuration that the new binary has serialized in its preflight check.
+    #[serde(rename = "found")]
+    pub(super) new_config: RawFd,
+    /// The connection on which `vrrpd upgrade` waits for the result.
+    #[serde(rename = "order")]
+    pub(super) client: Option<RawFd>,
+    /// The pid files of the supervisor and the VRRP process.
+    pub(crate) pid_files: [RawFd; 2],
+    /// The pid file of the checker process.
+    pub(crate) checkers: Option<RawFd>,
+    /// Pid and socket of the VRRP process.
+    pub(crate) worker: Option<(i32, RawFd)>,
+    #[serde(default)]
+    pub(crate) bfd: Option<OpenBfd>,
+    /// The listening sockets for status and metrics requests.
+    #[serde(default, rename = "doors")]
+    pub(crate) listeners: Vec<RawFd>,
+    /// The listening socket for operator commands.
+    #[serde(default, rename = "steering")]
+    pub(crate) command_socket: Option<RawFd>,
+    /// The state file that the VRRP process writes.
+    pub(crate) states: RawFd,
+    /// The socket to the rollback process.
+    #[serde(default, rename = "fallback")]
+    pub(super) rollback: Option<RawFd>,
+}
+
+/// The descriptors of BFD in a handover.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct OpenBfd {
+    /// Pid and socket of the active BFD process.
+    #[serde(rename = "speaker")]
+    pub(crate) process: Option<(i32, RawFd)>,
+    /// The shared memory and the socket pair through which a BFD process passes its sessions to the next one.
+    #[serde(rename = "keepsakes")]
+    pub(crate) session_store: [RawFd; 3],
+}
+
+impl Open {
+    /// Returns the numbers of all descriptors.
+    pub(super) fn all(&self) -> impl Iterator<Item = RawFd> {
+        let Self {
+            new_binary,
+            old_binary,
+            old_config,
+            new_config,
+            client,
+            pid_files,
+            checkers,
+            worker,
+            bfd,
+            listeners,
+            command_socket,
+            states,
+            rollback,
+        } = self;
+        let required = [*new_binary, *old_binary, *old_config, *new_config, *states].into_iter();
+        let optional = [*client, *checkers, *command_socket, *rollback, worker.map(|(_, socket)| socket)];
+        let bfd = bfd
+            .iter()
+            .flat_map(|bfd| bfd.session_store.into_iter().chain(bfd.process.map(|(_, socket)| socket)));
+        required
+            .chain(bfd)
+            .chain(*pid_files)
+            .chain(listeners.iter().copied())
+            .chain(optional.into_iter().flatten())
+    }
+}
+
+/// The state of one VRRP instance in a handover.
+#[derive(Debug, Serialize, Deserialize)]
+//=> SavedInstance
+pub(crate) struct Known {
+    pub(crate) instance: InstanceKey,
+    /// The key of the instance's record in the state file.
+    pub(crate) number: u64,
+    pub(crate) memory: Memory,
+}
+
+/// A notify FIFO that stays open during the upgrade, so that no line is lost.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct OpenFifo {
+    pub(crate) fifo: Fifo,
+    pub(crate) open: RawFd,
+    /// The daemon has created the FIFO and removes it at shutdown.
+    pub(crate) made: bool,
+}
+
+/// The state of the checker process, apart from the IPVS table, in a handover.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct CheckerState {
+    /// A checker process has filled the IPVS table.
+    #[serde(rename = "has_served")]
+    pub(crate) has_filled_table: bool,
+    /// The initial quorums have not all been reported.
+    #[serde(default)]
+    pub(crate) quorum_pending: bool,
+    /// Kernel settings outside the IPVS table that must be restored at shutdown.
+    #[serde(rename = "traces")]
+    pub(crate) undo: Traces,
+    /// Firewall marks of virtual servers.
+    pub(crate) marks: Vec<((String, Protocol), u32)>,
+    /// `MISC_CHECK` commands that have taken effect by succeeding.
+    #[serde(default)]
+    pub(crate) proven: Vec<Command>,
+}
+
+/// Why a handover cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HandoverError {
+    #[error("what the running daemon hands over cannot be read: {0}")]
+    Malformed(#[from] serde_json::Error),
+    #[error("{version} hands over in form {format}, and {VERSION} reads form {FORMAT}")]
+    UnknownFormat { version: String, format: u32 },
+    #[error("the states of {version} have a form that {VERSION} does not read")]
+    UnknownStateFile { version: String },
+    #[error("what was left open is not: {0}")]
+    MissingDescriptor(io::Error),
+    #[error(transparent)]
+    Close(io::Error),
+}
+
+impl Handover {
+    /// Creates a handover with the configuration only. Each part of the supervisor then adds its state and descriptors.
+    pub(crate) fn new(model: &Model, pid_files: &PidPaths) -> Self {
+        let bare = bare(model.clone());
+        let mut global = bare.global;
+        global.balancing = model.global.balancing.clone();
+        // The marks are in `CheckerState::marks`.
+        global.balancing.marks.given.clear();
+        Self {
+            format: FORMAT,
+            state_file_magic: MAGIC,
+            version: VERSION.to_owned(),
+            failed: None,
+            open: Open::default(),
+            place: model.global.place.clone(),
+            pid_files: pid_files.clone(),
+            reloads: 0,
+            local_igmp: LocalIgmp::default(),
+            settings: Vec::new(),
+            proven: Vec::new(),
+            instances: Vec::new(),
+            fifos: Vec::new(),
+            model: Model {
+                global,
+                virtual_server_groups: model.virtual_server_groups.clone(),
+                virtual_servers: model.virtual_servers.clone(),
+                ..bare
+            },
+            checker: CheckerState::default(),
+            changes: Vec::new(),
+            interfaces: Vec::new(),
+        }
+    }
+
+    /// [`Self::interfaces`], or those of the model if an older version handed over no list.
+    pub(crate) fn known_interfaces(&self) -> Vec<IfName> {
+        if self.interfaces.is_empty() {
+            interface_names(&self.model).cloned().collect()
+        } else {
+            self.interfaces.clone()
+        }
+    }
+
+    /// Serializes the handover into the file that the next binary receives as its standard input.
+    pub(super) fn to_file(&self) -> io::Result<File> {
+        exec::letter(&serde_json::to_vec(self)?)
+    }
+
+    /// Parses a handover, which another version may have written.
+    pub(super) fn read(text: &[u8]) -> Result<Self, HandoverError> {
+        /// The fields that every format has.
+        #[derive(Deserialize)]
+        struct Header {
+            form: u32,
+            version: String,
+        }
+        let Header { form: format, version } = serde_json::from_slice(text)?;
+        if format != FORMAT {
+            return Err(HandoverError::UnknownFormat { version, format });
+        }
+        let handover: Self = serde_json::from_slice(text)?;
+        if handover.state_file_magic != MAGIC {
+            return Err(HandoverError::UnknownStateFile { version });
+        }
+        Ok(handover)
+    }
+}
+
+#[cfg(test)]
+#[path = "handover_tests.rs"]
+mod tests;

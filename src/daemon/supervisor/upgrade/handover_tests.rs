@@ -1,0 +1,79 @@
+//! Tests that handovers can be read back, including those of earlier versions.
+
+use std::path::{Path, PathBuf};
+
+use vrrpd_config::{Request, read};
+
+use super::*;
+
+fn fixtures() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade")
+}
+
+fn model_of(file: &Path) -> Option<Model> {
+    read(&Request::offline(file)).for_start().ok()
+}
+
+fn handover_of(model: &Model) -> Handover {
+    let known = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| Known {
+        instance: instance.key(),
+        number: 7,
+        memory: Memory::default(),
+    };
+    let fifo = |fifo: &Fifo| OpenFifo { fifo: fifo.clone(), open: 3, made: true };
+    Handover {
+        instances: model.instances.iter().map(known).collect(),
+        fifos: model.global.fifos.iter().map(fifo).collect(),
+        proven: model.scripts.iter().map(|script| script.test.clone()).collect(),
+        checker: CheckerState {
+            marks: model.global.balancing.marks.given.clone().into_iter().collect(),
+            ..CheckerState::default()
+        },
+        ..Handover::new(model, &PidPaths::usual(&model.global))
+    }
+}
+
+/// Released versions write the recorded handover. If it can no longer be read, give new fields
+/// `#[serde(default)]`, or else change the format version. `UPDATE=1` rewrites the file, which is right only
+/// for a format that has never been released.
+#[test]
+fn what_earlier_versions_hand_over_can_be_read() {
+    let recorded = fixtures().join("form-1.json");
+    let model = model_of(&fixtures().join("daemon.conf")).unwrap();
+    if std::env::var_os("UPDATE").is_some() {
+        std::fs::write(&recorded, serde_json::to_vec_pretty(&handover_of(&model)).unwrap()).unwrap();
+    }
+    let handover = Handover::read(&std::fs::read(recorded).unwrap()).unwrap();
+    assert_eq!(handover.instances.len(), 3);
+    assert_eq!(handover.model.instances.len(), 3);
+    assert_eq!(handover.model.virtual_servers.len(), 2);
+    assert!(handover.known_interfaces().iter().any(|name| name.as_str() == "eth0"));
+    assert_eq!((handover.checker.marks.len(), handover.fifos.len()), (1, 1));
+}
+
+#[test]
+fn every_configuration_can_be_handed_over() {
+    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/differential/files/*/*.conf");
+    let mut tried = 0;
+    for file in glob::glob(&files.to_string_lossy()).unwrap().map(Result::unwrap) {
+        let Some(model) = model_of(&file) else { continue };
+        let handover = handover_of(&model);
+        let text =
+            serde_json::to_vec(&handover).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        let read = Handover::read(&text).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        assert_eq!(read.model, handover.model, "{}", file.display());
+        tried += 1;
+    }
+    assert!(tried > 100, "{tried}");
+}
+
+#[test]
+//=> an_unknown_format_and_malformed_text_are_rejected
+fn another_form_is_refused_by_its_number_and_what_is_no_handover_too() {
+    let later = br#"{"form":2,"version":"vrrpd v9.0.0","anything":[]}"#;
+    let refusal = Handover::read(later).unwrap_err().to_string();
+    assert!(refusal.starts_with("vrrpd v9.0.0 hands over in form 2, and vrrpd v"), "{refusal}");
+    for damaged in ["", "{", "[]", r#"{"form":1,"version":"x"}"#] {
+        assert!(Handover::read(damaged.as_bytes()).is_err(), "{damaged}");
+    }
+}

@@ -1,0 +1,253 @@
+//! The new binary's side of an upgrade: the state and descriptors that it has inherited, and the way back to the old binary.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::fs::File;
+use std::io;
+use std::os::fd::{OwnedFd, RawFd};
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::waitpid;
+use nix::unistd::Pid;
+use tokio::net::UnixStream;
+use tracing::{error, info, warn};
+use vrrpd_control::{Changed, Outcome, tell_outcome};
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_proto::vrrp::State;
+use vrrpd_sys::notify::FifoFiles;
+use vrrpd_sys::{kernel, os};
+
+use super::handover::{Handover, HandoverError, OpenBfd, VERSION};
+use super::preflight::PreparedConfig;
+use super::{cutover, rollback};
+use crate::cli::Options;
+use crate::daemon::ipc::state_file::Records;
+use crate::daemon::process::child::has_hung_up;
+use crate::daemon::process::pid_files::PidFiles;
+use crate::daemon::process::supervised::KILL_TIMEOUT;
+use crate::daemon::process::{exec, signals};
+
+/// The handover from the previous binary, with the descriptors that it refers to.
+pub(crate) struct InheritedState {
+    handover: Handover,
+    /// The handover as it was received. It may have fields that this version does not know and a rollback must return.
+    text: Vec<u8>,
+    descriptors: HashMap<RawFd, OwnedFd>,
+    /// The error with which this binary's VRRP process failed to start.
+    start_error: Option<String>,
+}
+
+/// The inherited state of BFD.
+pub(crate) struct InheritedBfd {
+    pub(crate) session_store: [OwnedFd; 3],
+    /// Pid and socket of the previous binary's BFD process, which is still running.
+    pub(crate) process: Option<(Pid, OwnedFd)>,
+}
+
+impl InheritedState {
+    /// Takes over the handover on standard input, if this binary was executed by an upgrade or a rollback. Call this before
+    /// any file is opened.
+    pub(crate) fn receive() -> Result<Option<Self>, HandoverError> {
+        let Some(text) = exec::left_letter() else { return Ok(None) };
+        let handover = Handover::read(&text)?;
+        let numbers = handover.open.all().chain(handover.fifos.iter().map(|fifo| fifo.open));
+        let descriptors =
+            numbers.map(|number| Ok((number, os::left_open(number)?))).collect::<io::Result<_>>();
+        let descriptors = descriptors.map_err(HandoverError::MissingDescriptor)?;
+        exec::close_letter().map_err(HandoverError::Close)?;
+        Ok(Some(Self { handover, text, descriptors, start_error: None }))
+    }
+
+    pub(crate) fn handover(&self) -> &Handover {
+        &self.handover
+    }
+
+    /// Duplicates the inherited descriptor with this number. The original stays open for a rollback.
+    fn duplicate(&self, number: RawFd) -> io::Result<OwnedFd> {
+        self.descriptors.get(&number).ok_or(io::ErrorKind::NotFound)?.try_clone()
+    }
+
+    /// Returns the configuration to run: the one from the preflight check, or after a rollback the one that ran before.
+    pub(crate) fn configuration(&self) -> io::Result<PreparedConfig> {
+        let open = &self.handover.open;
+        let file =
+            File::from(self.duplicate(if self.is_rollback() { open.old_config } else { open.new_config })?);
+        let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
+        file.read_exact_at(&mut bytes, 0)?;
+        postcard::from_bytes(&bytes).map_err(io::Error::other)
+    }
+
+    /// Returns the pid files, which are still locked.
+    pub(crate) fn pid_files(&self, options: &Options) -> io::Result<PidFiles> {
+        let open = &self.handover.open;
+        let [daemon, vrrp] = open.pid_files;
+        let checker = open.checkers.map(|number| self.duplicate(number)).transpose()?;
+        let files = [self.duplicate(daemon)?, self.duplicate(vrrp)?];
+        PidFiles::inherit(self.handover.pid_files.clone(), files, checker, options).map_err(io::Error::other)
+    }
+
+    pub(crate) fn bfd(&self) -> Option<InheritedBfd> {
+        let OpenBfd { process, session_store } = self.handover.open.bfd?;
+        let [memory, inlet, outlet] = session_store.map(|number| self.duplicate(number));
+        let process =
+            process.and_then(|(pid, socket)| Some((Pid::from_raw(pid), self.duplicate(socket).ok()?)));
+        Some(InheritedBfd { session_store: [memory.ok()?, inlet.ok()?, outlet.ok()?], process })
+    }
+
+    /// Returns the listening sockets for status and metrics requests.
+    pub(crate) fn listeners(&self) -> Vec<OwnedFd> {
+        self.handover.open.listeners.iter().filter_map(|number| self.duplicate(*number).ok()).collect()
+    }
+
+    /// Returns the listening socket for operator commands.
+    pub(crate) fn command_socket(&self) -> Option<OwnedFd> {
+        self.duplicate(self.handover.open.command_socket?).ok()
+    }
+
+    /// Removes and returns the history of state changes, without the entries that this version cannot parse.
+    pub(crate) fn take_changes(&mut self) -> Vec<Changed> {
+        let changes = std::mem::take(&mut self.handover.changes);
+        changes.into_iter().filter_map(|change| serde_json::from_value(change).ok()).collect()
+    }
+
+    /// Adds the inherited notify FIFOs to `fifos`.
+    pub(crate) fn restore_fifos(&self, fifos: &mut FifoFiles) -> io::Result<()> {
+        for fifo in &self.handover.fifos {
+            fifos.hold_on(fifo.fifo.clone(), self.duplicate(fifo.open)?.into(), fifo.made);
+        }
+        Ok(())
+    }
+
+    /// Waits for a gap between the adverts of the instances of `model`, then kills the previous binary's VRRP process. Returns
+    /// the states that it recorded last.
+    pub(crate) async fn cut_over(&mut self, model: &Model) -> Records {
+        let states = match self.duplicate(self.handover.open.states) {
+            Ok(states) => File::from(states),
+            Err(error) => {
+                error!("cannot read the states of the instances: {error}");
+                self.kill_vrrp_process().await;
+                return Records::default();
+            }
+        };
+        let records = self.records(&states);
+        let master = |instance: &Arc<VrrpInstance>| {
+            let record = records.of(&instance.key()).filter(|record| record.state == State::Master)?;
+            Some((record.last_advert, instance.advert_interval.duration()))
+        };
+        let masters: Vec<_> = model.instances.iter().filter_map(master).collect();
+        tokio::time::sleep(cutover::pause(kernel::now(), &masters)).await;
+        self.kill_vrrp_process().await;
+        self.records(&states)
+    }
+
+    fn records(&self, states: &File) -> Records {
+        Records::handed_over(
+            states,
+            self.handover.instances.iter().map(|saved| (saved.instance.clone(), saved.number)),
+        )
+    }
+
+    /// Kills the previous binary's VRRP process with SIGKILL, because an orderly stop would release the VIPs.
+    async fn kill_vrrp_process(&mut self) {
+        let Some((pid, socket)) = self.handover.open.worker.take() else { return };
+        let Some(socket) = self.descriptors.remove(&socket) else { return };
+        let pid = Pid::from_raw(pid);
+        // The process is alive as long as its socket is open. Otherwise another parent may have reaped it, and its pid may
+        // have been reused.
+        if !has_hung_up(&socket, Duration::ZERO) {
+            let _ = kill(pid, Signal::SIGKILL);
+        }
+        let exit = blocking::spawn_or_run(move || {
+            // Polled first, because that has a timeout and this may run on the supervisor's own thread.
+            let has_exited = has_hung_up(&socket, KILL_TIMEOUT);
+            if has_exited {
+                // After a rollback it is not a child of this process.
+                let _ = waitpid(pid, None);
+            }
+            has_exited
+        });
+        if tokio::time::timeout(KILL_TIMEOUT, exit).await != Ok(true) {
+            warn!("the worker of {} is still there", self.handover.version);
+        }
+    }
+
+    pub(super) fn has_rollback_process(&self) -> bool {
+        self.handover.open.rollback.is_some()
+    }
+
+    /// Returns a duplicate of the socket to the rollback process, if there is one.
+    pub(crate) fn rollback_socket(&self) -> io::Result<Option<OwnedFd>> {
+        self.handover.open.rollback.map(|number| self.duplicate(number)).transpose()
+    }
+
+    /// Makes the rollback process exit without taking over.
+    pub(crate) fn dismiss_rollback_process(&mut self) {
+        if let Some(socket) =
+            self.handover.open.rollback.take().and_then(|number| self.descriptors.remove(&number))
+        {
+            rollback::dismiss(socket);
+        }
+    }
+
+    /// Whether this binary was executed by a rollback, in which case there is no further binary to go back to.
+    pub(crate) fn is_rollback(&self) -> bool {
+        self.handover.failed.is_some()
+    }
+
+    /// Records why this binary's VRRP process could not start, as the reason for the rollback that follows.
+    pub(crate) fn set_start_error(&mut self, error: String) {
+        self.start_error = Some(error);
+    }
+
+    /// Executes the previous binary again. Returns only if that is impossible. A recorded start error replaces `reason`.
+    pub(crate) fn roll_back(&mut self, reason: &str) {
+        if self.is_rollback() {
+            return;
+        }
+        let reason = self.start_error.take().unwrap_or_else(|| reason.to_owned());
+        let previous = &self.handover.version;
+        error!("{VERSION} cannot take over: {reason}; {previous} goes on");
+        signals::hold_back();
+        let Err(error) = self.execute_previous(&reason);
+        drop(self.descriptors.values().try_for_each(|descriptor| exec::keep_open(descriptor, false)));
+        error!("{previous} does not go on: {error}");
+    }
+
+    fn execute_previous(&self, reason: &str) -> io::Result<Infallible> {
+        let mut handover: serde_json::Value = serde_json::from_slice(&self.text)?;
+        handover["failed"] = format!("{VERSION} could not take over: {reason}").into();
+        if self.handover.open.worker.is_none() {
+            handover["open"]["worker"] = serde_json::Value::Null;
+        }
+        let file = exec::letter(&serde_json::to_vec(&handover)?)?;
+        self.descriptors.values().try_for_each(|descriptor| exec::keep_open(descriptor, true))?;
+        Err(exec::become_program(self.handover.open.old_binary, &file))
+    }
+
+    /// Completes the upgrade or rollback: dismisses the rollback process and replies to `vrrpd upgrade`. Requires a tokio
+    /// runtime.
+    pub(crate) fn complete(mut self) {
+        self.dismiss_rollback_process();
+        let outcome = if let Some(reason) = &self.handover.failed {
+            let text = format!("{reason}\n{VERSION} goes on");
+            warn!("No upgrade: {}", text.replace('\n', "; "));
+            Outcome::NotDone(text)
+        } else {
+            let text = format!("{VERSION} serves; it was {}", self.handover.version);
+            info!("Upgrade complete: {text}");
+            Outcome::Done(text)
+        };
+        let Some(client) = self.handover.open.client.and_then(|number| self.descriptors.remove(&number))
+        else {
+            return;
+        };
+        let client = std::os::unix::net::UnixStream::from(client);
+        if let Ok(mut client) = client.set_nonblocking(true).and_then(|()| UnixStream::from_std(client)) {
+            tokio::spawn(async move { tell_outcome(&mut client, outcome).await });
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! The preflight check of an upgrade, on both sides.
+//!
+//! The supervisor runs the installed binary as a child process, with the handover on standard input. The child parses the
+//! handover, the command line and the configuration. It writes two lines of JSON, [`Hello`] and [`Verdict`], followed by the
+//! serialized configuration. The two sides may be different versions, so this protocol must stay compatible.
+
+use std::collections::HashSet;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use tokio::process::{Child, ChildStderr, ChildStdout, Command};
+use tokio::time::error::Elapsed;
+use tokio::time::timeout;
+use vrrpd_model::config::{GlobalDefs, Model};
+use vrrpd_sys::notify::Envelope;
+use vrrpd_sys::script::ScriptPermissions;
+
+use super::handover::{Handover, HandoverError, VERSION};
+use crate::cli::{self, Action, ProgramName, exit};
+use crate::daemon::ipc::vrrp::Pools;
+use crate::daemon::process::exec;
+use crate::daemon::workers::config_reader::{self, LoadedConfig, Rejection, Wanted};
+
+/// The first arguments of a preflight check. A binary that does not know the first one prints its version and exits because
+/// of the second, instead of starting a daemon.
+pub const CANDIDATE_ROLE: [&str; 2] = ["__upgrade", "--version"];
+/// Timeout for the first line from the new binary.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
+/// Timeout for the new binary to read the configuration.
+const READ_TIMEOUT: Duration = Duration::from_secs(70);
+/// Timeout for the exit of the new binary after it has closed its output.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum length of a line from the new binary.
+const MAX_LINE: u64 = 65_536;
+/// Maximum size of the serialized configuration.
+const MAX_CONFIG: u64 = 1 << 30;
+
+/// The first line of output, which shows that the binary supports upgrades.
+#[derive(Debug, Serialize, Deserialize)]
+struct Hello {
+    version: String,
+    /// The binary dismisses the rollback process when its upgrade is complete.
+    #[serde(default)]
+    dismisses: bool,
+}
+
+/// The second line of output, with the result of the check.
+#[derive(Debug, Serialize, Deserialize)]
+struct Verdict {
+    /// Why the binary cannot take over.
+    refusal: Option<String>,
+    /// The configuration no longer has some of the running instances.
+    #[serde(default)]
+    drops_instances: bool,
+}
+
+/// A configuration that is passed across `execve`. Only the binary that has serialized it can deserialize it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PreparedConfig {
+    pub(crate) model: Model,
+    pub(crate) pools: Pools,
+    pub(crate) permissions: ScriptPermissions,
+    pub(crate) envelope: Envelope,
+    /// Warnings about the configuration, which the new binary logs.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// A binary that has passed the preflight check.
+#[derive(Debug)]
+pub(crate) struct NewBinary {
+    /// The file that was checked. Its path may name another one by the time it is executed.
+    pub(super) file: File,
+    pub(super) version: String,
+    /// The [`PreparedConfig`] that the binary has produced.
+    pub(super) config: File,
+    /// The binary's configuration no longer has some of the running instances.
+    pub(super) drops_instances: bool,
+    pub(super) supports_rollback_process: bool,
+}
+
+impl NewBinary {
+    pub(crate) fn version(&self) -> &str {
+        &self.version
+    }
+}
+
+/// Why the installed binary has failed the preflight check. `details` is empty, or has its exit status and error output.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PreflightError {
+    #[error("no program is found: {0}")]
+    NotFound(io::Error),
+    #[error("{} cannot be read: {}", .0.display(), .1)]
+    Unreadable(PathBuf, io::Error),
+    #[error("{} cannot be started: {}", .0.display(), .1)]
+    NotStarted(PathBuf, io::Error),
+    #[error("{} says nothing for {} s", .0.display(), HELLO_TIMEOUT.as_secs())]
+    HelloTimeout(PathBuf),
+    #[error("{} is no vrrpd that can take over{details}", .path.display())]
+    NoHello { path: PathBuf, details: String },
+    #[error("{version} has not read the configuration after {} s", READ_TIMEOUT.as_secs())]
+    VerdictTimeout { version: String },
+    #[error("{version} has not read the configuration{details}")]
+    NoVerdict { version: String, details: String },
+    #[error("{version} cannot take over: {reason}")]
+    Refused { version: String, reason: String },
+    #[error("{version} has not said everything")]
+    Truncated { version: String },
+    #[error("there is no room for the configuration: {0}")]
+    NoMemory(io::Error),
+}
+
+/// Checks whether the installed binary could take over with this handover. It runs in `directory`, against which relative
+/// paths on the command line are resolved.
+pub(super) async fn check(
+    handover: Vec<u8>,
+    directory: Option<PathBuf>,
+) -> Result<NewBinary, PreflightError> {
+    let path = exec::program_on_disk().map_err(PreflightError::NotFound)?;
+    let file = File::open(&path).map_err(|error| PreflightError::Unreadable(path.clone(), error))?;
+    let (mut child, stdout, stderr) = spawn(&file, &handover, directory.as_deref())
+        .map_err(|error| PreflightError::NotStarted(path.clone(), error))?;
+    let error_output = tokio::spawn(first_line(stderr));
+    let mut stdout = BufReader::new(stdout);
+    let Hello { version, dismisses } = match read_json(&mut stdout, HELLO_TIMEOUT).await {
+        Ok(Some(hello)) => hello,
+        Ok(None) => {
+            let status = describe_exit(&mut child).await;
+            let output =
+                timeout(EXIT_TIMEOUT, error_output).await.ok().and_then(Result::ok).unwrap_or_default();
+            return Err(PreflightError::NoHello { path, details: status + &output });
+        }
+        Err(_) => return Err(PreflightError::HelloTimeout(path)),
+    };
+    let drops_instances = match read_json(&mut stdout, READ_TIMEOUT).await {
+        Ok(Some(Verdict { refusal: None, drops_instances })) => drops_instances,
+        Ok(Some(Verdict { refusal: Some(reason), .. })) => {
+            return Err(PreflightError::Refused { version, reason });
+        }
+        Ok(None) => {
+            return Err(PreflightError::NoVerdict { version, details: describe_exit(&mut child).await });
+        }
+        Err(_) => return Err(PreflightError::VerdictTimeout { version }),
+    };
+    let mut bytes = Vec::new();
+    let is_complete =
+        matches!(timeout(READ_TIMEOUT, stdout.take(MAX_CONFIG).read_to_end(&mut bytes)).await, Ok(Ok(_)))
+            && matches!(timeout(EXIT_TIMEOUT, child.wait()).await, Ok(Ok(status)) if status.success());
+    if !is_complete {
+        return Err(PreflightError::Truncated { version });
+    }
+    let config = exec::memory(&bytes).map_err(PreflightError::NoMemory)?;
+    Ok(NewBinary { file, version, config, drops_instances, supports_rollback_process: dismisses })
+}
+
+fn spawn(
+    binary: &File,
+    handover: &[u8],
+    directory: Option<&Path>,
+) -> io::Result<(Child, ChildStdout, ChildStderr)> {
+    let mut descriptors = exec::LeftOpen::default();
+    let mut command = std::process::Command::new(exec::path_of(descriptors.leave(binary)?));
+    let mut args = std::env::args_os();
+    if let Some(name) = args.next() {
+        command.arg0(name);
+    }
+    command.args(CANDIDATE_ROLE).args(args).stdin(exec::letter(handover)?);
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    if let Some(directory) = directory {
+        command.current_dir(directory);
+    }
+    let mut child = Command::from(command).kill_on_drop(true).spawn()?;
+    let (stdout, stderr) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+    Ok((child, stdout, stderr))
+}
+
+/// Reads one line of JSON. Returns `None` if the output has ended or is not a `T`.
+async fn read_json<T: DeserializeOwned>(
+    stdout: &mut BufReader<ChildStdout>,
+    limit: Duration,
+) -> Result<Option<T>, Elapsed> {
+    let mut line = Vec::new();
+    let read = timeout(limit, stdout.take(MAX_LINE).read_until(b'\n', &mut line)).await?;
+    Ok(read.ok().and_then(|_| serde_json::from_slice(&line).ok()))
+}
+
+/// Returns the first line of error output after a colon, or nothing. The rest is discarded, so that the process never blocks.
+async fn first_line(stderr: ChildStderr) -> String {
+    let mut stderr = BufReader::new(stderr);
+    let mut line = Vec::new();
+    if (&mut stderr).take(MAX_LINE).read_until(b'\n', &mut line).await.is_ok() {
+        drop(tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await);
+    }
+    let text = String::from_utf8_lossy(&line).trim().to_owned();
+    if text.is_empty() { text } else { format!(": {text}") }
+}
+
+/// Returns the exit status in parentheses, or nothing if the process does not exit in time.
+async fn describe_exit(child: &mut Child) -> String {
+    let status = timeout(EXIT_TIMEOUT, child.wait()).await.ok().and_then(Result::ok);
+    status.map_or(String::new(), |status| format!(" ({status})"))
+}
+
+/// Why this binary cannot take over from the running daemon.
+#[derive(Debug, thiserror::Error)]
+enum Refusal {
+    #[error("nothing is handed over")]
+    NoHandover,
+    #[error(transparent)]
+    Handover(#[from] HandoverError),
+    #[error("it does not know this command line: {0}")]
+    CommandLine(String),
+    #[error("it would not run as a daemon by this command line")]
+    NotADaemon,
+    #[error("the configuration is not usable\n{}", .0.join("\n"))]
+    Configuration(Vec<String>),
+}
+
+/// Runs the new binary's side of the preflight check and returns the exit status. `args` is the daemon's command line.
+pub fn run_candidate(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> u8 {
+    config_reader::limit_resources(READ_TIMEOUT);
+    // A write error means that the supervisor no longer waits for the result.
+    if report(&mut io::stdout(), || prepare(name, args)).is_ok() { exit::OK } else { exit::FATAL }
+}
+
+fn report(
+    stdout: &mut impl Write,
+    prepare: impl FnOnce() -> Result<(PreparedConfig, bool), Refusal>,
+) -> io::Result<()> {
+    write_json(stdout, &Hello { version: VERSION.to_owned(), dismisses: true })?;
+    match prepare() {
+        Ok((config, drops_instances)) => {
+            write_json(stdout, &Verdict { refusal: None, drops_instances })?;
+            stdout.write_all(&postcard::to_stdvec(&config).map_err(io::Error::other)?)?;
+            stdout.flush()
+        }
+        Err(refusal) => {
+            write_json(stdout, &Verdict { refusal: Some(refusal.to_string()), drops_instances: false })
+        }
+    }
+}
+
+fn write_json(stdout: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(value)?;
+    line.push(b'\n');
+    stdout.write_all(&line)?;
+    stdout.flush()
+}
+
+/// Performs every step of a takeover that can fail and has no side effects. Returns the configuration, and whether it lacks
+/// any of the running instances.
+fn prepare(
+    name: ProgramName,
+    args: impl IntoIterator<Item = OsString>,
+) -> Result<(PreparedConfig, bool), Refusal> {
+    let handover = Handover::read(&exec::left_letter().ok_or(Refusal::NoHandover)?)?;
+    let invocation = cli::parse(name, args).map_err(|outcome| {
+        Refusal::CommandLine(outcome.err.lines().next().unwrap_or("it is no start of a daemon").to_owned())
+    })?;
+    if invocation.action != Action::Run {
+        return Err(Refusal::NotADaemon);
+    }
+    let request = Wanted::for_reload(&invocation.options, &GlobalDefs::default(), handover.reloads + 1)
+        .with_known_interfaces(handover.known_interfaces());
+    request.settle();
+    let findings = request.read(|| {});
+    let warnings = findings.lines();
+    let config =
+        findings.for_reload(&handover.place, &[], || handover.model.instances).map_err(|rejection| {
+            let reason = (!matches!(rejection, Rejection::Invalid)).then(|| rejection.to_string());
+            Refusal::Configuration(reason.into_iter().chain(warnings.iter().cloned()).collect())
+        })?;
+    let LoadedConfig { model, pools, permissions, envelope, .. } = config.with_instances();
+    let keys: HashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
+    let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
+    Ok((PreparedConfig { model, pools, permissions, envelope, warnings }, drops_instances))
+}

@@ -1,0 +1,179 @@
+//! The state machine of an upgrade, in the old binary up to `execve` and in the new one until the upgrade is confirmed.
+
+use std::convert::Infallible;
+use std::fs::File;
+use std::future::pending;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+
+use tokio::task::{JoinError, JoinHandle};
+use tracing::error;
+use vrrpd_control::Outcome;
+
+use super::handover::{Handover, VERSION};
+use super::inherited::InheritedState;
+use super::preflight::{self, NewBinary, PreflightError, PreparedConfig};
+use super::rollback;
+use crate::daemon::process::exec::{self, LeftOpen};
+
+/// The upgrade in progress, if any.
+pub(crate) struct Upgrade {
+    stage: Stage,
+    /// The id of the `vrrpd upgrade` command, and its connection, on which the next binary sends the reply.
+    command: Option<(u32, Option<OwnedFd>)>,
+    /// What the previous binary has handed over, until this binary's VRRP process is ready.
+    inherited: Option<InheritedState>,
+    /// The working directory at startup, against which the next binary must resolve relative paths on the command line.
+    directory: Option<PathBuf>,
+}
+
+#[derive(Default)]
+enum Stage {
+    #[default]
+    Idle,
+    /// The upgrade waits for the end of a reload, a process start or a command.
+    Requested,
+    /// The installed binary is checking whether it can take over.
+    Preflight(JoinHandle<Result<NewBinary, PreflightError>>),
+    /// The installed binary has passed the preflight check.
+    Ready(NewBinary),
+}
+
+/// What the supervisor must do next for an upgrade.
+pub(crate) enum Step {
+    /// Call [`Upgrade::start_preflight`].
+    Preflight,
+    /// Reload first. The new configuration lacks running instances, and only the old binary can stop those in order.
+    Reload,
+    /// Pause the children and call [`Upgrade::execute`].
+    Execute(NewBinary),
+}
+
+/// Why an upgrade has failed while the old binary was still running.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UpgradeError {
+    #[error("this daemon cannot be handed over: {0}")]
+    Handover(#[from] serde_json::Error),
+    #[error(transparent)]
+    Preflight(#[from] PreflightError),
+    #[error(transparent)]
+    PreflightTask(#[from] JoinError),
+    #[error("{version} cannot be executed: {source}")]
+    Execute { version: String, source: io::Error },
+}
+
+impl Upgrade {
+    pub(crate) fn new(inherited: Option<InheritedState>, directory: Option<PathBuf>) -> Self {
+        Self { stage: Stage::Idle, command: None, inherited, directory }
+    }
+
+    /// Whether no upgrade has been requested from this binary.
+    pub(crate) fn is_idle(&self) -> bool {
+        matches!(self.stage, Stage::Idle)
+    }
+
+    /// Whether the new binary has begun to read the configuration, and may therefore miss a change that is made now.
+    pub(crate) fn has_begun(&self) -> bool {
+        matches!(self.stage, Stage::Preflight(_) | Stage::Ready(_))
+    }
+
+    /// Accepts the `vrrpd upgrade` command with this id. No upgrade may be in progress.
+    pub(crate) fn request(&mut self, id: u32, connection: Option<OwnedFd>) {
+        self.command = Some((id, connection));
+        self.stage = Stage::Requested;
+    }
+
+    /// Returns the step that is due, if any. Call this only while nothing is in progress that an upgrade would interrupt.
+    pub(crate) fn next_step(&mut self) -> Option<Step> {
+        match &mut self.stage {
+            _ if self.inherited.is_some() => None,
+            Stage::Idle | Stage::Preflight(_) => None,
+            Stage::Requested => Some(Step::Preflight),
+            Stage::Ready(binary) if binary.drops_instances => {
+                binary.drops_instances = false;
+                Some(Step::Reload)
+            }
+            Stage::Ready(_) => match std::mem::take(&mut self.stage) {
+                Stage::Ready(binary) => Some(Step::Execute(binary)),
+                _ => None,
+            },
+        }
+    }
+
+    /// Runs the installed binary as a child process to check whether it could take over with this handover.
+    pub(crate) fn start_preflight(&mut self, handover: &Handover) -> Result<(), UpgradeError> {
+        let check = preflight::check(serde_json::to_vec(handover)?, self.directory.clone());
+        self.stage = Stage::Preflight(tokio::spawn(check));
+        Ok(())
+    }
+
+    /// Waits for the end of the preflight check; forever if none is running. An error requires [`Self::fail`]. Cancel-safe.
+    pub(crate) async fn preflight_finished(&mut self) -> Result<(), UpgradeError> {
+        let Stage::Preflight(check) = &mut self.stage else { return pending().await };
+        self.stage = Stage::Ready(check.await??);
+        Ok(())
+    }
+
+    /// Logs the error and ends the upgrade. Returns the id of the command and its reply.
+    pub(crate) fn fail(&mut self, error: &UpgradeError) -> Option<(u32, Outcome)> {
+        error!("no upgrade: {error}");
+        self.stage = Stage::Idle;
+        let (id, _) = self.command.take()?;
+        Some((id, Outcome::NotDone(format!("{error}\n{VERSION} goes on"))))
+    }
+
+    /// Executes the new binary, and returns only if that fails. `running` is the configuration that a rollback resumes.
+    /// `is_daemonized` is set if the process normally works in `/`.
+    pub(crate) fn execute(
+        &self,
+        binary: &NewBinary,
+        mut handover: Handover,
+        mut descriptors: LeftOpen,
+        running: &PreparedConfig,
+        is_daemonized: bool,
+    ) -> io::Result<Infallible> {
+        let running = exec::memory(&postcard::to_stdvec(running).map_err(io::Error::other)?)?;
+        let connection = self.command.as_ref().and_then(|(_, connection)| connection.as_ref());
+        let open = &mut handover.open;
+        open.new_binary = descriptors.leave(&binary.file)?;
+        open.old_binary = descriptors.leave(File::open("/proc/self/exe")?)?;
+        open.old_config = descriptors.leave(running)?;
+        open.new_config = descriptors.leave(&binary.config)?;
+        open.client = connection.map(|connection| descriptors.leave(connection)).transpose()?;
+        if let Some(directory) = &self.directory {
+            std::env::set_current_dir(directory)?;
+        }
+        let file = if binary.supports_rollback_process {
+            rollback::spawn(&mut handover, &mut descriptors, &binary.version)
+        } else {
+            handover.to_file()
+        };
+        let error = match file {
+            Ok(file) => exec::become_program(handover.open.new_binary, &file),
+            Err(error) => error,
+        };
+        if let Some(socket) = handover.open.rollback.and_then(|socket| descriptors.take(socket)) {
+            rollback::dismiss(socket);
+        }
+        if is_daemonized {
+            std::env::set_current_dir("/")?;
+        }
+        Err(error)
+    }
+
+    /// Returns what the previous binary has handed over, while the upgrade to this binary is unconfirmed.
+    pub(crate) fn inherited(&mut self) -> Option<&mut InheritedState> {
+        self.inherited.as_mut()
+    }
+
+    /// Ends the unconfirmed phase and returns the inherited state, if this binary was started by an upgrade.
+    pub(crate) fn take_inherited(&mut self) -> Option<InheritedState> {
+        self.inherited.take()
+    }
+
+    /// Whether a rollback process is waiting. It is systemd's main process for as long as it does.
+    pub(crate) fn has_rollback_process(&self) -> bool {
+        self.inherited.as_ref().is_some_and(InheritedState::has_rollback_process)
+    }
+}

@@ -1,0 +1,157 @@
+//! The command-line options that affect how the configuration is read, or that override it.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_config::{Level, Request};
+use vrrpd_model::config::{Balancing, GlobalDefs, Model};
+
+use crate::cli::Options;
+
+/// The [`Options`] that the reader process needs. It cannot derive them from its own command line: the daemon
+/// may have left the directory that `-f` is relative to, and the host name may have changed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct CommandLine {
+    file: OsString,
+    config_id: String,
+    strict_includes: bool,
+    vrrp_only: bool,
+    without_vrrp: bool,
+    all_processes: bool,
+    namespace: Option<String>,
+    snmp: bool,
+    snmp_socket: Option<String>,
+    keep_at_stop: bool,
+    keep_ipvs: bool,
+}
+
+impl CommandLine {
+    pub(super) fn of(options: &Options) -> Self {
+        Self {
+            file: options.file.clone().into(),
+            config_id: options.config_id.clone(),
+            strict_includes: options.strict_includes,
+            vrrp_only: options.vrrp_only,
+            without_vrrp: options.without_vrrp,
+            all_processes: options.all_processes,
+            namespace: options.namespace.clone(),
+            snmp: options.snmp,
+            snmp_socket: options.snmp_socket.clone(),
+            keep_at_stop: options.keep_at_stop,
+            keep_ipvs: options.keep_ipvs,
+        }
+    }
+
+    /// Returns the global settings that result from `options` alone, without a configuration file.
+    //=> global_defs
+    pub(crate) fn alone(options: &Options) -> GlobalDefs {
+        Self::of(options).overrule(Model::default()).global
+    }
+
+    pub(super) fn file(&self) -> &Path {
+        Path::new(&self.file)
+    }
+
+    pub(super) fn request(&self) -> Request<'_> {
+        Request {
+            file: self.file(),
+            config_id: &self.config_id,
+            strict_includes: self.strict_includes,
+            level: Level::Host,
+            vrrp_only: self.vrrp_only,
+            namespace: self.namespace.as_deref(),
+        }
+    }
+
+    /// Applies the options that override the configuration.
+    //=> apply_overrides
+    pub(super) fn overrule(&self, mut model: Model) -> Model {
+        let place = &mut model.global.place;
+        place.net_namespace = self.namespace.clone().or(place.net_namespace.take());
+        if self.snmp {
+            model.global.snmp.show_everything();
+        }
+        let socket = &mut model.global.snmp.socket;
+        *socket = self.snmp_socket.clone().or(socket.take());
+        model.global.process.keep_at_stop = self.keep_at_stop;
+        model.global.process.keep_table = self.keep_ipvs;
+        model.global.process.runs_checker |= self.all_processes;
+        if self.vrrp_only {
+            remove_lvs(&mut model.global);
+        }
+        if self.without_vrrp { remove_vrrp(model) } else { model }
+    }
+}
+
+/// `-P`: removes the global settings that belong to a `-C` daemon, which may read the same file.
+fn remove_lvs(global: &mut GlobalDefs) {
+    // A sync daemon that follows an instance is run by the daemon that runs the instance.
+    let sync_daemon = global.balancing.sync_daemon.take().filter(|daemon| daemon.instance.is_some());
+    global.balancing = Balancing { sync_daemon, ..Balancing::default() };
+    global.fifos.retain(|fifo| !fifo.virtual_servers_only);
+    global.snmp.checkers = false;
+    global.process.runs_checker = false;
+}
+
+/// `-C`: removes the blocks and global settings that belong to a `-P` daemon, which may read the same file.
+fn remove_vrrp(model: Model) -> Model {
+    let Model {
+        mut global,
+        track_files,
+        bfd_instances,
+        bfd_interfaces,
+        virtual_server_groups,
+        virtual_servers,
+        ..
+    } = model;
+    global.balancing.sync_daemon.take_if(|daemon| daemon.instance.is_some());
+    global.fifos.retain(|fifo| !fifo.instances_only);
+    global.snmp.vrrp = false;
+    global.snmp.rfc_v2 = false;
+    global.snmp.rfc_v3 = false;
+    global.message_bus.enabled = false;
+    global.process.without_vrrp = true;
+    // `FILE_CHECK` refers to `track_file` blocks.
+    Model {
+        global,
+        track_files,
+        bfd_instances,
+        bfd_interfaces,
+        virtual_server_groups,
+        virtual_servers,
+        ..Model::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_config::read;
+
+    use super::*;
+    use crate::cli::{ProgramName, parse};
+
+    const SHARED: &str = "global_defs {\nlvs_flush\nlvs_sync_daemon eth0 inst V\nenable_dbus\nenable_snmp_vrrp\n\
+        enable_snmp_checker\nvrrp_notify_fifo /vrrp\nlvs_notify_fifo /lvs\n}\ntrack_file weight {\nfile /run/weight\n}\n\
+        vrrp_instance V {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress {\n192.0.2.1\n}\n}\n";
+
+    fn model(option: &str) -> Model {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), SHARED).unwrap();
+        let options = parse(ProgramName::Vrrpd, [OsString::from(option)]).unwrap().options;
+        CommandLine::of(&options).overrule(read(&Request::offline(file.path())).for_start().unwrap())
+    }
+
+    #[test]
+    fn each_global_setting_belongs_to_either_the_vrrp_daemon_or_the_checker_daemon() {
+        for (option, is_vrrp, fifo) in [("-P", true, "/vrrp"), ("-C", false, "/lvs")] {
+            let Model { global, track_files, .. } = model(option);
+            let of_vrrp =
+                [global.balancing.sync_daemon.is_some(), global.message_bus.enabled, global.snmp.vrrp];
+            assert_eq!(of_vrrp, [is_vrrp; 3], "{option}");
+            assert_eq!([global.balancing.flush_at_start, global.snmp.checkers], [!is_vrrp; 2], "{option}");
+            assert_eq!(global.fifos.iter().map(|fifo| &fifo.path).collect::<Vec<_>>(), [fifo]);
+            assert_eq!(track_files.len(), 1, "{option}");
+        }
+    }
+}

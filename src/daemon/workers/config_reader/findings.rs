@@ -1,0 +1,191 @@
+//! The result of reading the configuration, and the checks against the running daemon that make it usable.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tracing::{error, warn};
+use vrrpd_config::ServerUpdate;
+use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, VrrpInstance};
+use vrrpd_sys::notify::Envelope;
+use vrrpd_sys::script::ScriptPermissions;
+
+use crate::daemon::ipc::instances::Instances;
+use crate::daemon::ipc::vrrp::{Pool, Pools};
+
+/// A configuration that may run, with the results of its lookups on this host.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct LoadedConfig {
+    /// The configuration without its instances and virtual servers.
+    pub(crate) model: Model,
+    /// The instances in serialized form, which a reload forwards without decoding them.
+    pub(crate) instances: Instances,
+    /// Some instances need a VMAC or a similar interface, whose name is still to be chosen.
+    pub(crate) needs_names: bool,
+    pub(crate) pools: Pools,
+    pub(crate) permissions: ScriptPermissions,
+    pub(crate) envelope: Envelope,
+}
+
+impl LoadedConfig {
+    /// Deserializes the instances and moves them into the model.
+    pub(crate) fn with_instances(mut self) -> Self {
+        self.model.instances = std::mem::take(&mut self.instances).unpack();
+        self
+    }
+}
+
+/// The result of reading the configuration, whether or not that is usable.
+#[derive(Debug, Serialize, Deserialize)]
+//=> ReadResult
+pub(crate) struct Findings {
+    /// The configuration without virtual servers. If it has been rejected, it has only the global settings.
+    config: LoadedConfig,
+    servers: Vec<Server>,
+    /// Names and keys of the instances whose authentication is unusable.
+    unusable_authentication: Vec<(String, InstanceKey)>,
+    refusal: Option<Refusal>,
+    /// Lines for the log in file order, each with whether it is a reason for the rejection.
+    messages: Vec<(String, bool)>,
+}
+
+/// A virtual server in the result of a read.
+#[derive(Debug, Serialize, Deserialize)]
+enum Server {
+    New(Pool),
+    /// The virtual server is identical to the one at this index in the running configuration.
+    Unchanged(u32),
+}
+
+/// The reader's reason for rejecting a configuration, with the exit status that it causes at startup.
+pub(super) type Refusal = (Rejection, u8);
+
+/// Why a configuration is not used.
+#[derive(Debug, Serialize, Deserialize, thiserror::Error)]
+pub(crate) enum Rejection {
+    /// The configuration has errors, each of which is logged separately.
+    #[error("the configuration has errors")]
+    Invalid,
+    /// `reload_check_config` is set and the configuration has problems, which have been written to this file.
+    #[error("New config failed validation, see {0} for details")]
+    ValidationFailed(String),
+    #[error("the configuration is empty")]
+    Empty,
+    /// The host lacked resources during the read, so another attempt may succeed.
+    #[error("cannot check it, the host is {0}")]
+    Shortage(String),
+    #[error(
+        "`net_namespace`, `net_namespace_ipvs`, `instance` and `disable_local_igmp` cannot be changed by a reload"
+    )]
+    NeedsRestart,
+    #[error("the authentication of vrrp_instance `{0}` is unusable")]
+    Authentication(String),
+}
+
+impl Findings {
+    /// Looks up the users and paths of the scripts in a parsed configuration, and serializes its large parts.
+    pub(super) fn new(
+        mut model: Model,
+        servers: Vec<ServerUpdate>,
+        refusal: Option<Refusal>,
+        messages: Vec<(String, bool)>,
+    ) -> Self {
+        // A virtual server with a script is never skipped.
+        let permissions =
+            ScriptPermissions::with_servers(&model, servers.iter().filter_map(ServerUpdate::parsed));
+        let envelope = Envelope::new(&model.global);
+        let pack = |update| match update {
+            ServerUpdate::Parsed(server, fingerprint) => Server::New(Pool::new(&server, fingerprint)),
+            ServerUpdate::Unchanged(index) => Server::Unchanged(index),
+        };
+        let servers = servers.into_iter().map(pack).collect();
+        let needs_names = !model.own_interfaces().is_empty();
+        let unusable = model.instances.iter().filter(|instance| instance.authentication_unusable);
+        let unusable_authentication =
+            unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
+        let instances = Instances::take(&mut model);
+        let config =
+            LoadedConfig { model, instances, needs_names, pools: Pools::new(), permissions, envelope };
+        Self { config, servers, unusable_authentication, refusal, messages }
+    }
+
+    /// Returns the global settings, which apply to the daemon's startup even if the configuration is then rejected.
+    pub(crate) fn global(&self) -> &GlobalDefs {
+        &self.config.model.global
+    }
+
+    /// Returns the `startup_script`, if there is one, and the permissions to run it with.
+    pub(crate) fn startup_script(&mut self) -> Option<(&TimedCommand, &mut ScriptPermissions)> {
+        Some((self.config.model.global.process.startup.as_ref()?, &mut self.config.permissions))
+    }
+
+    /// Whether the configuration was rejected because of a resource shortage, so that reading it again may succeed.
+    pub(crate) fn hit_shortage(&self) -> bool {
+        matches!(self.refusal, Some((Rejection::Shortage(_), _)))
+    }
+
+    /// Returns the warnings and errors, one per line.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        self.messages.iter().map(|(line, _)| line.clone()).collect()
+    }
+
+    /// Logs the problems and accepts the configuration for a start if keepalived would. An error is the exit status.
+    pub(crate) fn for_start(self) -> Result<LoadedConfig, u8> {
+        self.log();
+        if let Some((_, status)) = self.refusal {
+            error!("the configuration cannot be run (exit status {status})");
+            return Err(status);
+        }
+        Ok(self.complete(&[]).with_instances())
+    }
+
+    /// Logs the problems and accepts the configuration for a reload or an upgrade. The arguments describe the running
+    /// configuration; `servers` are the virtual servers whose fingerprints were in the request.
+    ///
+    /// # Errors
+    /// The configuration is unusable, changes `place`, or would put a running instance in FAULT for its authentication. An
+    /// instance that is new, or already in FAULT for that reason, does not block changes to the others.
+    pub(crate) fn for_reload(
+        self,
+        place: &Place,
+        servers: &[Pool],
+        instances: impl FnOnce() -> Vec<Arc<VrrpInstance>>,
+    ) -> Result<LoadedConfig, Rejection> {
+        self.log();
+        if let Some((rejection, _)) = self.refusal {
+            return Err(rejection);
+        }
+        if self.global().place != *place {
+            return Err(Rejection::NeedsRestart);
+        }
+        if !self.unusable_authentication.is_empty()
+            && let Some(instance) = instances().iter().find(|running| self.breaks_authentication(running))
+        {
+            return Err(Rejection::Authentication(instance.name.clone()));
+        }
+        Ok(self.complete(servers))
+    }
+
+    fn breaks_authentication(&self, running: &VrrpInstance) -> bool {
+        let running_key = running.key();
+        !running.authentication_unusable
+            && self
+                .unusable_authentication
+                .iter()
+                .any(|(name, key)| *name == running.name || *key == running_key)
+    }
+
+    /// Adds the virtual servers to the configuration, taking the unchanged ones from `running`.
+    fn complete(self, running: &[Pool]) -> LoadedConfig {
+        let resolve = |server| match server {
+            Server::New(server) => server,
+            Server::Unchanged(index) => running[index as usize].clone(),
+        };
+        LoadedConfig { pools: self.servers.into_iter().map(resolve).collect(), ..self.config }
+    }
+
+    fn log(&self) {
+        for (line, is_reason) in &self.messages {
+            if *is_reason { error!("{line}") } else { warn!("{line}") }
+        }
+    }
+}

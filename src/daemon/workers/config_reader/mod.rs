@@ -1,0 +1,12 @@
+//! The configuration reader: a short-lived process that parses the configuration, performs the lookups on this host, and
+//! sends the result to the supervisor.
+
+mod command_line;
+mod findings;
+mod request;
+mod worker;
+
+pub(crate) use command_line::CommandLine;
+pub(crate) use findings::{Findings, LoadedConfig, Rejection};
+pub(crate) use request::Wanted;
+pub(crate) use worker::{FromReader, limit_resources, run};

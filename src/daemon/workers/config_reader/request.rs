@@ -1,0 +1,254 @@
+//! A request to read the configuration, and its execution: parsing, validation, and the files that a read leaves behind.
+
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder, Metadata, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::process::parent_id;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use nix::unistd::Group;
+use serde::{Deserialize, Serialize};
+use vrrpd_config::{Fingerprint, ModelUpdate, Problem, Reading, read_update};
+use vrrpd_host::resources::shortage;
+use vrrpd_model::config::{GlobalDefs, Model};
+use vrrpd_model::units::IfName;
+use vrrpd_model::units::any_bytes::bytes_of;
+use vrrpd_sys::os;
+
+use super::command_line::CommandLine;
+use super::findings::{Findings, Refusal, Rejection};
+use crate::cli::{MessageFormat, Options, exit, told};
+use crate::daemon::ipc::vrrp::StoredConfig;
+
+/// Time limit for the read of a reload. 50,000 instances take a few seconds, an unresponsive name service most of a minute.
+const RELOAD_TIME_LIMIT: Duration = Duration::from_secs(60);
+/// Time limit for the read at startup, when no old configuration is running and a second attempt would take as long.
+const START_TIME_LIMIT: Duration = Duration::from_secs(300);
+/// How long the configuration file must have been unmodified before a reload reads it.
+const SETTLE_TIME: Duration = Duration::from_millis(100);
+/// Replaces [`SETTLE_TIME`] if no process has the file open for writing. A script that appends in steps reopens it at once.
+const SETTLE_TIME_CLOSED: Duration = Duration::from_millis(30);
+/// After this time a reload reads the configuration file even if it is still changing.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Everything that the reader needs to read the configuration for a start or a reload.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+//=> ReadRequest
+pub(crate) struct Wanted {
+    command_line: CommandLine,
+    purpose: Purpose,
+    /// Fingerprints of the running virtual servers, in file order.
+    fingerprints: Vec<Option<Fingerprint>>,
+    /// Interfaces that the configuration may name even if they have been deleted.
+    interfaces: Vec<IfName>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Purpose {
+    Start,
+    Reload {
+        /// `reload_check_config` of the running configuration.
+        report: Option<OsString>,
+        /// The number of this reload, which names its copy in `config_save_dir`.
+        number: u32,
+    },
+}
+
+impl Wanted {
+    pub(crate) fn for_start(options: &Options) -> Self {
+        Self::new(options, Purpose::Start)
+    }
+
+    /// Creates the request for reload number `number` of a daemon that runs with the global settings `current`.
+    pub(crate) fn for_reload(options: &Options, current: &GlobalDefs, number: u32) -> Self {
+        let report = current.reload.report.as_ref().map(|report| report.clone().into_os_string());
+        Self::new(options, Purpose::Reload { report, number })
+    }
+
+    fn new(options: &Options, purpose: Purpose) -> Self {
+        Self {
+            command_line: CommandLine::of(options),
+            purpose,
+            fingerprints: Vec::new(),
+            interfaces: Vec::new(),
+        }
+    }
+
+    /// Lets the reader skip the virtual servers whose text is the same as in `current`.
+    //=> skipping_unchanged
+    pub(crate) fn after(mut self, current: &StoredConfig) -> Self {
+        // A copy for `config_save_dir` must be complete.
+        let running = current.pools().iter().filter(|_| current.global.reload.copies.is_none());
+        self.fingerprints = running.map(|server| server.text).collect();
+        self
+    }
+
+    /// Accepts these interface names even if the interfaces no longer exist.
+    pub(crate) fn with_known_interfaces(self, interfaces: Vec<IfName>) -> Self {
+        Self { interfaces, ..self }
+    }
+
+    /// Returns how long the read may take.
+    pub(crate) fn time_limit(&self) -> Duration {
+        if self.is_reload() { RELOAD_TIME_LIMIT } else { START_TIME_LIMIT }
+    }
+
+    fn is_reload(&self) -> bool {
+        matches!(self.purpose, Purpose::Reload { .. })
+    }
+
+    /// Before a reload, waits until the main configuration file has stopped changing. A partly written file can look
+    /// complete, and the reload would then stop the instances that are missing from it.
+    //=> wait_for_writers
+    pub(crate) fn settle(&self) {
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        while self.is_reload()
+            && let Some(delay) =
+                settle_delay(self.command_line.file(), deadline.saturating_duration_since(Instant::now()))
+        {
+            thread::sleep(delay);
+        }
+    }
+
+    /// Reads the configuration. Calls `before_lookups` between parsing and the lookups of users and paths.
+    pub(crate) fn read(self, before_lookups: impl FnOnce()) -> Findings {
+        let (reading, shortage) = shortage::detect(|| {
+            read_update(&self.command_line.request(), &self.fingerprints, &self.interfaces)
+        });
+        let global = reading.model.as_ref().map(|update| update.base.global.clone()).unwrap_or_default();
+        let mut messages = reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
+        let mut result = self.validate(reading, &mut messages);
+        if let Some(cause) = shortage {
+            // An agent or an interface that could not be queried would be treated as missing.
+            result = Err((Rejection::Shortage(cause.to_string()), exit::FATAL));
+        }
+        before_lookups();
+        let (model, servers, refusal) = match result {
+            Ok(update) => (update.base, update.virtual_servers, None),
+            Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
+        };
+        let mut model = self.command_line.overrule(model);
+        messages.extend(resolve_control_group(&mut model.global).map(|warning| (warning, false)));
+        Findings::new(model, servers, refusal, messages)
+    }
+
+    /// Writes the copy and the report, if configured, and decides whether the configuration is usable. `messages` has a line
+    /// for each of the problems of `reading`.
+    fn validate(
+        &self,
+        reading: Reading<ModelUpdate>,
+        messages: &mut Vec<(String, bool)>,
+    ) -> Result<ModelUpdate, Refusal> {
+        let (report, number) = match &self.purpose {
+            Purpose::Start => (None, 0),
+            Purpose::Reload { report, number } => (report.as_ref().map(Path::new), *number),
+        };
+        let warnings =
+            [save_copy(&reading, number), report.and_then(|report| write_report(&reading, report))];
+        messages.extend(warnings.into_iter().flatten().map(|warning| (warning, false)));
+        if let Some(report) = report.filter(|_| reading.exit_status() != 0) {
+            return Err((Rejection::ValidationFailed(report.display().to_string()), 0));
+        }
+        let problems = reading.problems.clone();
+        let result = if self.is_reload() {
+            reading.for_reload().map_err(|refusal| (refusal.problems, 0))
+        } else {
+            reading.for_start().map_err(|refusal| (refusal.problems, refusal.status))
+        };
+        match result {
+            // Most likely an editor has truncated the file and not written it yet.
+            Ok(update) if self.is_reload() && update == ModelUpdate::default() => Err((Rejection::Empty, 0)),
+            Ok(update) => Ok(update),
+            Err((reasons, status)) => {
+                mark_reasons(messages, &problems, &reasons);
+                Err((Rejection::Invalid, status))
+            }
+        }
+    }
+}
+
+/// Looks up the gid of `control_group`, which the supervisor cannot do because a name service may block. Returns a warning if
+/// the group does not exist.
+fn resolve_control_group(global: &mut GlobalDefs) -> Option<String> {
+    let group = global.control_group.as_mut()?;
+    group.gid = Group::from_name(&group.name).ok().flatten().map(|found| found.gid.as_raw());
+    group
+        .gid
+        .is_none()
+        .then(|| format!("control_group: there is no group `{}`; only root may steer", group.name))
+}
+
+/// Flags the messages that belong to `reasons`, which is a subsequence of `problems`.
+fn mark_reasons(messages: &mut [(String, bool)], problems: &[Problem], reasons: &[Problem]) {
+    let mut reasons = reasons.iter().peekable();
+    for ((_, is_reason), problem) in messages.iter_mut().zip(problems) {
+        *is_reason = reasons.next_if_eq(&problem).is_some();
+    }
+}
+
+/// Returns how much longer to wait for a recently modified file to settle, at most `limit`.
+fn settle_delay(file: &Path, limit: Duration) -> Option<Duration> {
+    let metadata = fs::metadata(file).ok().filter(Metadata::is_file)?;
+    let age = metadata.modified().ok()?.elapsed().ok()?;
+    let is_closed = age < SETTLE_TIME && fs::File::open(file).is_ok_and(|file| os::nobody_writes(&file));
+    let required = if is_closed { SETTLE_TIME_CLOSED } else { SETTLE_TIME };
+    required.checked_sub(age).map(|delay| delay.min(limit)).filter(|delay| !delay.is_zero())
+}
+
+/// Implements `reload_check_config`: writes what `-t` would report. Returns a warning if that fails.
+fn write_report(reading: &Reading<ModelUpdate>, path: &Path) -> Option<String> {
+    let text = told(&reading.problems, MessageFormat::Log, false);
+    write_warning(path, write_private(path, text.as_bytes()))
+}
+
+/// Implements `config_save_dir`: saves a copy of the text that was read. Returns a warning if that fails.
+fn save_copy(reading: &Reading<ModelUpdate>, number: u32) -> Option<String> {
+    let directory = reading.model.as_ref()?.base.global.reload.copies.as_ref()?;
+    let text = reading.copy.as_ref()?;
+    // The file name has the supervisor's pid.
+    let path = directory.join(format!("keepalived.conf.{}.{number}", parent_id()));
+    let result = match DirBuilder::new().mode(0o700).create(directory) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+        _ => write_private(&path, &bytes_of(text)),
+    };
+    write_warning(&path, result)
+}
+
+fn write_warning(path: &Path, result: io::Result<()>) -> Option<String> {
+    result.err().map(|error| format!("{} cannot be written: {error}", path.display()))
+}
+
+/// Writes a file that only its owner may read, because the content may include passwords.
+fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
+    let mut options = OpenOptions::new();
+    let options = options.write(true).create(true).truncate(true).mode(0o600);
+    options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?.write_all(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+
+    #[test]
+    fn only_a_file_that_was_written_just_now_is_waited_for() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("daemon.conf");
+        let waits = |limit| settle_delay(&path, limit).is_some();
+        assert!(!waits(SETTLE_TIMEOUT), "the file does not exist");
+        let file = fs::File::create(&path).unwrap();
+        for (age, expected) in [(SETTLE_TIME * 2, false), (Duration::ZERO, true)] {
+            file.set_modified(SystemTime::now() - age).unwrap();
+            assert_eq!(waits(SETTLE_TIMEOUT), expected, "{age:?}");
+        }
+        assert!(!waits(Duration::ZERO), "the timeout has passed");
+        file.set_modified(SystemTime::now() - SETTLE_TIME_CLOSED * 2).unwrap();
+        assert!(waits(SETTLE_TIMEOUT), "the file is still open for writing");
+        drop(file);
+        assert!(!waits(SETTLE_TIMEOUT), "the file is closed");
+    }
+}

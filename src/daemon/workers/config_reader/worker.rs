@@ -1,0 +1,58 @@
+//! The entry point of the configuration reader process.
+
+use std::fs;
+use std::io;
+use std::time::Duration;
+
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::resource::{Resource, setrlimit};
+use nix::sys::signal::Signal;
+use serde::{Deserialize, Serialize};
+use vrrpd_sys::script::do_without_huge_pages;
+
+use super::findings::Findings;
+use super::request::Wanted;
+use crate::cli::exit;
+use crate::daemon::ipc::channel;
+use crate::daemon::process::role;
+
+/// Memory limit of the reader process: many times what 50,000 instances need.
+const MAX_MEMORY: u64 = 2 << 30;
+
+/// A message from the reader process to the supervisor.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum FromReader {
+    /// The configuration file has stopped changing, and is being read.
+    Reading,
+    /// The users and paths of scripts are being looked up.
+    LookingUp,
+    Done(Box<Findings>),
+}
+
+/// Serves one request from the supervisor and returns the exit status.
+pub(crate) fn run() -> u8 {
+    do_without_huge_pages();
+    // An error means that the supervisor no longer waits for the result.
+    if serve().is_ok() { exit::OK } else { exit::FATAL }
+}
+
+fn serve() -> io::Result<()> {
+    let mut supervisor = role::supervisor()?;
+    let request: Wanted = channel::read(&mut supervisor)?;
+    limit_resources(request.time_limit());
+    request.settle();
+    channel::write(&mut supervisor, &FromReader::Reading)?;
+    let mut sent = Ok(());
+    let findings = request.read(|| sent = channel::write(&mut supervisor, &FromReader::LookingUp));
+    sent?;
+    channel::write(&mut supervisor, &FromReader::Done(Box::new(findings)))
+}
+
+/// Limits the memory and CPU time of this process and ties it to its parent, so that a huge configuration kills only the
+/// process that reads it. A limit that the kernel rejects is skipped.
+pub(crate) fn limit_resources(cpu_time: Duration) {
+    let _ = set_pdeathsig(Signal::SIGKILL);
+    let _ = setrlimit(Resource::RLIMIT_DATA, MAX_MEMORY, MAX_MEMORY);
+    let _ = setrlimit(Resource::RLIMIT_CPU, cpu_time.as_secs(), cpu_time.as_secs());
+    let _ = fs::write("/proc/self/oom_score_adj", "1000");
+}
