@@ -42,6 +42,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("a_damaged_maintenance_file_is_ignored", "it accepts commands only as signals"),
     ("the_reload_command_reports_its_result_and_the_diagnostics", "it accepts commands only as signals"),
     ("only_root_and_the_control_group_may_send_commands", "it accepts commands only as signals"),
+    ("a_hung_control_process_is_replaced_and_an_idle_one_is_not", "it has no control process"),
+    ("a_reload_recreates_removed_control_sockets", "it has no control socket"),
     ("a_dead_control_process_costs_nothing_and_has_a_successor", "it has no status interface"),
     ("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", "it looks for a bus only once"),
     ("every_call_that_the_bus_policy_allows_is_executed", "its log lines differ"),

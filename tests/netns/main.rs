@@ -47,6 +47,7 @@ mod bfd;
 mod conflicts;
 mod conformance;
 mod control_commands;
+mod control_process;
 mod crashes;
 mod dbus;
 mod dumps;

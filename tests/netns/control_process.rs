@@ -1,0 +1,83 @@
+//! Status requests and commands work again after the control process hangs or its sockets are removed.
+
+use std::fs;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::cli::ask;
+use crate::known_differences::differs;
+use crate::lab::Lab;
+use crate::node::{Node, Program};
+
+const LIMIT: Duration = Duration::from_secs(10);
+const VIP: &str = "10.0.0.100/24";
+const CONFIGURATION: &str = "global_defs {\nvrrp_version 3\n}\nvrrp_instance web {\ninterface eth0\n\
+    virtual_router_id 51\nadvert_int 0.1\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n";
+
+#[test]
+fn a_hung_control_process_is_replaced_and_an_idle_one_is_not() {
+    differs("a_hung_control_process_is_replaced_and_an_idle_one_is_not", || {
+        let lab = Lab::new(1);
+        let node = start_master(&lab);
+        assert_succeeds(&node, &["status"]);
+        let hangs = || node.said("the control process hangs; killing it");
+        lab.holds(Duration::from_secs(7), "the idle control process is left alone", || hangs() == 0);
+
+        let [first] = control_processes(&node)[..] else { panic!("not one control process: {}", node.log()) };
+        kill(first, Signal::SIGSTOP).unwrap();
+        lab.wait(LIMIT, "the hang is detected", || hangs() == 1);
+        lab.wait(LIMIT, "the hung process is gone", || kill(first, None).is_err());
+        assert_succeeds(&node, &["status"]);
+        assert_eq!(control_processes(&node).len(), 2);
+        assert_eq!(node.said("Entering"), 2, "BACKUP and MASTER, once each");
+    });
+}
+
+#[test]
+fn a_reload_recreates_removed_control_sockets() {
+    differs("a_reload_recreates_removed_control_sockets", || {
+        let lab = Lab::new(1);
+        let node = start_master(&lab);
+        let directory = node.directory().join("vrrp.pid.d");
+        let reload_and_check = || {
+            let reloads = node.said("Reload complete");
+            node.signal(Signal::SIGHUP);
+            lab.wait(LIMIT, "the reload is complete", || node.said("Reload complete") > reloads);
+            assert_succeeds(&node, &["status"]);
+            assert_succeeds(&node, &["announce", "web"]);
+        };
+        // The first time without a control process, then with one that still holds the old socket.
+        for _ in 0..2 {
+            fs::remove_dir_all(&directory).unwrap();
+            assert_eq!(ask(&node, &["status"]).0, Some(3));
+            reload_and_check();
+        }
+        for socket in ["read.sock", "steer.sock"] {
+            fs::remove_file(directory.join(socket)).unwrap();
+            reload_and_check();
+        }
+        let before = control_processes(&node);
+        reload_and_check();
+        assert_eq!(control_processes(&node), before, "intact sockets keep their process");
+        assert_eq!(node.said("Entering"), 2, "BACKUP and MASTER, once each");
+    });
+}
+
+fn start_master(lab: &Lab) -> Node {
+    let node = lab.place(1).start(Program::Subject, CONFIGURATION);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has(VIP));
+    node
+}
+
+fn assert_succeeds(node: &Node, args: &[&str]) {
+    let (status, output) = ask(node, args);
+    assert_eq!(status, Some(0), "{args:?}: {output}");
+}
+
+/// Returns the pids of all control processes that the daemon has started so far.
+fn control_processes(node: &Node) -> Vec<Pid> {
+    let pid = |line: &str| line.split_once("Starting Control child process, pid=")?.1.parse().ok();
+    node.log().lines().filter_map(pid).map(Pid::from_raw).collect()
+}
