@@ -88,7 +88,7 @@ mod tests {
 
     const UNIX: Duration = Duration::from_secs(1_700_000_000);
 
-    /// Masters on a link with an Ethernet address: else there is nothing to announce.
+    /// Returns an engine with masters on an Ethernet link, so that they have something to announce.
     fn masters<const N: usize>(instances: [VrrpInstance; N]) -> Engine {
         let mut engine = started(instances);
         let eth0 = Link::plain(IfIndex::new(2).unwrap(), IfName::new("eth0").unwrap());
@@ -97,7 +97,8 @@ mod tests {
         engine
     }
 
-    /// Orders that follow at once when the wall clock is set, so long after the start: announcements and nothing else.
+    /// Sets the wall clock `milliseconds` after the start, and returns the number of resulting announcements.
+    /// There must be no other action.
     fn announced(engine: &mut Engine, milliseconds: u64, unix_at_zero: Duration) -> usize {
         let (now, mut out) = (Instant::ZERO + Duration::from_millis(1_000_000 + milliseconds), Vec::new());
         engine.handle(now, Event::Clock(unix_at_zero), &mut out);
@@ -108,8 +109,10 @@ mod tests {
     }
 
     #[test]
+    //=> late_wakeup_extends_the_master_down_timer_once
     fn a_backup_does_not_take_the_time_in_which_it_could_not_run_for_the_silence_of_its_master() {
-        // Intervals in centiseconds, how late it woke up, and how much longer it listens then; in milliseconds.
+        // The advert interval in centiseconds, then the wake-up delay and the expected timer extension in
+        // milliseconds.
         for (interval, late, more) in
             [(1, 35, 20), (1, 0, 0), (10, 35, 200), (10, 4, 0), (100, 35, 0), (100, 1_500, 2_000)]
         {
@@ -131,6 +134,7 @@ mod tests {
     }
 
     #[test]
+    //=> clock_jump_causes_only_an_announcement
     fn a_clock_that_is_set_costs_an_announcement_and_nothing_else() {
         let mut engine = masters([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
         assert_eq!(announced(&mut engine, 1, UNIX), 0, "it was not known before");
@@ -141,12 +145,13 @@ mod tests {
     }
 
     #[test]
+    //=> repeated_clock_jumps_back_off
     fn a_clock_that_is_set_again_and_again_is_answered_ever_more_seldom() {
         let mut engine = masters([multicast(51, &["10.0.0.100"])]);
         announced(&mut engine, 1, UNIX);
-        let to_and_fro = |n: u64| UNIX + Duration::from_secs(60 * (n % 2));
+        let alternating = |n: u64| UNIX + Duration::from_secs(60 * (n % 2));
         let times: Vec<u64> =
-            (1..900).filter(|n| announced(&mut engine, 1 + n, to_and_fro(*n)) > 0).collect();
+            (1..900).filter(|n| announced(&mut engine, 1 + n, alternating(*n)) > 0).collect();
         assert!((1..5).contains(&times.len()), "{times:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! What the engine orders.
+//! The actions that the engine returns.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,71 +13,78 @@ use crate::takeover::services as takeover;
 use crate::track::ScriptAction;
 use crate::vrrp::{self, Announcement, HeldResources};
 
-/// Number of an instance or of a sync group, which has hooks too; never used again after a reload removed it.
+/// Identifies an instance or a sync group. An ID is not reused after a reload has removed its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct InstanceId(pub u32);
 
-/// Number of a check; never used again after a reload removed it.
+/// Identifies a `vrrp_script` check. An ID is not reused after a reload has removed its check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ScriptId(pub u32);
 
-/// An order to whoever acts on the host. What came of it returns as an [`super::Event`].
+/// An operation for the caller of the engine to perform. Its result, if any, comes back as an
+/// [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Start to receive there.
+    /// Open this receive socket.
     Listen(Listen),
-    /// No instance listens there any more.
+    /// Close this receive socket, which no instance uses any more.
     Unlisten(Listen),
-    /// What comes in there waits in a buffer of this many bytes.
+    /// Set the buffer of this receive socket to this many bytes.
     ReceiveBuffer(Listen, u32),
-    /// Others remove addresses from this interface again and again: tell the operator who.
+    /// Log which program may be responsible for the repeated removal of VIPs from this interface.
+    //=> ReportRemover
     NameRemover(IfIndex),
-    /// Make an interface of our own, or make it right.
+    /// Create a VMAC or ipvlan interface, or correct an existing one.
+    //=> CreateInterface
     MakeInterface(Make),
-    /// Nobody needs this interface any more.
+    /// Delete a VMAC or ipvlan interface that is no longer needed.
     RemoveInterface(Arc<OwnInterface>),
-    /// An order of one instance.
+    /// An action of one instance or sync group.
     Vrrp(InstanceId, vrrp::Action),
-    /// Put these static addresses in place, then routes and rules; what is there already is adopted.
+    /// Add these static addresses, then the routes and rules. An entry that already exists is adopted.
+    //=> AddStatics
     KeepStatics(HeldResources),
-    /// Take these static rules and routes away, then addresses; what is not there is no error.
+    /// Remove these static rules and routes, then the addresses. A missing entry is not an error.
+    //=> RemoveStatics
     DropStatics(HeldResources),
-    /// Call the agent of a service, or end such a call; [`takeover::Order::Release`] and its counterpart never come here.
+    /// Start or abort a call of a service agent. The result comes back as [`super::Event::ServiceCalled`].
     Service(takeover::Order),
-    /// Call the agent that can switch a node off, or end such a call; it returns as [`super::Event::ServiceCalled`] too.
+    /// Start or abort a call of a fence agent. The result comes back as [`super::Event::ServiceCalled`].
     Fence(fence::Order),
-    /// Ask the store; what it says returns as [`super::Event::StoreAnswered`]. That a lease is returned must not be said before
-    /// everything that was ordered until now is done.
+    /// Send a request to etcd; the response comes back as [`super::Event::StoreAnswered`]. A request that
+    /// releases a lease must wait until all earlier actions are complete.
+    //=> QueryEtcd
     AskStore(ToStore),
-    /// The kernel is to remove the addresses of this instance by itself shortly before that time, whoever hangs or is dead;
-    /// `None` takes that back. It holds for those that are added after the first such order.
+    /// Make the kernel remove the instance's VIPs shortly before this time, even if the daemon hangs or dies;
+    /// `None` cancels that. It applies to the VIPs that are added after the first such action.
     Expire(InstanceId, Option<Instant>),
     /// Report on the link that the last service of this VIP has started, provided that the kernel has the VIP.
     AnnounceReady(Announcement),
     /// [`super::Engine::defended`] has changed although no address was added or removed.
     RefreshClaimFilter,
-    /// An order concerning one check.
+    /// Start or terminate the script of a check.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
 }
 
-/// Where packets are received: one socket serves all instances with the same value.
+/// Identifies a receive socket. All instances with an equal value share one socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Listen {
-    /// Address family.
+    /// The address family of the socket.
     pub family: Family,
-    /// With an authentication header (IP protocol 51) or without (112).
+    /// Whether the socket receives IPsec AH (IP protocol 51) instead of plain VRRP (112).
     pub sealed: bool,
-    /// Interface that packets must come in by; `None` for any (unicast without `interface`).
+    /// The interface to receive on; `None` for any (unicast without `interface`).
     pub interface: Option<IfIndex>,
-    /// Group or own addresses.
+    /// The destination addresses to receive.
     pub to: ListenTo,
 }
 
-/// What a receive socket is bound to.
+/// The destination addresses that a receive socket accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ListenTo {
     /// A multicast group, joined on the interface.
     Group(IpAddr),
-    /// Any unicast address of this host: peers may know it by another one than its adverts leave from.
+    /// Any unicast address of this host, because peers may send to another address than the source of its
+    /// adverts.
     Unicast,
 }

@@ -1,4 +1,4 @@
-//! What the facts about this host mean for one instance.
+//! Computes an instance's priority, faults and advert path from the state of the host.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -68,11 +68,12 @@ pub(super) struct Facts<'a> {
     pub(super) is_connected: &'a dyn Fn(&str) -> bool,
 }
 
-/// Brings the facts together; `deaf` says that the receive socket could not be opened.
+/// Returns the conditions of an instance without the effects of its sync group, takeover and administrative
+/// state.
 pub(super) fn assess(
     settings: &VrrpInstance,
     tracks: &Tracks,
-    deaf: bool,
+    has_socket_failed: bool,
     facts: &Facts<'_>,
 ) -> Circumstances {
     let mut assessment = Assessment { faults: Vec::new(), weights: 0, waiting: false };
@@ -123,7 +124,7 @@ pub(super) fn assess(
     if settings.authentication_unusable {
         assessment.faults.push(Fault::AuthenticationUnusable);
     }
-    if deaf {
+    if has_socket_failed {
         assessment.faults.push(Fault::Deaf);
     }
     Circumstances {
@@ -138,8 +139,9 @@ pub(super) fn assess(
     }
 }
 
-/// How a last advert could leave, whatever else is wrong: by the interface that the others left by, which may have another
-/// name by now, else by one that the configuration names. A VMAC that somebody removed lies over a link that still works.
+/// Returns the interface for a final priority 0 advert, whatever else has failed: the one used until now,
+/// which may have been renamed, or else a configured one. The link below a deleted VMAC still works.
+//=> release_path
 fn way_out(settings: &VrrpInstance, facts: &Facts<'_>) -> Option<WayOut> {
     let named = [settings.advert_interface(), settings.interface.as_ref()];
     if named == [None, None] {
@@ -161,8 +163,8 @@ pub(super) fn listen(settings: &VrrpInstance, path: &Path) -> Listen {
     Listen { family: settings.family, sealed, interface: path.interface, to }
 }
 
-/// Interfaces of `dev` options whose state matters: those without `no_track`. That of a next hop is no matter, since
-/// the route goes on by the others.
+/// Returns the `dev` interfaces of addresses, routes and rules without `no_track`. The interfaces of next
+/// hops are not tracked, because the route continues over the other hops.
 fn tracked_devices(settings: &VrrpInstance) -> impl Iterator<Item = &IfName> {
     let addresses = settings.all_addresses().filter(|address| !address.no_track);
     let routes = settings.routes.iter().filter(|route| !route.no_track);
@@ -175,11 +177,13 @@ fn tracked_devices(settings: &VrrpInstance) -> impl Iterator<Item = &IfName> {
     devices.filter(move |dev| !is_own(dev))
 }
 
-/// A positive weight counts while the object is good, a negative one while it is not; `reverse` turns the sign.
-pub(super) fn added(good: bool, weight: Weight, reverse: bool) -> i64 {
+/// Returns the priority adjustment of a tracked object. A positive weight applies while the object is healthy
+/// and a negative one while it has failed; `reverse` inverts the sign.
+//=> priority_adjustment
+pub(super) fn added(is_healthy: bool, weight: Weight, reverse: bool) -> i64 {
     let weight = i64::from(weight.get());
-    let counts = if weight > 0 { good } else { !good };
-    match (counts, reverse) {
+    let applies = if weight > 0 { is_healthy } else { !is_healthy };
+    match (applies, reverse) {
         (false, _) => 0,
         (true, false) => weight,
         (true, true) => -weight,
@@ -206,7 +210,8 @@ impl Assessment {
         }
     }
 
-    /// A VMAC or ipvlan over the instance's interface; one that is down because the other is adds no fault.
+    /// Checks the instance's VMAC or ipvlan interface. It adds no fault if it is down only because its parent
+    /// is.
     fn upper_interface(&mut self, settings: &VrrpInstance, name: &IfName, link: Option<&Link>) {
         match link {
             None => self.faults.push(Fault::InterfaceMissing(name.clone())),
@@ -215,6 +220,7 @@ impl Assessment {
         }
     }
 
+    //=> require_interface
     fn needs(&mut self, name: &IfName, facts: &Facts<'_>) {
         let fault = match facts.interfaces.named(name) {
             None => Fault::InterfaceMissing(name.clone()),
@@ -236,18 +242,19 @@ impl Assessment {
         }
     }
 
-    /// With weight 0 a failure is a fault; `reverse` turns what counts as one.
-    fn weigh(&mut self, good: bool, weight: Weight, reverse: bool, fault: impl Fn() -> Fault) {
+    /// Applies a tracked object. With weight 0 its failure is a fault, or its success if `reverse` is set.
+    //=> apply_weight
+    fn weigh(&mut self, is_healthy: bool, weight: Weight, reverse: bool, fault: impl Fn() -> Fault) {
         if weight.is_fault() {
-            if good == reverse {
+            if is_healthy == reverse {
                 self.faults.push(fault());
             }
         } else {
-            self.weights += added(good, weight, reverse);
+            self.weights += added(is_healthy, weight, reverse);
         }
     }
 
-    /// The owner of the addresses stays the owner whatever is tracked.
+    /// Returns the effective priority. Tracked objects do not change the priority of an address owner.
     fn priority(&self, configured: Priority) -> Priority {
         if configured.is_owner() {
             configured
@@ -268,7 +275,8 @@ fn source(settings: &VrrpInstance, link: Option<&Link>, facts: &Facts<'_>) -> Op
     }
 }
 
-/// What an instance would hold on the interfaces that exist.
+/// Returns the VIPs, routes and rules that an instance would hold on the existing interfaces.
+//=> resources
 pub(super) fn places(settings: &VrrpInstance, interfaces: &Interfaces) -> HeldResources {
     let place = |(address, link): (&VirtualAddress, &Link)| InterfaceAddress {
         interface: link.index,
@@ -280,10 +288,10 @@ pub(super) fn places(settings: &VrrpInstance, interfaces: &Interfaces) -> HeldRe
     }
 }
 
-/// The routes whose interfaces exist, then the rules, which may name interfaces that do not.
+/// Returns the routes whose interfaces exist, followed by the rules, which may name missing interfaces.
 pub(super) fn routing(routes: &[Route], rules: &[Rule], interfaces: &Interfaces) -> Arc<[Routing]> {
     if routes.is_empty() && rules.is_empty() {
-        // This one takes no memory.
+        // An empty `Arc` slice does not allocate.
         return Arc::default();
     }
     let rules = rules.iter().map(|rule| Routing::Rule(Box::new(rule.clone())));
@@ -291,7 +299,7 @@ pub(super) fn routing(routes: &[Route], rules: &[Rule], interfaces: &Interfaces)
 }
 
 fn placed_route(route: &Route, interfaces: &Interfaces) -> Option<Routing> {
-    // `Some(None)` for a name that is not given, `None` for one that nobody has.
+    // `Some(None)` if no interface is named, `None` if the named interface does not exist.
     let index = |dev: &Option<IfName>| match dev {
         Some(name) => interfaces.named(name).map(|link| Some(link.index)),
         None => Some(None),
@@ -311,7 +319,7 @@ fn on_links<'a>(
     })
 }
 
-/// `None` while the instance's own interface does not exist.
+/// Returns `None` while the interface for adverts does not exist.
 fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Option<Path> {
     let own = match settings.advert_interface() {
         Some(name) => Some(interfaces.named(name)?),
@@ -347,22 +355,23 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
     })
 }
 
-/// `garp_extra_if`: the first address on each VMAC that no advert leaves by or, with `all`, on any such interface.
+/// Returns the `garp_extra_if` announcements: the first VIP on each VMAC that carries no adverts, or with
+/// `all` on each such interface.
 fn extra_announcements(settings: &VrrpInstance, interfaces: &Interfaces) -> Arc<[Announcement]> {
     let Some(extra) = settings.announce.extra else { return Arc::default() };
-    let spoken_on = settings.advert_interface();
+    let advert_interface = settings.advert_interface();
     let is_vmac = |name: &IfName| settings.own_interfaces().any(|own| own.name == *name);
     let mut seen = FxHashSet::default();
     let first_there = |address| {
         let name = settings.device_of(address)?;
-        let counts = spoken_on != Some(name) && (extra.all || is_vmac(name)) && seen.insert(name);
-        let link = interfaces.named(name).filter(|_| counts)?;
+        let applies = advert_interface != Some(name) && (extra.all || is_vmac(name)) && seen.insert(name);
+        let link = interfaces.named(name).filter(|_| applies)?;
         announcement(link, address.prefix.address())
     };
     settings.all_addresses().filter_map(first_there).collect()
 }
 
-/// Interfaces without ARP or without an Ethernet address have nobody to tell.
+/// Returns `None` for an interface without ARP or without an Ethernet address.
 fn announcement(link: &Link, address: IpAddr) -> Option<Announcement> {
     if link.noarp {
         return None;

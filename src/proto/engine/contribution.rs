@@ -1,4 +1,4 @@
-//! What moves the priority of an instance away from the one of the configuration, for people who ask.
+//! The adjustments that tracked objects make to an instance's priority, for status output.
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
@@ -7,32 +7,32 @@ use vrrpd_model::units::Weight;
 use super::assess::{Facts, Tracks, added};
 use crate::track::{Effect, Verdict, effect_of_file};
 
-/// What something tracked adds to a priority.
+/// The amount that one tracked object adds to an instance's priority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contribution {
-    /// What is tracked.
+    /// The tracked object.
     pub tracked: Tracked,
-    /// Never 0.
+    /// The amount added to the priority; never 0.
     pub weight: i64,
 }
 
-/// Something that an instance tracks, by its name.
+/// The kind and name of an object that an instance tracks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tracked {
-    /// `track_interface`.
+    /// An entry of `track_interface`.
     Interface(String),
-    /// `track_script`.
+    /// An entry of `track_script`.
     Script(String),
-    /// `track_file`.
+    /// An entry of `track_file`.
     File(String),
-    /// `track_process`.
+    /// An entry of `track_process`.
     Process(String),
-    /// `track_bfd`.
+    /// An entry of `track_bfd`.
     Bfd(String),
 }
 
-/// Why the priority is not the one of the configuration.
+/// Returns the adjustments that make the effective priority differ from the configured one.
 pub(super) fn contributions(
     settings: &VrrpInstance,
     tracks: &Tracks,

@@ -1,4 +1,4 @@
-//! What needs several instances, interfaces or sockets on one host, and no other host.
+//! Tests with several instances, interfaces or sockets on one host, and no peer.
 
 use std::net::IpAddr;
 use std::num::NonZeroU32;
@@ -33,7 +33,7 @@ fn on_eth0(address: &str) -> LinkAddress {
     LinkAddress { interface, address: ip(address), prefix_len: 24, secondary: false, tentative: false }
 }
 
-/// An owner, so that it is master at once.
+/// Returns a multicast instance that is the address owner, so that it becomes MASTER at once.
 pub(in crate::engine) fn multicast(vrid: u8, addresses: &[&str]) -> VrrpInstance {
     let virtual_address = |text: &&str| VirtualAddress::plain(Prefix::host(ip(text)));
     VrrpInstance {
@@ -86,6 +86,7 @@ pub(in crate::engine) fn started(instances: impl Into<Vec<VrrpInstance>>) -> Eng
     engine
 }
 
+//=> handle
 fn tell(engine: &mut Engine, milliseconds: u64, event: Event<'_>) -> Vec<Action> {
     let mut out = Vec::new();
     engine.handle(at(milliseconds), event, &mut out);
@@ -100,7 +101,7 @@ fn states(engine: &Engine) -> Vec<State> {
     engine.instances().map(Instance::state).collect()
 }
 
-/// Additions and removals in order, `+` and `-`.
+/// Returns the added (`+`) and removed (`-`) addresses in order.
 fn addresses(actions: &[Action]) -> Vec<String> {
     let mut changes = Vec::new();
     for action in actions {
@@ -134,8 +135,9 @@ fn an_interface_tracked_since_a_reload_counts() {
 }
 
 #[test]
+//=> receive_buffer_is_the_sum_over_the_instances_of_a_socket
 fn the_instances_of_one_socket_add_up_what_they_ask_for_its_buffer() {
-    let asks = |vrid, address, receive_buffer| VrrpInstance { receive_buffer, ..multicast(vrid, &[address]) };
+    let with_buffer = |vrid, address, receive_buffer| VrrpInstance { receive_buffer, ..multicast(vrid, &[address]) };
     let sizes = |actions: &[Action]| {
         let size = |action: &Action| match action {
             Action::ReceiveBuffer(listen, bytes) => Some((listen.to, *bytes)),
@@ -145,7 +147,7 @@ fn the_instances_of_one_socket_add_up_what_they_ask_for_its_buffer() {
     };
     let group = ListenTo::Group(ip("224.0.0.18"));
     let all = |third| {
-        [asks(51, "10.0.0.100", Some(1_000)), asks(52, "10.0.0.101", None), asks(53, "10.0.0.102", third)]
+        [with_buffer(51, "10.0.0.100", Some(1_000)), with_buffer(52, "10.0.0.101", None), with_buffer(53, "10.0.0.102", third)]
     };
     let mut engine = Engine::new(model(all(Some(500))), at(0));
     tell(&mut engine, 0, Event::Link(link(2, "eth0", true)));
@@ -177,20 +179,23 @@ fn a_clock_that_is_set_counts_for_instances_of_a_later_reload_too() {
     assert!(stamp.is_after(crate::packet::Stamp::at(Duration::from_secs(5_000))));
 }
 
-/// Who looks at a packet for virtual router 51: its checksum is wrong, which is counted.
+/// Returns the instances that receive a packet for VRID 51. The packet has a wrong checksum, which they
+/// count.
+//=> recipients
 fn who_hears(engine: &mut Engine, from: &str, to: &str, hops: u8) -> Vec<String> {
     let (family, interface) = (Family::V4, IfIndex::new(2));
     let listen = Listen { family, sealed: false, interface, to: ListenTo::Unicast };
     let payload = [0x31, 51, 255, 0, 0, 100, 0, 0];
     let datagram = Datagram { hop_limit: Some(hops), ..Datagram::new(ip(from), ip(to), &payload) };
     tell(engine, 10, Event::Packet(listen, datagram));
-    let heard = |instance: &&Instance| instance.counters().checksum_errors > 0;
-    let heard = engine.instances().filter(heard).map(|instance| instance.settings().name.clone()).collect();
+    let received = |instance: &&Instance| instance.counters().checksum_errors > 0;
+    let received = engine.instances().filter(received).map(|instance| instance.settings().name.clone()).collect();
     tell(engine, 10, Event::ClearCounters);
-    heard
+    received
 }
 
 #[test]
+//=> unicast_packets_reach_the_best_matching_instance
 fn a_peer_is_heard_at_any_own_address_and_a_stranger_only_where_he_was_before() {
     let mut strict = unicast(51, "10.0.0.3", "10.0.0.101");
     if let Transport::Unicast(unicast) = &mut strict.transport {
@@ -200,11 +205,11 @@ fn a_peer_is_heard_at_any_own_address_and_a_stranger_only_where_he_was_before() 
     let cases = [
         ("a peer to our source", "10.0.0.2", "10.0.0.9", 64, "to 10.0.0.2"),
         ("another one's peer", "10.0.0.3", "10.0.0.9", 64, "to 10.0.0.3"),
-        ("a stranger to our source", "192.0.2.7", "10.0.0.9", 64, "to 10.0.0.2"),
+        ("an unknown host to our source", "192.0.2.7", "10.0.0.9", 64, "to 10.0.0.2"),
         ("a peer to another address", "10.0.0.2", "10.0.0.1", 64, "to 10.0.0.2"),
         ("another one's peer there", "10.0.0.3", "10.0.0.1", 64, "to 10.0.0.3"),
         ("a router of the same link there", "10.0.0.7", "10.0.0.1", 255, "to 10.0.0.2"),
-        ("a stranger from elsewhere there", "192.0.2.7", "10.0.0.1", 254, ""),
+        ("a routed packet to another address", "192.0.2.7", "10.0.0.1", 254, ""),
         ("a peer to a virtual address", "10.0.0.2", "10.0.0.100", 255, ""),
         ("ourselves", "10.0.0.1", "10.0.0.1", 255, ""),
         ("a group", "10.0.0.2", "224.0.0.18", 255, ""),
@@ -244,6 +249,7 @@ fn unicast_instances_of_one_key_are_each_kept_and_each_ended() {
 }
 
 #[test]
+//=> instances_with_one_key_each_resume_after_a_restart
 fn the_successors_of_instances_of_one_key_each_go_on() {
     let both = || [unicast(51, "10.0.0.2", "10.0.0.100"), unicast(51, "10.0.0.3", "10.0.0.101")];
     let past = started(both()).past();
@@ -258,7 +264,7 @@ fn the_successors_of_instances_of_one_key_each_go_on() {
 fn an_address_that_moves_between_instances_is_given_up_once_and_first() {
     let before = [multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101", "10.0.0.102"])];
     let mut engine = started(before);
-    // The one that loses an address fails in the same moment.
+    // The instance that loses a VIP fails in the same reload.
     let after =
         [multicast(51, &["10.0.0.100", "10.0.0.102"]), tracking("eth9", multicast(52, &["10.0.0.101"]))];
     let actions = reload(&mut engine, after);
@@ -267,9 +273,10 @@ fn an_address_that_moves_between_instances_is_given_up_once_and_first() {
 }
 
 #[test]
+//=> failed_socket_is_retried_until_it_opens
 fn a_socket_that_opens_late_is_ordered_again_until_then_and_not_afterwards() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
-    let listen = engine.routers[0].listen.unwrap();
+    let listen = engine.routers.socket(0).unwrap();
     let actions = tell(&mut engine, 100, Event::ListenFailed(listen));
     assert_eq!(releases(&actions), 2);
     assert_eq!(states(&engine), [State::Fault, State::Fault]);
@@ -284,9 +291,10 @@ fn a_socket_that_opens_late_is_ordered_again_until_then_and_not_afterwards() {
 }
 
 #[test]
+//=> socket_that_is_unused_when_it_opens_is_closed
 fn a_socket_that_nobody_wants_by_the_time_it_opens_is_closed() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
-    let listen = engine.routers[0].listen.unwrap();
+    let listen = engine.routers.socket(0).unwrap();
     tell(&mut engine, 100, Event::ListenFailed(listen));
     tell(&mut engine, 1_100, Event::Due);
     tell(&mut engine, 1_101, Event::LinkGone(listen.interface.unwrap()));
@@ -294,6 +302,7 @@ fn a_socket_that_nobody_wants_by_the_time_it_opens_is_closed() {
 }
 
 #[test]
+//=> recreated_interface_is_used_under_its_new_index
 fn an_interface_that_is_made_anew_is_taken_up_where_it_is_now() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     tell(&mut engine, 100, Event::LinkGone(IfIndex::new(2).unwrap()));
@@ -315,6 +324,7 @@ fn an_interface_that_is_made_anew_is_taken_up_where_it_is_now() {
 }
 
 #[test]
+//=> stopped_engine_ignores_events_and_has_no_deadline
 fn a_stopped_engine_is_deaf_and_has_nothing_to_wait_for() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     let actions = tell(&mut engine, 100, Event::Stop);
@@ -334,14 +344,14 @@ fn at_a_stop_all_send_release_first_and_addresses_go_in_the_order_that_costs_the
     let is_release = |action: &Action| matches!(action, Action::Vrrp(_, Order::Send(_)));
     assert!(actions[..2].iter().all(is_release));
     assert_eq!(addresses(&actions), ["-10.0.0.101", "-10.0.0.100"]);
-    let told = actions.iter().filter_map(|action| match action {
+    let notified = actions.iter().filter_map(|action| match action {
         Action::Vrrp(id, Order::Notify(_)) => Some(id.0),
         _ => None,
     });
-    assert!(told.is_sorted());
+    assert!(notified.is_sorted());
 }
 
-/// By which interfaces and from which addresses priority 0 leaves.
+/// Returns the interface and source address of each priority 0 advert.
 fn releases_by(actions: &[Action]) -> Vec<(Option<u32>, String)> {
     let release = |action: &Action| match action {
         Action::Vrrp(_, Order::Send(sent)) if sent.advert.priority.byte() == 0 => {
@@ -368,8 +378,8 @@ fn a_master_sends_a_release_while_its_link_carries_it_whatever_the_fault() {
         let mut engine = started([tracking("eth1", multicast(51, &["10.0.0.100"]))]);
         tell(&mut engine, 10, Event::AddressGone(on_eth0("10.0.0.1")));
         assert_eq!(states(&engine), [State::Master]);
-        let orders: Vec<_> = events.into_iter().flat_map(|event| tell(&mut engine, 20, event)).collect();
-        assert_eq!((states(&engine), releases_by(&orders)), (vec![State::Fault], expected), "{what}");
+        let actions_sent: Vec<_> = events.into_iter().flat_map(|event| tell(&mut engine, 20, event)).collect();
+        assert_eq!((states(&engine), releases_by(&actions_sent)), (vec![State::Fault], expected), "{what}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! What the engine hears of.
+//! The events that the engine handles.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,103 +16,116 @@ use crate::takeover::services::{CallId, CallResult, Condition};
 use crate::track::{Link, LinkAddress, Outcome};
 use crate::vrrp::{Past, Routing};
 
-/// A fact. The time at which it happened goes with it.
+/// An input to the engine. The time at which it happened is passed with it.
 #[derive(Debug)]
 pub enum Event<'a> {
-    /// These interfaces will be wanted by what follows, [`Event::Start`] or [`Event::Reload`]: make them now, so that
-    /// no instance begins without.
+    /// Create these VMAC and ipvlan interfaces now, so that they exist at the following [`Event::Start`] or
+    /// [`Event::Reload`].
     Prepare(&'a [OwnInterface]),
-    /// What operators have ordered before this process began; told before [`Event::Start`].
+    /// The saved administrative states of the instances; must precede [`Event::Start`].
+    //=> AdminStates
     Duties(Vec<(InstanceKey, Ordered)>),
     /// The services that were unmanaged before this process began; must precede [`Event::Start`].
     Unmanaged(Unmanaged),
-    /// How a predecessor left services, by their names; told before [`Event::Start`].
+    /// The condition in which the previous worker left each service, by name; must precede [`Event::Start`].
     Services(Vec<(String, Condition)>),
-    /// What it could not stop of services that these takeovers do not have any more, by numbers.
+    /// The removed services that the previous worker could not stop: takeover name and service number.
     LeftRunning(Vec<(String, u64)>),
-    /// The takeovers as a predecessor saved them; sent before [`Event::Start`].
+    /// The takeovers as the previous worker saved them; must precede [`Event::Start`].
     Takeovers(Vec<SavedTakeover>),
-    /// The predecessor died during a shutdown, so no service may be started; sent before [`Event::Start`].
+    /// The previous worker died during a shutdown, so no service may be started; must precede
+    /// [`Event::Start`].
     ShuttingDown,
-    /// What a predecessor had of the store, by the names of the takeovers; told before [`Event::Start`].
+    /// The etcd leases of the previous worker; must precede [`Event::Start`].
     Leases(Vec<KnownLease>),
-    /// Every link and address that exists has been told: begin, where a predecessor left off if there was one.
+    /// Start the instances, in the given states of the previous worker if there was one. All existing links
+    /// and addresses must have been reported.
     Start(&'a [Past]),
-    /// The deadline of the engine has passed.
+    /// The engine's deadline has passed.
     Due,
-    /// A packet came in; everything that waits in a socket is told before any [`Event::Due`].
+    /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].
     Packet(Listen, Datagram<'a>),
-    /// An interface exists or changed.
+    /// An interface was found or has changed.
     Link(Link),
-    /// An interface is gone, and with it its addresses.
+    /// An interface was deleted, and with it its addresses.
     LinkGone(IfIndex),
-    /// An address exists or changed.
+    /// An address was found or has changed.
     Address(LinkAddress),
-    /// An address is gone, and not because an action removed it.
+    /// An address was deleted, and not by an action of the engine.
     AddressGone(LinkAddress),
-    /// An address is gone because the kernel removed it with the first one of its subnet: nobody wanted that.
+    /// The kernel deleted a secondary address together with the primary address of its subnet.
+    //=> SecondaryGone
     AddressSwept(LinkAddress),
     /// Another host on that interface claims one of the addresses in [`super::Engine::defended`].
     Claimed(IfIndex, ReceivedClaim),
-    /// A route or rule that an action put in place and that is tracked is gone, and not because an action removed it.
+    /// A tracked route or rule that an action added was deleted, and not by an action of the engine.
     RoutingGone(Box<Routing>),
-    /// The process of a run is there: its time counts from now.
+    /// The script of a check has been spawned; its timeout counts from now.
     ScriptStarted(ScriptId),
-    /// A run of a check could not be started, because the host is out of PIDs, memory or file descriptors.
+    /// The script of a check could not be started, because the host is out of PIDs, memory or file
+    /// descriptors.
     ScriptPostponed(ScriptId),
-    /// A run of a check ended.
+    /// The script of a check has ended.
     ScriptEnded(ScriptId, Outcome),
-    /// A call of the agent of a service or of a node has ended.
+    /// A call of a service agent or fence agent has ended.
+    //=> AgentFinished
     ServiceCalled(CallId, CallResult),
-    /// The store has answered, or could not be asked.
+    /// An etcd request has been answered or has failed.
+    //=> EtcdResponse
     StoreAnswered(lease::Answer),
-    /// The number in a file that is tracked; 0 when there is no such file.
+    /// The value of a tracked file.
     File {
-        /// `file` of its block.
+        /// The `file` of the `vrrp_track_file` block.
         path: String,
-        /// The number.
+        /// The number in the file; 0 if the file does not exist.
         value: i32,
     },
-    /// How many processes run that a `vrrp_track_process` asks for; told ahead of the reload that brings it.
+    /// The process count for a `vrrp_track_process`. For a new block it must precede the reload that adds the
+    /// block.
     Processes {
-        /// The block.
+        /// The `vrrp_track_process` block.
         of: Arc<TrackProcess>,
-        /// How many.
+        /// The number of matching processes.
         count: u32,
     },
-    /// How a `bfd_instance` is; one that was never told counts as down.
+    /// The state of a `bfd_instance`. A session that has never been reported counts as down.
     Bfd(bfd::News),
-    /// A socket was opened: what comes in there will be told.
+    /// A receive socket was opened.
     Listening(Listen),
-    /// A socket could not be opened or broke: nothing can be heard there.
+    /// A receive socket could not be opened, or has failed.
     ListenFailed(Listen),
-    /// This process woke up so much later than planned; told when everything was that came in meanwhile.
+    /// The process woke up this much later than planned. Must follow all packets that arrived meanwhile.
+    //=> WokeLate
     HeldUp(Duration),
-    /// The machine was suspended for so long, which [`vrrpd_model::units::Instant`]s leave out; [`Event::Clock`] follows.
+    /// The machine was suspended for this long, which the monotonic clock leaves out. [`Event::Clock`]
+    /// follows.
+    //=> Suspended
     Slept(Duration),
-    /// The wall clock was set: its time since the Unix epoch at [`vrrpd_model::units::Instant::ZERO`].
+    /// The wall clock was set. The value is its time since the Unix epoch at the monotonic clock's zero.
     Clock(Duration),
-    /// What the kernel makes of the virtual servers: whoever holds the address of one that it does not serve must not draw
-    /// traffic.
+    /// The state of the IPVS table. An instance must not attract traffic for virtual servers that IPVS does
+    /// not provide.
     Balanced(Balanced),
-    /// Run this configuration from now on.
+    /// Switch to this configuration.
     Reload(Box<Model>),
-    /// An operator orders something; [`super::Engine::take_answers`] has what came of it.
+    /// An operator command. [`super::Engine::take_answers`] returns the reply.
+    //=> Command
     Steer(Steer),
-    /// Count from 0 again.
+    /// Reset the counters of all instances.
     ClearCounters,
-    /// Give everything up.
+    /// Shut down: stop the services, release the VIPs and return the leases.
     Stop,
 }
 
-/// Whether the kernel serves the virtual servers.
+/// Whether IPVS provides the configured virtual servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> IpvsStatus
 pub enum Balanced {
-    /// Its table is being filled for the first time.
+    /// The IPVS table is being filled for the first time.
     NotYet,
-    /// Nothing is known to be refused.
+    /// No virtual server is known to have failed.
     All,
-    /// Not these.
+    /// IPVS has rejected these virtual servers.
     Except(Unserved),
 }
 
@@ -122,11 +135,12 @@ impl From<Option<Unserved>> for Balanced {
     }
 }
 
-/// Virtual servers that the kernel does not serve.
+/// The virtual servers that IPVS does not provide.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unserved {
-    /// Why, in words for the log.
+    /// The error text for the log.
     pub reason: Arc<str>,
-    /// Their addresses; `None` means those of every virtual server, as when packets are known by their mark.
+    /// The addresses of the virtual servers; `None` means all of them, for example when they match by
+    /// firewall mark.
     pub addresses: Option<Vec<IpAddr>>,
 }

@@ -1,4 +1,4 @@
-//! Sync groups on one host: who follows whom, in which order, and what the peers hear.
+//! Tests of sync groups on one host: the order in which members change state, and the adverts that they send.
 
 use std::net::IpAddr;
 use std::num::NonZeroU32;
@@ -27,7 +27,7 @@ fn at(milliseconds: u64) -> Instant {
     Instant::from_nanos(1_000_000_000_000) + Duration::from_millis(milliseconds)
 }
 
-/// `V1` on `eth1` with the VRID 1 and 10.0.1.100, and so on.
+/// Returns instance `V1` on `eth1` with VRID 1 and VIP 10.0.1.100, and likewise for other numbers.
 fn member(number: u8, priority: u8) -> VrrpInstance {
     VrrpInstance {
         interface: IfName::new(&format!("eth{number}")),
@@ -47,7 +47,7 @@ fn members(priorities: &[u8]) -> Vec<Arc<VrrpInstance>> {
     (1..).zip(priorities).map(|(number, priority)| member(number, *priority).into()).collect()
 }
 
-/// A group `G` of them all.
+/// Returns a configuration with all `instances` in the sync group `G`.
 fn grouped(instances: Vec<Arc<VrrpInstance>>) -> Model {
     let group = SyncGroup {
         name: "G".into(),
@@ -63,7 +63,7 @@ fn grouped(instances: Vec<Arc<VrrpInstance>>) -> Model {
     Model { instances, sync_groups: vec![group], ..Model::default() }
 }
 
-/// V2 tracks a script.
+/// Makes V2 track a script.
 fn with_script(mut model: Model) -> Model {
     let name = "check".to_owned();
     model.scripts.push(VrrpScript {
@@ -88,7 +88,7 @@ fn with_script(mut model: Model) -> Model {
 
 struct Host {
     engine: Engine,
-    /// What every run of the script comes to at once.
+    /// The immediate result of every script run.
     script: Outcome,
 }
 
@@ -96,7 +96,7 @@ const GOOD: Outcome = Outcome::Exited(0);
 const BAD: Outcome = Outcome::Exited(1);
 
 impl Host {
-    /// It knows its links and addresses and has not begun.
+    /// Returns a host whose engine knows its links and addresses, but has not started.
     fn gathering(model: Model) -> Self {
         let mut host = Self { engine: Engine::new(model, at(0)), script: GOOD };
         for number in 1..=3 {
@@ -112,29 +112,31 @@ impl Host {
 
     fn started_with(model: Model, past: &[Past]) -> (Self, Vec<String>) {
         let mut host = Self::gathering(model);
-        let said = host.tell(0, Event::Start(past));
-        (host, said)
+        let trace = host.tell(0, Event::Start(past));
+        (host, trace)
     }
 
     fn started(model: Model) -> Self {
         Self::started_with(model, &[]).0
     }
 
-    /// Tells it something and answers what it did: adverts, addresses and notices, those of one member together.
+    /// Handles an event, and describes the resulting adverts, address changes and notifications.
+    //=> handle
     fn tell(&mut self, milliseconds: u64, event: Event<'_>) -> Vec<String> {
         let mut out = Vec::new();
         self.engine.handle(at(milliseconds), event, &mut out);
         out.iter().filter_map(|action| self.word(action)).collect()
     }
 
+    //=> describe
     fn word(&self, action: &Action) -> Option<String> {
-        let Action::Vrrp(id, order) = action else { return None };
+        let Action::Vrrp(id, vrrp_action) = action else { return None };
         let name = || {
             let known = self.engine.states().find(|(known, ..)| known == id);
             known.map_or("gone".to_owned(), |(_, name, _)| name.to_string())
         };
-        Some(match order {
-            vrrp::Action::Send(sent) => format!("{} says {}", name(), sent.advert.priority.byte()),
+        Some(match vrrp_action {
+            vrrp::Action::Send(sent) => format!("{} sends {}", name(), sent.advert.priority.byte()),
             vrrp::Action::BlockPackets(_) => format!("{} blocks", name()),
             vrrp::Action::UnblockPackets(_) => format!("{} unblocks", name()),
             vrrp::Action::AddAddresses(_) => format!("{} adds", name()),
@@ -150,9 +152,9 @@ impl Host {
         })
     }
 
-    /// Lets time pass.
+    /// Runs the timers up to the given time, and returns the described actions with their times.
     fn run_until(&mut self, milliseconds: u64) -> Vec<(Duration, String)> {
-        let mut said = Vec::new();
+        let mut trace = Vec::new();
         while let Some(due) = self.engine.deadline().filter(|due| *due <= at(milliseconds)) {
             let mut out = Vec::new();
             self.engine.handle(due, Event::Due, &mut out);
@@ -160,14 +162,15 @@ impl Host {
             if out.iter().any(runs) {
                 self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script), &mut out);
             }
-            said.extend(
+            trace.extend(
                 out.iter().filter_map(|action| self.word(action)).map(|word| (due.since(at(0)), word)),
             );
         }
-        said
+        trace
     }
 
-    /// An advert of a peer with a higher address for the member with this number.
+    /// Delivers an advert from a peer with a higher address to the member with this number.
+    //=> receive
     fn hears(&mut self, milliseconds: u64, number: u8, priority: u8) -> Vec<String> {
         let listen = self.listen(number);
         let advert = Advert {
@@ -205,6 +208,7 @@ const ALL_MASTER: [State; 2] = [State::Master, State::Master];
 const ALL_BACKUP: [State; 2] = [State::Backup, State::Backup];
 const ALL_FAULT: [State; 2] = [State::Fault, State::Fault];
 
+//=> master_group
 fn serving() -> Host {
     let mut host = Host::started(grouped(members(&[150, 150])));
     host.run_until(3_900);
@@ -213,23 +217,25 @@ fn serving() -> Host {
 }
 
 #[test]
+//=> at_the_start_a_group_in_backup_is_notified_before_its_members
 fn at_the_start_a_group_in_backup_is_told_before_its_members() {
-    let (_, said) = Host::started_with(grouped(members(&[150, 150])), &[]);
-    assert_eq!(said, ["G BACKUP", "V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP"]);
+    let (_, trace) = Host::started_with(grouped(members(&[150, 150])), &[]);
+    assert_eq!(trace, ["G BACKUP", "V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP"]);
 }
 
 #[test]
 fn the_first_to_time_out_waits_and_the_last_goes_first() {
     let mut host = Host::started(grouped(members(&[150, 100])));
-    let said = host.run_until(3_700);
+    let trace = host.run_until(3_700);
     let due = Duration::from_nanos(3_609_375_000);
-    assert!(said.iter().all(|(when, _)| *when == due), "{said:?}");
-    let words: Vec<&str> = said.iter().map(|(_, word)| word.as_str()).collect();
-    let wanted = ["V2 says 100", "V2 adds", "V2 MASTER", "V1 says 150", "V1 adds", "V1 MASTER", "G MASTER"];
-    assert_eq!(words, wanted);
+    assert!(trace.iter().all(|(when, _)| *when == due), "{trace:?}");
+    let lines: Vec<&str> = trace.iter().map(|(_, word)| word.as_str()).collect();
+    let wanted = ["V2 sends 100", "V2 adds", "V2 MASTER", "V1 sends 150", "V1 adds", "V1 MASTER", "G MASTER"];
+    assert_eq!(lines, wanted);
 }
 
 #[test]
+//=> no_member_becomes_master_while_another_has_a_master
 fn no_member_claims_while_another_hears_its_master() {
     let mut host = Host::started(grouped(members(&[150, 150])));
     for second in 1..20 {
@@ -237,7 +243,7 @@ fn no_member_claims_while_another_hears_its_master() {
         host.run_until(second * 1_000 + 999);
         assert_eq!(host.states(), ALL_BACKUP, "after {second} s");
     }
-    // The other one wishes by now, so the group goes as soon as this master is gone.
+    // V1 is already waiting for the group, so both become MASTER as soon as V2's master times out.
     host.run_until(19_000 + 3_000);
     assert_eq!(host.states(), ALL_BACKUP);
     host.run_until(19_000 + 3_420);
@@ -245,45 +251,47 @@ fn no_member_claims_while_another_hears_its_master() {
 }
 
 #[test]
+//=> accepted_advert_cancels_a_members_readiness
 fn an_accepted_advert_takes_the_wish_away() {
     let mut host = Host::started(grouped(members(&[150, 100])));
     host.run_until(3_500);
     assert_eq!(host.states(), ALL_BACKUP);
     host.hears(3_500, 1, 200);
     host.run_until(3_700);
-    assert_eq!(host.states(), ALL_BACKUP, "V2 has timed out, but V1 hears a master again");
+    assert_eq!(host.states(), ALL_BACKUP, "V2 has timed out, but V1 has a master again");
     host.run_until(3_500 + 3_420);
     assert_eq!(host.states(), ALL_MASTER);
 }
 
 #[test]
+//=> higher_priority_on_one_link_moves_all_members_to_backup_silently
 fn a_better_router_on_one_link_takes_them_all_to_backup_without_a_release() {
     let mut host = serving();
-    let said = host.hears(4_000, 2, 200);
-    assert_eq!(said, ["V2 removes", "V2 BACKUP", "V1 removes", "V1 BACKUP", "G BACKUP"]);
+    let trace = host.hears(4_000, 2, 200);
+    assert_eq!(trace, ["V2 removes", "V2 BACKUP", "V1 removes", "V1 BACKUP", "G BACKUP"]);
 }
 
 #[test]
 fn a_fault_of_one_is_a_fault_of_all_and_each_sends_one_release_in_the_same_turn() {
     let mut host = Host::started(with_script(grouped(members(&[150, 150]))));
-    let words = |said: Vec<(Duration, String)>| -> Vec<String> {
-        said.into_iter().map(|(_, word)| word).filter(|word| !word.ends_with("says 150")).collect()
+    let lines = |trace: Vec<(Duration, String)>| -> Vec<String> {
+        trace.into_iter().map(|(_, word)| word).filter(|word| !word.ends_with("sends 150")).collect()
     };
-    assert_eq!(words(host.run_until(3_400)), ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
+    assert_eq!(lines(host.run_until(3_400)), ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
     host.run_until(3_900);
     assert_eq!(host.states(), ALL_MASTER);
     host.script = BAD;
-    let failed = ["V2 says 0", "V2 removes", "V2 FAULT", "V1 says 0", "V1 removes", "V1 FAULT", "G FAULT"];
-    assert_eq!(words(host.run_until(4_900)), failed);
+    let failed = ["V2 sends 0", "V2 removes", "V2 FAULT", "V1 sends 0", "V1 removes", "V1 FAULT", "G FAULT"];
+    assert_eq!(lines(host.run_until(4_900)), failed);
     host.script = GOOD;
-    assert_eq!(words(host.run_until(5_900)), ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
+    assert_eq!(lines(host.run_until(5_900)), ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
 }
 
 #[test]
 fn a_lost_link_silences_its_member_and_the_others_send_release() {
     let mut host = serving();
-    let said = host.tell(4_000, Event::Link(link(1, false)));
-    assert_eq!(said, ["V1 removes", "V1 FAULT", "V2 says 0", "V2 removes", "V2 FAULT", "G FAULT"]);
+    let trace = host.tell(4_000, Event::Link(link(1, false)));
+    assert_eq!(trace, ["V1 removes", "V1 FAULT", "V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"]);
 }
 
 #[test]
@@ -293,50 +301,53 @@ fn a_group_recovers_only_when_no_member_is_at_fault() {
     assert_eq!(host.tell(4_100, Event::Link(link(2, false))), Vec::<String>::new());
     assert_eq!(host.tell(4_200, Event::Link(link(1, true))), Vec::<String>::new());
     assert_eq!(host.states(), ALL_FAULT);
-    let said = host.tell(4_300, Event::Link(link(2, true)));
-    assert_eq!(said, ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
+    let trace = host.tell(4_300, Event::Link(link(2, true)));
+    assert_eq!(trace, ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
     let back = host.run_until(8_000).into_iter().find(|(_, word)| word == "G MASTER");
     assert_eq!(back.map(|(when, _)| when), Some(Duration::from_nanos(4_300_000_000 + 3_414_062_500)));
 }
 
 #[test]
+//=> deleted_vip_makes_all_members_resign_for_a_skew_time
 fn an_address_that_somebody_took_away_costs_all_of_them_a_skew_time() {
     let mut host = serving();
     let interface = IfIndex::new(1).unwrap();
     let address = ip("10.0.1.100");
     let gone = LinkAddress { interface, address, prefix_len: 32, secondary: false, tentative: false };
     host.tell(4_000, Event::Address(gone));
-    let said = host.tell(4_000, Event::AddressGone(gone));
-    let wanted = ["V1 says 0", "V1 removes", "V1 BACKUP", "V2 says 0", "V2 removes", "V2 BACKUP", "G BACKUP"];
-    assert_eq!(said, wanted);
+    let trace = host.tell(4_000, Event::AddressGone(gone));
+    let wanted = ["V1 sends 0", "V1 removes", "V1 BACKUP", "V2 sends 0", "V2 removes", "V2 BACKUP", "G BACKUP"];
+    assert_eq!(trace, wanted);
     host.run_until(4_500);
     assert_eq!(host.states(), ALL_MASTER);
 }
 
 #[test]
+//=> deleted_rule_makes_all_members_resign_for_a_skew_time
 fn a_rule_that_somebody_took_away_costs_all_of_them_a_skew_time() {
     let rule = Rule::plain(Family::V4, 5, RuleAction::Nop);
     let mut instances = members(&[150, 150]);
     Arc::make_mut(&mut instances[0]).rules.push(rule.clone());
     let mut host = Host::started(grouped(instances));
     host.run_until(3_900);
-    let said = host.tell(4_000, Event::RoutingGone(Box::new(Routing::Rule(Box::new(rule)))));
+    let trace = host.tell(4_000, Event::RoutingGone(Box::new(Routing::Rule(Box::new(rule)))));
     let wanted = [
-        "V1 says 0",
+        "V1 sends 0",
         "V1 stops to route",
         "V1 removes",
         "V1 BACKUP",
-        "V2 says 0",
+        "V2 sends 0",
         "V2 removes",
         "V2 BACKUP",
         "G BACKUP",
     ];
-    assert_eq!(said, wanted);
+    assert_eq!(trace, wanted);
     host.run_until(4_500);
     assert_eq!(host.states(), ALL_MASTER);
 }
 
 #[test]
+//=> lower_priority_advert_makes_every_member_announce
 fn an_advert_that_loses_makes_every_member_announce_its_addresses() {
     let mut host = Host::started(grouped(members(&[150, 150])));
     for number in 1..=2 {
@@ -344,17 +355,18 @@ fn an_advert_that_loses_makes_every_member_announce_its_addresses() {
         host.tell(1, Event::Link(Link { mac, ..link(number, true) }));
     }
     host.run_until(3_900);
-    let said = host.hears(4_000, 1, 100);
-    assert_eq!(said, ["V1 says 150", "V1 announces", "V1 HeardLowerPriority", "V2 announces"]);
+    let trace = host.hears(4_000, 1, 100);
+    assert_eq!(trace, ["V1 sends 150", "V1 announces", "V1 HeardLowerPriority", "V2 announces"]);
 }
 
 #[test]
+//=> at_a_stop_members_are_notified_before_the_group
 fn at_a_stop_the_members_speak_first_and_then_the_group() {
     let mut host = serving();
-    let said = host.tell(4_000, Event::Stop);
+    let trace = host.tell(4_000, Event::Stop);
     let wanted =
-        ["V1 says 0", "V2 says 0", "V2 removes", "V1 removes", "V1 Stopped", "V2 Stopped", "G Stopped"];
-    assert_eq!(said, wanted);
+        ["V1 sends 0", "V2 sends 0", "V2 removes", "V1 removes", "V1 Stopped", "V2 Stopped", "G Stopped"];
+    assert_eq!(trace, wanted);
 }
 
 #[test]
@@ -372,52 +384,55 @@ fn owners_in_a_group_claim_together_after_one_interval() {
 }
 
 #[test]
+//=> restarted_worker_resumes_a_group_without_notifications
 fn a_successor_goes_on_with_a_whole_group_and_tells_nobody() {
     let past = serving().engine.past();
-    let (mut host, said) = Host::started_with(grouped(members(&[150, 150])), &past);
+    let (mut host, trace) = Host::started_with(grouped(members(&[150, 150])), &past);
     assert_eq!(host.states(), ALL_MASTER);
-    assert!(!said.iter().any(|word| word.contains("MASTER")), "{said:?}");
+    assert!(!trace.iter().any(|word| word.contains("MASTER")), "{trace:?}");
     assert_eq!(host.tell(10, Event::Link(link(1, false))).last().map(String::as_str), Some("G FAULT"));
 }
 
 #[test]
+//=> restarted_worker_with_a_faulty_member_releases_the_whole_group
 fn a_successor_whose_member_is_at_fault_sends_a_release_for_the_whole_group() {
     let past = serving().engine.past();
     let mut model = grouped(members(&[150, 150]));
     let name = IfName::new("eth9").unwrap();
     let tracked = vrrpd_model::config::TrackInterface { name, weight: Weight::FAULT, reverse: false };
     Arc::make_mut(&mut model.instances[1]).track_interfaces.push(tracked);
-    let (host, said) = Host::started_with(model, &past);
+    let (host, trace) = Host::started_with(model, &past);
     assert_eq!(host.states(), ALL_FAULT);
-    let wanted = ["V1 says 0", "V1 removes", "V1 FAULT", "V2 says 0", "V2 removes", "V2 FAULT", "G FAULT"];
-    assert_eq!(said, wanted);
+    let wanted = ["V1 sends 0", "V1 removes", "V1 FAULT", "V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"];
+    assert_eq!(trace, wanted);
 }
 
 #[test]
 fn a_reload_that_changes_nothing_changes_nothing() {
     let mut host = serving();
-    let said = host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150])))));
-    assert_eq!(said, Vec::<String>::new());
+    let trace = host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150])))));
+    assert_eq!(trace, Vec::<String>::new());
 }
 
 #[test]
 fn a_member_added_by_a_reload_joins_after_its_own_election_and_the_others_serve_on() {
     let mut host = serving();
-    let said = host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
-    assert_eq!(said, ["V3 removes", "V3 BACKUP"]);
-    let said = host.run_until(4_000 + 3_414);
-    assert!(said.iter().all(|(_, word)| word.contains("says 150")), "{said:?}");
-    let said = host.run_until(4_000 + 3_415).into_iter().map(|(_, word)| word);
-    let joined: Vec<String> = said.filter(|word| word.starts_with("V3")).collect();
-    assert_eq!(joined, ["V3 says 150", "V3 adds", "V3 MASTER"]);
+    let trace = host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
+    assert_eq!(trace, ["V3 removes", "V3 BACKUP"]);
+    let trace = host.run_until(4_000 + 3_414);
+    assert!(trace.iter().all(|(_, word)| word.contains("sends 150")), "{trace:?}");
+    let trace = host.run_until(4_000 + 3_415).into_iter().map(|(_, word)| word);
+    let joined: Vec<String> = trace.filter(|word| word.starts_with("V3")).collect();
+    assert_eq!(joined, ["V3 sends 150", "V3 adds", "V3 MASTER"]);
 }
 
 #[test]
+//=> added_member_that_finds_a_master_moves_the_group_to_backup
 fn a_member_added_by_a_reload_that_hears_a_master_takes_the_group_to_backup() {
     let mut host = serving();
     host.tell(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
-    let said = host.hears(4_500, 3, 200);
-    assert_eq!(said, ["V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP", "G BACKUP"]);
+    let trace = host.hears(4_500, 3, 200);
+    assert_eq!(trace, ["V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP", "G BACKUP"]);
 }
 
 #[test]
@@ -427,28 +442,29 @@ fn a_reload_that_ends_a_group_sets_its_members_free() {
     assert_eq!(host.tell(4_000, Event::Reload(Box::new(free))), Vec::<String>::new());
     host.tell(4_100, Event::Link(link(1, false)));
     assert_eq!(host.states(), [State::Fault, State::Master]);
-    // And together again: the fault of one is a fault of the other.
-    let said = host.tell(4_200, Event::Reload(Box::new(grouped(members(&[150, 150])))));
-    assert_eq!(said, ["V2 says 0", "V2 removes", "V2 FAULT", "G FAULT"]);
+    // With the group restored, the fault of one member affects the other.
+    let trace = host.tell(4_200, Event::Reload(Box::new(grouped(members(&[150, 150])))));
+    assert_eq!(trace, ["V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"]);
 }
 
 #[test]
+//=> group_added_by_a_reload_is_notified
 fn a_group_that_a_reload_adds_is_told_its_state() {
     let mut host = serving();
     let free = Model { instances: members(&[150, 150]), ..Model::default() };
     host.tell(4_000, Event::Reload(Box::new(free)));
-    let said = host.tell(4_100, Event::Reload(Box::new(grouped(members(&[150, 150])))));
-    assert_eq!(said, ["G MASTER"]);
+    let trace = host.tell(4_100, Event::Reload(Box::new(grouped(members(&[150, 150])))));
+    assert_eq!(trace, ["G MASTER"]);
 }
 
 #[test]
 fn a_run_of_a_script_that_is_pending_keeps_the_whole_group_undecided() {
-    let (mut host, said) = Host::started_with(with_script(grouped(members(&[150, 150]))), &[]);
-    assert_eq!(said, ["V1 removes", "V2 removes"]);
+    let (mut host, trace) = Host::started_with(with_script(grouped(members(&[150, 150]))), &[]);
+    assert_eq!(trace, ["V1 removes", "V2 removes"]);
     assert_eq!(host.states(), [State::Init, State::Init]);
     host.script = BAD;
-    let said: Vec<String> = host.run_until(1).into_iter().map(|(_, word)| word).collect();
-    assert_eq!(said, ["V2 FAULT", "V1 FAULT", "G FAULT"]);
+    let trace: Vec<String> = host.run_until(1).into_iter().map(|(_, word)| word).collect();
+    assert_eq!(trace, ["V2 FAULT", "V1 FAULT", "G FAULT"]);
 }
 
 #[path = "tracked_tests.rs"]

@@ -1,7 +1,7 @@
-//! Interfaces of our own (`use_vmac`, `use_ipvlan`): which ones must be made, or made right, now.
+//! Decides when the interfaces of `use_vmac` and `use_ipvlan` must be created or corrected.
 //!
-//! What exists is known from the facts alone, so nothing has to be remembered of what was ordered but when: an order
-//! that did not come true is given again after a while.
+//! Their state comes only from the kernel's link events. A request that has had no effect is repeated after a
+//! delay.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -15,27 +15,28 @@ use super::Action;
 use crate::track::{Interfaces, Link, Over, OverKind};
 use crate::vrrp::{Announcement, InterfaceAddress};
 
-/// How long to wait before an order that did not come true is given again.
+/// Delay before a request that has had no effect is repeated.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// An interface to be made, or to be made right when it exists.
+/// A VMAC or ipvlan interface to create, or to correct if it exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> InterfaceRequest
 pub struct Make {
-    /// What it is to be.
+    /// The configuration of the interface.
     pub interface: Arc<OwnInterface>,
-    /// The interface that it lies over.
+    /// The index of the parent interface.
     pub parent: IfIndex,
-    /// The VRF of that one, which it belongs in too.
+    /// The VRF of the parent, which the new interface must join too.
     pub vrf: Option<IfIndex>,
-    /// The parent's link-local address, which it gets a copy of.
+    /// The parent's link-local address, if the interface gets a copy of it.
     pub link_local: Option<Ipv6Addr>,
 }
 
-/// All interfaces of our own.
+/// The VMAC and ipvlan interfaces of the configuration.
 #[derive(Debug, Default)]
 pub(super) struct OwnInterfaces {
     wanted: Vec<Wanted>,
-    /// Which of them the state of an interface concerns.
+    /// Maps the name of an interface or of a parent to indexes into `wanted`.
     by_name: HashMap<IfName, Vec<usize>>,
     retry: Option<Instant>,
 }
@@ -43,13 +44,14 @@ pub(super) struct OwnInterfaces {
 #[derive(Debug)]
 struct Wanted {
     interface: Arc<OwnInterface>,
+    //=> requested
     ordered: Option<(Make, Instant)>,
-    /// It came up once; if it is down now, somebody wants that.
+    /// The interface has been up. If it is down now, an administrator has set it down.
     was_up: bool,
 }
 
 impl OwnInterfaces {
-    /// Takes up what `model` wants; answers what nobody wants any more.
+    /// Applies a configuration, and returns the interfaces that it no longer has.
     pub(super) fn replace(&mut self, model: &Model) -> Vec<Arc<OwnInterface>> {
         let before = std::mem::take(&mut self.wanted);
         let wanted: Vec<Arc<OwnInterface>> = model.own_interfaces().into_iter().map(Arc::new).collect();
@@ -58,9 +60,9 @@ impl OwnInterfaces {
         };
         let gone = before.iter().filter(|old| !stays(old)).map(|old| old.interface.clone()).collect();
         self.by_name.clear();
-        for (place, interface) in wanted.iter().enumerate() {
+        for (index, interface) in wanted.iter().enumerate() {
             for name in [&interface.name, &interface.parent] {
-                self.by_name.entry(name.clone()).or_default().push(place);
+                self.by_name.entry(name.clone()).or_default().push(index);
             }
         }
         let new = |interface| Wanted { interface, ordered: None, was_up: false };
@@ -69,30 +71,33 @@ impl OwnInterfaces {
         gone
     }
 
-    /// All of them, to be removed at the end.
+    /// Returns all interfaces, for removal at shutdown.
     pub(super) fn all(&self) -> impl Iterator<Item = Arc<OwnInterface>> {
         self.wanted.iter().map(|wanted| wanted.interface.clone())
     }
 
-    /// Whether that is one of them which has not come up yet: it does at once, whatever its delay.
+    /// Whether `name` is a VMAC or ipvlan interface that has not been up yet. Its first link-up is not
+    /// delayed.
     pub(super) fn awaits(&self, name: &IfName) -> bool {
         self.wanted.iter().any(|wanted| wanted.interface.name == *name && !wanted.was_up)
     }
 
-    /// When [`Self::keep_all`] is to be called again.
+    /// Returns when [`Self::keep_all`] must be called again.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.retry
     }
 
-    /// Orders what is missing or wrong.
+    /// Requests every interface that is missing or wrong.
+    //=> ensure_all
     pub(super) fn keep_all(&mut self, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
-        for place in 0..self.wanted.len() {
-            self.keep_one(place, now, interfaces, out);
+        for index in 0..self.wanted.len() {
+            self.keep_one(index, now, interfaces, out);
         }
         self.note_retry();
     }
 
-    /// The same after a change of the interface of that name.
+    /// Requests the missing or wrong interfaces that are called `name` or have it as their parent.
+    //=> ensure
     pub(super) fn keep(
         &mut self,
         name: &IfName,
@@ -100,22 +105,23 @@ impl OwnInterfaces {
         interfaces: &Interfaces,
         out: &mut Vec<Action>,
     ) {
-        let Some(places) = self.by_name.get(name).cloned() else { return };
-        for place in places {
-            self.keep_one(place, now, interfaces, out);
+        let Some(indexes) = self.by_name.get(name).cloned() else { return };
+        for index in indexes {
+            self.keep_one(index, now, interfaces, out);
         }
         self.note_retry();
     }
 
-    /// Orders what a later configuration will want, as far as it takes nothing from this one.
+    /// Requests the interfaces of the next configuration, except those whose name is still in use.
     pub(super) fn prepare(&self, later: &[OwnInterface], interfaces: &Interfaces, out: &mut Vec<Action>) {
         let is_ours = |name: &IfName| self.wanted.iter().any(|wanted| wanted.interface.name == *name);
         let new = later.iter().filter(|own| !is_ours(&own.name)).map(|own| Arc::new(own.clone()));
         out.extend(new.filter_map(|own| missing(&own, interfaces, false)).map(Action::MakeInterface));
     }
 
-    fn keep_one(&mut self, place: usize, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
-        let Some(wanted) = self.wanted.get_mut(place) else { return };
+    //=> ensure_one
+    fn keep_one(&mut self, index: usize, now: Instant, interfaces: &Interfaces, out: &mut Vec<Action>) {
+        let Some(wanted) = self.wanted.get_mut(index) else { return };
         let found = interfaces.named(&wanted.interface.name);
         wanted.was_up = found.is_some_and(|link| link.up || wanted.was_up);
         let Some(make) = missing(&wanted.interface, interfaces, wanted.was_up) else {
@@ -129,15 +135,16 @@ impl OwnInterfaces {
         }
     }
 
+    //=> update_retry
     fn note_retry(&mut self) {
         let ordered = self.wanted.iter().filter_map(|wanted| wanted.ordered.as_ref());
         self.retry = ordered.map(|(_, at)| *at + RETRY).min();
     }
 }
 
-/// What to order; `None` when all is well, or when there is nothing to put it on.
+/// Returns the request for an interface; `None` if it is correct or its parent does not exist.
 ///
-/// `may_be_down`: it is not for us to set it up again.
+/// With `may_be_down`, an interface that is down counts as correct.
 fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) -> Option<Make> {
     let parent = interfaces.named(&own.parent)?;
     let copied = || interfaces.source(parent.index, Family::V6, |_| false);
@@ -162,8 +169,10 @@ fn missing(own: &Arc<OwnInterface>, interfaces: &Interfaces, may_be_down: bool) 
     Some(Make { interface: own.clone(), parent: parent.index, vrf: parent.vrf, link_local })
 }
 
-/// The own link-local address of a parent whose VMAC has lost its virtual addresses. Others may look for it at the
-/// virtual MAC address: the VMAC has a copy of it, and asks from there for whom it passes packets on to.
+/// Returns an announcement of the parent's link-local address after a VMAC has lost its IPv6 VIPs. The VMAC
+/// has a copy of that address and solicits neighbours from it, so they may have mapped it to the virtual MAC
+/// address.
+//=> parent_announcement
 pub(super) fn own_address_again(gone: &[InterfaceAddress], interfaces: &Interfaces) -> Option<Announcement> {
     let placed = gone.iter().find(|placed| placed.address.prefix.family() == Family::V6)?;
     let vmac = interfaces.numbered(placed.interface)?;
@@ -174,7 +183,8 @@ pub(super) fn own_address_again(gone: &[InterfaceAddress], interfaces: &Interfac
     Some(Announcement { interface: parent.index, mac: parent.mac?, address })
 }
 
-/// Whether the interface of that name is the one that was asked for.
+/// Whether `link` has the kind, parent and MAC address that `own` requires.
+//=> is_expected_link
 fn is_what(own: &OwnInterface, link: &Link, parent: &Link) -> bool {
     let (kind, mac_fits) = match &own.kind {
         OwnKind::Vmac(mac) => (OverKind::PrivateMacvlan, link.mac == Some(*mac)),

@@ -1,4 +1,4 @@
-//! When an interface is ordered, and when not.
+//! Tests of when a VMAC interface is created or corrected.
 
 use vrrpd_model::config::{NameWish, Prefix, VrrpInstance};
 use vrrpd_model::units::{MacAddr, Vrid};
@@ -37,7 +37,7 @@ fn parent() -> Link {
     }
 }
 
-/// What the kernel tells of the VMAC when all is well.
+/// Returns the link that the kernel reports for a correct VMAC.
 fn right(family: Family) -> Link {
     let OwnKind::Vmac(mac) = vmac(family).kind else { unreachable!("made above") };
     Link {
@@ -66,6 +66,7 @@ fn link_local(interface: u32) -> LinkAddress {
     LinkAddress { interface: index(interface), address, prefix_len: 64, secondary: false, tentative: false }
 }
 
+//=> requests
 fn orders(own: &mut OwnInterfaces, milliseconds: u64, interfaces: &Interfaces) -> Vec<Action> {
     let mut out = Vec::new();
     own.keep_all(at(milliseconds), interfaces, &mut out);
@@ -73,6 +74,7 @@ fn orders(own: &mut OwnInterfaces, milliseconds: u64, interfaces: &Interfaces) -
 }
 
 #[test]
+//=> interface_is_requested_only_if_it_is_missing_and_has_a_parent
 fn nothing_is_made_without_a_parent_and_nothing_made_anew_that_is_right() {
     let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
     assert_eq!(orders(&mut own, 0, &interfaces), []);
@@ -83,6 +85,7 @@ fn nothing_is_made_without_a_parent_and_nothing_made_anew_that_is_right() {
 }
 
 #[test]
+//=> wrong_interface_is_requested_again
 fn whatever_is_wrong_is_ordered_to_be_made_right() {
     let elsewhere = Over { parent: Some(index(9)), kind: OverKind::PrivateMacvlan };
     let bridge = Over { parent: Some(index(PARENT)), kind: OverKind::OtherMacvlan };
@@ -103,6 +106,7 @@ fn whatever_is_wrong_is_ordered_to_be_made_right() {
 }
 
 #[test]
+//=> request_without_effect_is_repeated_after_a_second
 fn an_order_that_did_not_come_true_is_given_again_after_a_second() {
     let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
     interfaces.insert(parent());
@@ -113,6 +117,7 @@ fn an_order_that_did_not_come_true_is_given_again_after_a_second() {
 }
 
 #[test]
+//=> interface_that_was_set_down_stays_down
 fn one_that_was_up_and_is_set_down_is_left_down() {
     let (mut own, mut interfaces) = (wanting(Family::V4), Interfaces::default());
     interfaces.insert(parent());
@@ -140,6 +145,7 @@ fn a_link_local_address_of_the_parent_is_copied_when_it_is_there() {
 }
 
 #[test]
+//=> reload_removes_changed_interfaces_and_prepares_only_new_names
 fn a_reload_gives_up_what_is_another_interface_now_and_prepares_only_new_names() {
     let mut own = wanting(Family::V4);
     let mut interfaces = Interfaces::default();
@@ -155,6 +161,7 @@ fn a_reload_gives_up_what_is_another_interface_now_and_prepares_only_new_names()
 }
 
 #[test]
+//=> parent_announces_its_link_local_address_when_a_vmac_loses_its_vips
 fn the_parent_of_a_vmac_that_stops_to_serve_ipv6_announces_its_own_address() {
     let virtual_address: IpAddr = "2001:db8::100".parse().unwrap();
     let address = vrrpd_model::config::VirtualAddress::plain(Prefix::host(virtual_address));

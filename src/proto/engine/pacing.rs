@@ -1,7 +1,8 @@
-//! Which announcements must wait for their turn (`vrrp_garp_interval`, `vrrp_gna_interval`, `garp_group`).
+//! Rate limit for gratuitous ARP and neighbour advertisements (`vrrp_garp_interval`, `vrrp_gna_interval`,
+//! `garp_group`).
 //!
-//! On a link with such an interval one address is announced at a time; the others wait in a row, and one that has
-//! rounds left goes to its end. An address waits once, with the rounds that are still to come.
+//! On a link with such an interval, one address is announced at a time and the others wait in a queue. An
+//! address is queued once with its remaining rounds, and goes to the back of the queue after each round.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::net::IpAddr;
@@ -15,29 +16,32 @@ use super::{Action, InstanceId};
 use crate::track::Interfaces;
 use crate::vrrp::{self, Announcement, InterfaceAddress};
 
-/// Announcements that wait.
+/// The queued announcements of all interfaces.
 #[derive(Debug)]
 pub(super) struct Pacing {
     limits: AnnounceLimits,
     /// Time of the event at hand.
     pub(super) now: Instant,
+    //=> queues
     rows: BTreeMap<(Family, Shared), Row>,
 }
 
-/// What shares a gap.
+/// The interfaces that share one rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+//=> Scope
 enum Shared {
-    /// The announcements on an interface.
+    /// A single interface.
     Interface(IfIndex),
-    /// Those on the interfaces of a group, by its number.
+    /// The interfaces of the `garp_group` with this index.
     Group(usize),
 }
 
-/// The announcements of one family that share a gap.
+/// The queue of the announcements of one address family that share a rate limit.
 #[derive(Debug)]
+//=> Queue
 struct Row {
     gap: Duration,
-    /// When the next one may leave.
+    /// The earliest time for the next announcement.
     free_at: Instant,
     order: VecDeque<Address>,
     waiting: HashMap<Address, Waiting>,
@@ -46,7 +50,7 @@ struct Row {
 /// An address that an instance announces on an interface.
 type Address = (InstanceId, IfIndex, IpAddr);
 
-/// What is still to be said of an address.
+/// The remaining announcements of a queued address.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
     mac: MacAddr,
@@ -54,12 +58,11 @@ struct Waiting {
 }
 
 impl Pacing {
-    /// Nothing waits, and nothing has to.
     pub(super) fn new(now: Instant) -> Self {
         Self { limits: AnnounceLimits::default(), now, rows: BTreeMap::new() }
     }
 
-    /// Other gaps from now on; what waits goes on by them.
+    /// Applies new intervals, which also hold for the announcements that are already queued.
     pub(super) fn set(&mut self, limits: &AnnounceLimits, interfaces: &Interfaces, out: &mut Vec<Action>) {
         if self.limits == *limits {
             return;
@@ -75,12 +78,12 @@ impl Pacing {
         }
     }
 
-    /// When to call [`Self::due`]; `None` means never.
+    /// Returns when to call [`Self::due`]; `None` means never.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.rows.values().filter(|row| !row.order.is_empty()).map(|row| row.free_at).min()
     }
 
-    /// Orders what need not wait of a burst, and keeps the rest.
+    /// Emits the part of a burst that may be sent now, and queues the rest.
     pub(super) fn announce(
         &mut self,
         id: InstanceId,
@@ -106,7 +109,7 @@ impl Pacing {
                 Some(row) => row.add(id, announcement, repeat),
             }
         }
-        // Behind the others: each of them comes once before it comes again.
+        // Queued last, so that every other address is announced once before this one is repeated.
         for announcement in bursts.first.iter().filter(|_| repeat > 1) {
             if let Some(row) = self.row(announcement, interfaces) {
                 row.add(id, announcement, repeat - 1);
@@ -116,16 +119,16 @@ impl Pacing {
         out.extend((!bursts.free.is_empty()).then(|| order(bursts.free.into(), repeat)));
     }
 
-    /// Orders the announcements whose turn it is. An instance that must not speak loses what waits: it will announce
-    /// everything when it may.
+    /// Emits the queued announcements that are due. Those of a stalled instance are dropped, because it
+    /// announces everything again when it resumes.
     pub(super) fn due(
         &mut self,
         now: Instant,
-        may_speak: impl Fn(InstanceId) -> bool,
+        may_announce: impl Fn(InstanceId) -> bool,
         out: &mut Vec<Action>,
     ) {
         for row in self.rows.values_mut().filter(|row| row.free_at <= now) {
-            row.forget(|(id, ..)| !may_speak(*id));
+            row.forget(|(id, ..)| !may_announce(*id));
             if let Some((address, waiting)) = row.next() {
                 row.free_at = now + row.gap;
                 let addresses = Arc::new([announcement(address, waiting)]);
@@ -135,7 +138,7 @@ impl Pacing {
         self.rows.retain(|_, row| !row.order.is_empty() || row.free_at > now);
     }
 
-    /// The instance gives these addresses up: nobody is told of them any more.
+    /// Drops the queued announcements for VIPs that the instance has removed.
     pub(super) fn forget(&mut self, id: InstanceId, gone: &[InterfaceAddress]) {
         if self.rows.is_empty() {
             return;
@@ -145,15 +148,16 @@ impl Pacing {
         self.rows.values_mut().for_each(|row| row.forget(|address| gone.contains(address)));
     }
 
-    /// The interface is gone.
+    /// Drops the queued announcements for a deleted interface.
     pub(super) fn forget_interface(&mut self, gone: IfIndex) {
         self.rows.values_mut().for_each(|row| row.forget(|(_, interface, _)| *interface == gone));
     }
 
-    /// Where the announcement must wait; `None` when it need not.
+    /// Returns the queue for an announcement; `None` if it has no rate limit.
+    //=> queue_for
     fn row(&mut self, announcement: &Announcement, interfaces: &Interfaces) -> Option<&mut Row> {
         let link = interfaces.numbered(announcement.interface);
-        // What a VMAC says goes over the link that it lies on.
+        // Packets from a VMAC use its parent's link.
         let parent = link.and_then(|link| link.over?.parent);
         let below = parent.and_then(|parent| interfaces.numbered(parent));
         let in_it = |group: &GarpGroup| {
@@ -172,12 +176,12 @@ impl Pacing {
     }
 }
 
-/// A burst, taken apart.
+/// The addresses of a burst that can be announced at once.
 #[derive(Default)]
 struct Bursts {
-    /// To be announced once, now.
+    /// Rate-limited addresses whose first round may be sent now.
     first: Vec<Announcement>,
-    /// Where no gap is asked for.
+    /// Addresses without a rate limit.
     free: Vec<Announcement>,
 }
 
@@ -186,7 +190,8 @@ impl Row {
         Self { gap, free_at, order: VecDeque::new(), waiting: HashMap::new() }
     }
 
-    /// An address that waits already keeps its place; of the two counts of rounds the greater one holds.
+    /// Queues an address. One that is already queued keeps its position, and the greater number of rounds
+    /// applies.
     fn add(&mut self, id: InstanceId, announcement: &Announcement, rounds: u32) {
         let Announcement { interface, mac, address } = *announcement;
         let address = (id, interface, address);
@@ -199,7 +204,7 @@ impl Row {
         }
     }
 
-    /// Takes the first one; it goes to the end when it has rounds left.
+    /// Takes the first address, and moves it to the back if it has rounds left.
     fn next(&mut self) -> Option<(Address, Waiting)> {
         let address = self.order.pop_front()?;
         let waiting = self.waiting.get_mut(&address)?;

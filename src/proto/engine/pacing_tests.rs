@@ -1,4 +1,4 @@
-//! When announcements leave, to the millisecond.
+//! Tests of the times at which rate-limited announcements are sent.
 
 use vrrpd_model::config::Gaps;
 use vrrpd_model::units::IfName;
@@ -17,7 +17,7 @@ fn index(n: u32) -> IfIndex {
     IfIndex::new(n).unwrap()
 }
 
-/// eth1, eth2, and eth3, which is a VMAC over eth1.
+/// Returns eth1, eth2, and eth3, which is a VMAC over eth1.
 fn interfaces() -> Interfaces {
     let mut interfaces = Interfaces::default();
     for n in 1..=3 {
@@ -42,10 +42,12 @@ fn burst(interface: u32, addresses: &[&str]) -> Vec<Announcement> {
     addresses.iter().map(announce).collect()
 }
 
-/// What is announced and when, until nothing waits.
+/// Runs a [`Pacing`] and records each announcement with its time.
+//=> Recorder
 struct Lane {
     pacing: Pacing,
     interfaces: Interfaces,
+    //=> sent
     said: Vec<(u128, String)>,
 }
 
@@ -74,6 +76,7 @@ impl Lane {
         self.pacing.now = Instant::ZERO + end;
     }
 
+    //=> record
     fn note(&mut self, out: Vec<Action>) {
         let at = self.pacing.now.since(Instant::ZERO).as_millis();
         for action in out {
@@ -84,6 +87,7 @@ impl Lane {
         }
     }
 
+    //=> sent
     fn said(&self) -> Vec<(u128, &str)> {
         self.said.iter().map(|(at, address)| (*at, address.as_str())).collect()
     }
@@ -99,13 +103,13 @@ fn grouped(arp: u64, na: u64, members: &[u32]) -> AnnounceLimits {
     AnnounceLimits { groups: vec![GarpGroup { gaps, interfaces }], ..alone(100, 100) }
 }
 
-/// As keepalived was seen to send them.
+/// The expected times were observed with keepalived.
 #[test]
 fn addresses_take_turns_on_an_interface_over_all_its_instances() {
-    let mut lane = Lane::new(&alone(200, 0));
-    lane.announce(A, burst(1, &["10.0.0.11", "10.0.0.12", "fd00::1"]), 2);
-    lane.announce(B, burst(1, &["10.0.0.21"]), 3);
-    lane.run_until(ms(9_000));
+    let mut recorder = Lane::new(&alone(200, 0));
+    recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12", "fd00::1"]), 2);
+    recorder.announce(B, burst(1, &["10.0.0.21"]), 3);
+    recorder.run_until(ms(9_000));
     let expected = [
         (0, "10.0.0.11"),
         (0, "fd00::1"),
@@ -117,31 +121,33 @@ fn addresses_take_turns_on_an_interface_over_all_its_instances() {
         (1_000, "10.0.0.21"),
         (1_200, "10.0.0.21"),
     ];
-    assert_eq!(lane.said(), expected);
+    assert_eq!(recorder.said(), expected);
 }
 
 #[test]
 fn interfaces_do_not_wait_for_each_other() {
-    let mut lane = Lane::new(&alone(200, 0));
-    lane.announce(A, [burst(1, &["10.0.0.11"]), burst(2, &["10.1.0.13"])].concat(), 2);
-    lane.run_until(ms(9_000));
+    let mut recorder = Lane::new(&alone(200, 0));
+    recorder.announce(A, [burst(1, &["10.0.0.11"]), burst(2, &["10.1.0.13"])].concat(), 2);
+    recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (0, "10.1.0.13"), (200, "10.0.0.11"), (200, "10.1.0.13")];
-    assert_eq!(lane.said(), expected);
+    assert_eq!(recorder.said(), expected);
 }
 
 #[test]
+//=> vmac_shares_the_limit_of_its_parent
 fn a_vmac_waits_with_the_interface_that_it_lies_over() {
-    let mut lane = Lane::new(&alone(200, 0));
-    lane.announce(A, [burst(1, &["10.0.0.11"]), burst(3, &["10.0.0.13"])].concat(), 1);
-    lane.run_until(ms(9_000));
-    assert_eq!(lane.said(), [(0, "10.0.0.11"), (200, "10.0.0.13")]);
+    let mut recorder = Lane::new(&alone(200, 0));
+    recorder.announce(A, [burst(1, &["10.0.0.11"]), burst(3, &["10.0.0.13"])].concat(), 1);
+    recorder.run_until(ms(9_000));
+    assert_eq!(recorder.said(), [(0, "10.0.0.11"), (200, "10.0.0.13")]);
 }
 
 #[test]
+//=> interfaces_of_a_group_share_its_intervals_instead_of_the_global_ones
 fn those_of_a_group_do_and_the_global_gaps_are_not_for_them() {
-    let mut lane = Lane::new(&grouped(300, 0, &[1, 2]));
-    lane.announce(A, [burst(1, &["10.0.0.11", "fd00::1"]), burst(2, &["10.1.0.13"])].concat(), 2);
-    lane.run_until(ms(9_000));
+    let mut recorder = Lane::new(&grouped(300, 0, &[1, 2]));
+    recorder.announce(A, [burst(1, &["10.0.0.11", "fd00::1"]), burst(2, &["10.1.0.13"])].concat(), 2);
+    recorder.run_until(ms(9_000));
     let expected = [
         (0, "10.0.0.11"),
         (0, "fd00::1"),
@@ -150,55 +156,59 @@ fn those_of_a_group_do_and_the_global_gaps_are_not_for_them() {
         (600, "10.0.0.11"),
         (900, "10.1.0.13"),
     ];
-    assert_eq!(lane.said(), expected);
+    assert_eq!(recorder.said(), expected);
 }
 
 #[test]
+//=> new_burst_replaces_the_queued_rounds
 fn a_burst_that_waits_is_not_added_to_but_begun_again() {
-    let mut lane = Lane::new(&alone(100, 0));
-    lane.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
-    lane.run_until(ms(250));
-    lane.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
-    lane.run_until(ms(9_000));
-    let times = |address: &str| lane.said().iter().filter(|(_, said)| *said == address).count();
+    let mut recorder = Lane::new(&alone(100, 0));
+    recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
+    recorder.run_until(ms(250));
+    recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
+    recorder.run_until(ms(9_000));
+    let times = |address: &str| recorder.said().iter().filter(|(_, said)| *said == address).count();
     assert_eq!((times("10.0.0.11"), times("10.0.0.12")), (2 + 3, 1 + 3));
-    let gaps: Vec<_> = lane.said().windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
+    let gaps: Vec<_> = recorder.said().windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     assert_eq!(gaps, [100; 8]);
 }
 
 #[test]
+//=> removed_address_is_no_longer_announced
 fn what_is_given_up_is_announced_no_more() {
     use vrrpd_model::config::{Prefix, VirtualAddress};
-    let mut lane = Lane::new(&alone(100, 0));
-    lane.announce(A, burst(1, &["10.0.0.11"]), 3);
-    lane.announce(B, burst(1, &["10.0.0.11"]), 1);
+    let mut recorder = Lane::new(&alone(100, 0));
+    recorder.announce(A, burst(1, &["10.0.0.11"]), 3);
+    recorder.announce(B, burst(1, &["10.0.0.11"]), 1);
     let address = VirtualAddress::plain(Prefix::host("10.0.0.11".parse().unwrap()));
-    lane.pacing.forget(A, &[InterfaceAddress { interface: index(1), address }]);
-    lane.run_until(ms(9_000));
-    assert_eq!(lane.said(), [(0, "10.0.0.11"), (100, "10.0.0.11")]);
-    lane.announce(A, burst(1, &["10.0.0.11"]), 2);
-    lane.pacing.forget_interface(index(1));
-    assert_eq!(lane.pacing.deadline(), None);
+    recorder.pacing.forget(A, &[InterfaceAddress { interface: index(1), address }]);
+    recorder.run_until(ms(9_000));
+    assert_eq!(recorder.said(), [(0, "10.0.0.11"), (100, "10.0.0.11")]);
+    recorder.announce(A, burst(1, &["10.0.0.11"]), 2);
+    recorder.pacing.forget_interface(index(1));
+    assert_eq!(recorder.pacing.deadline(), None);
 }
 
 #[test]
+//=> stalled_instance_loses_its_queued_announcements
 fn an_instance_that_must_not_speak_loses_its_turns() {
-    let mut lane = Lane::new(&alone(100, 0));
-    lane.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
+    let mut recorder = Lane::new(&alone(100, 0));
+    recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 3);
     let mut out = Vec::new();
-    lane.pacing.due(Instant::ZERO + ms(5_000), |_| false, &mut out);
-    assert_eq!((out, lane.pacing.deadline()), (Vec::new(), None));
+    recorder.pacing.due(Instant::ZERO + ms(5_000), |_| false, &mut out);
+    assert_eq!((out, recorder.pacing.deadline()), (Vec::new(), None));
 }
 
 #[test]
+//=> queued_announcements_follow_changed_intervals
 fn what_waits_when_the_gaps_change_goes_on_by_the_new_ones() {
-    let mut lane = Lane::new(&alone(10_000, 0));
-    lane.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 2);
+    let mut recorder = Lane::new(&alone(10_000, 0));
+    recorder.announce(A, burst(1, &["10.0.0.11", "10.0.0.12"]), 2);
     let mut out = Vec::new();
-    lane.pacing.now = Instant::ZERO + ms(50);
-    lane.pacing.set(&alone(0, 0), &lane.interfaces, &mut out);
-    lane.note(out);
-    lane.run_until(ms(9_000));
+    recorder.pacing.now = Instant::ZERO + ms(50);
+    recorder.pacing.set(&alone(0, 0), &recorder.interfaces, &mut out);
+    recorder.note(out);
+    recorder.run_until(ms(9_000));
     let expected = [(0, "10.0.0.11"), (50, "10.0.0.12"), (50, "10.0.0.12"), (50, "10.0.0.11")];
-    assert_eq!(lane.said(), expected);
+    assert_eq!(recorder.said(), expected);
 }

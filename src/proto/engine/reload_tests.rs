@@ -1,4 +1,4 @@
-//! Reloads of so many instances that other things happen in between.
+//! Tests of reloads with so many instances that other events arrive between their batches.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use crate::engine::Event;
 use crate::track::Link;
 use crate::vrrp;
 
-/// Before any instance of [`started`] advertises again.
+/// Returns a time relative to a moment before any instance of [`started`] advertises again.
 fn at(milliseconds: u64) -> Instant {
     Instant::from_nanos(1_000_000_000_000) + Duration::from_millis(100 + milliseconds)
 }
@@ -26,15 +26,16 @@ fn eth0(up: bool) -> Event<'static> {
     Event::Link(Link { up, ..Link::plain(IfIndex::new(2).unwrap(), IfName::new("eth0").unwrap()) })
 }
 
-/// The kernel's addresses when all this has been done.
-fn carry_out(kernel: &mut HashSet<IpAddr>, orders: &[Action]) {
-    for order in orders {
-        match order {
+/// Applies the address changes in `actions` to a simulated kernel.
+//=> apply
+fn carry_out(kernel: &mut HashSet<IpAddr>, actions: &[Action]) {
+    for action in actions {
+        match action {
             Action::Vrrp(_, vrrp::Action::AddAddresses(all)) => {
-                kernel.extend(all.iter().map(|one| one.address.prefix.address()));
+                kernel.extend(all.iter().map(|vip| vip.address.prefix.address()));
             }
             Action::Vrrp(_, vrrp::Action::RemoveAddresses(all)) => {
-                kernel.retain(|address| all.iter().all(|one| one.address.prefix.address() != *address));
+                kernel.retain(|address| all.iter().all(|vip| vip.address.prefix.address() != *address));
             }
             _ => {}
         }
@@ -42,11 +43,11 @@ fn carry_out(kernel: &mut HashSet<IpAddr>, orders: &[Action]) {
 }
 
 fn held(engine: &Engine) -> HashSet<IpAddr> {
-    engine.instances().flat_map(Instance::held).map(|one| one.address.prefix.address()).collect()
+    engine.instances().flat_map(Instance::held).map(|vip| vip.address.prefix.address()).collect()
 }
 
-/// Of 200 instances 50 go, and 50 new ones take their addresses; the others get another address each. The link fails and
-/// comes back after so many parts of the reload.
+/// Reloads 200 instances: 50 are removed, 50 new ones take their VIPs, and the others get a new VIP each. The
+/// link fails and recovers after `parts` batches.
 fn reload_with_a_fault_after(parts: usize) {
     let before: Vec<VrrpInstance> = (1..=200).map(|vrid| owner(vrid, 1, vrid)).collect();
     let mut engine = started(before);
@@ -55,26 +56,26 @@ fn reload_with_a_fault_after(parts: usize) {
     let changed = (51..=200).map(|vrid| owner(vrid, 2, vrid));
     let after = changed.chain((201..=250).map(|vrid| owner(vrid, 1, vrid - 200)));
     let model = Model { instances: after.map(Arc::new).collect(), ..Model::default() };
-    let mut tell = |engine: &mut Engine, now, event| {
+    let mut handle_event = |engine: &mut Engine, now, event| {
         let mut out = Vec::new();
         engine.handle(now, event, &mut out);
         carry_out(&mut kernel, &out);
     };
-    tell(&mut engine, at(0), Event::Reload(Box::new(model)));
+    handle_event(&mut engine, at(0), Event::Reload(Box::new(model)));
     assert!(engine.is_reloading(), "adverts may be due");
     let mut part = 0;
     while engine.is_reloading() {
         if part == parts {
-            tell(&mut engine, at(1), eth0(false));
-            tell(&mut engine, at(2), eth0(true));
+            handle_event(&mut engine, at(1), eth0(false));
+            handle_event(&mut engine, at(2), eth0(true));
         }
-        assert!(engine.deadline().is_some_and(|deadline| deadline <= at(3)), "it goes on without an event");
-        tell(&mut engine, at(3), Event::Due);
+        assert!(engine.deadline().is_some_and(|deadline| deadline <= at(3)), "the reload continues on a timer");
+        handle_event(&mut engine, at(3), Event::Due);
         part += 1;
     }
     assert!(part > parts, "{part}");
     for second in 1..10 {
-        tell(&mut engine, at(second * 1_000), Event::Due);
+        handle_event(&mut engine, at(second * 1_000), Event::Due);
     }
     assert!(engine.instances().all(|instance| instance.state() == State::Master));
     assert_eq!(kernel.len(), 200);
@@ -82,11 +83,13 @@ fn reload_with_a_fault_after(parts: usize) {
 }
 
 #[test]
+//=> fault_during_a_reload_leaves_exactly_the_configured_vips
 fn a_fault_during_a_reload_leaves_no_address_behind_and_none_out() {
     (0..3).for_each(reload_with_a_fault_after);
 }
 
 #[test]
+//=> backup_that_becomes_master_during_a_reload_keeps_no_old_vip
 fn a_backup_that_claims_during_a_reload_keeps_no_address_of_before() {
     let backup = |vrid, net| VrrpInstance {
         priority: Priority::new(100).unwrap(),
@@ -102,7 +105,7 @@ fn a_backup_that_claims_during_a_reload_keeps_no_address_of_before() {
         &mut out,
     );
     assert!(engine.is_reloading() && kernel.is_empty());
-    // Their time has come in between.
+    // The master-down timers expire during the reload.
     for second in 4..20 {
         engine.handle(at(second * 1_000), Event::Due, &mut out);
     }
@@ -113,6 +116,7 @@ fn a_backup_that_claims_during_a_reload_keeps_no_address_of_before() {
 }
 
 #[test]
+//=> stop_or_second_reload_completes_the_first_reload
 fn a_stop_or_another_reload_finds_no_instance_halfway() {
     for last in [Event::Stop, Event::Reload(Box::default())] {
         let mut engine = started((1..=200).map(|vrid| owner(vrid, 1, vrid)).collect::<Vec<_>>());
@@ -133,6 +137,7 @@ fn a_stop_or_another_reload_finds_no_instance_halfway() {
 }
 
 #[test]
+//=> instances_keep_their_ids_when_a_reload_reorders_them
 fn instances_stay_who_they_are_in_whatever_order_the_next_file_has_them() {
     let all = |vrids: &[u8]| vrids.iter().map(|vrid| owner(*vrid, 1, *vrid)).collect::<Vec<_>>();
     for after in [&[1, 2, 3, 4, 5][..], &[5, 4, 3, 2, 1], &[1, 9, 4, 2], &[8, 1, 2, 3, 4, 5, 9], &[1, 2], &[]]

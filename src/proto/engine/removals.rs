@@ -1,18 +1,22 @@
-//! Addresses that somebody else removes again and again: who does it is worth asking.
+//! Detects that another program repeatedly removes VIPs from an interface, so that the likely cause can be
+//! logged.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant};
 
-/// So many times on one interface is no accident any more.
+/// The number of removals on one interface that is reported.
+//=> THRESHOLD
 const OFTEN: u32 = 3;
-/// A quiet time after which counting begins anew.
+/// The count restarts after this long without a removal.
+//=> RESET_AFTER
 const MEMORY: Duration = Duration::from_secs(3600);
-/// What is removed within this time is removed at once.
+/// Removals within this time count as one, as in a flush of the interface.
+//=> MERGE_WINDOW
 const MOMENT: Duration = Duration::from_millis(50);
 
-/// Times at which virtual addresses were removed, for each interface.
+/// The recent VIP removals on each interface.
 #[derive(Debug, Default)]
 pub(super) struct Removals(HashMap<IfIndex, Removed>);
 
@@ -23,7 +27,8 @@ struct Removed {
 }
 
 impl Removals {
-    /// An address that we held is gone; answers whether it has just become too often.
+    /// Records the removal of a VIP. Returns whether the count has just reached the threshold.
+    //=> record
     pub(super) fn note(&mut self, now: Instant, interface: IfIndex) -> bool {
         let removed = self.0.entry(interface).or_insert(Removed { times: 0, last: Instant::ZERO });
         let quiet = now.since(removed.last);
@@ -35,7 +40,7 @@ impl Removals {
         removed.times == OFTEN
     }
 
-    /// The interface is gone.
+    /// Drops the record of a deleted interface.
     pub(super) fn forget(&mut self, interface: IfIndex) {
         self.0.remove(&interface);
     }
@@ -46,15 +51,16 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> third_removal_is_reported_once_and_a_flush_counts_once
     fn the_third_time_is_told_once_and_one_flush_counts_once() {
         let (mut removals, eth0) = (Removals::default(), IfIndex::new(2).unwrap());
-        let mut told = |seconds: u64, addresses: u64| {
+        let mut reports = |seconds: u64, addresses: u64| {
             let at = Instant::ZERO + Duration::from_secs(10_000 + seconds);
             let mut each = |n| removals.note(at + Duration::from_micros(n), eth0);
             (0..addresses).filter(|n| each(*n)).count()
         };
-        assert_eq!([told(0, 100), told(1, 100), told(2, 100), told(3, 1), told(4, 1)], [0, 0, 1, 0, 0]);
-        // An hour without any.
-        assert_eq!([told(3_604, 1), told(3_605, 1), told(3_606, 1)], [0, 0, 1]);
+        assert_eq!([reports(0, 100), reports(1, 100), reports(2, 100), reports(3, 1), reports(4, 1)], [0, 0, 1, 0, 0]);
+        // The count restarts after an hour without removals.
+        assert_eq!([reports(3_604, 1), reports(3_605, 1), reports(3_606, 1)], [0, 0, 1]);
     }
 }

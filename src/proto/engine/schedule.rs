@@ -1,22 +1,23 @@
-//! Which slot is due next: all of them in the order of their deadlines.
+//! A timer queue with one deadline per slot.
 
 use std::collections::VecDeque;
 
 use vrrpd_model::units::Instant;
 
-/// One deadline a slot; slots are numbered from 0. Who was first and is last from now on, as with adverts, costs no search;
-/// nobody costs an allocation.
+/// A sorted queue of deadlines for slots that are numbered from 0. It never allocates after construction, and
+/// moving the first slot to the end, as a periodic advert does, needs no search.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
-    /// Deadlines with their slots, the earliest first, and of those that are due together the lowest slot: instances go in file
-    /// order. Who is never due is not here.
+    /// Deadlines with their slots, sorted by time and then by slot, so that instances run in configuration
+    /// order. Slots without a deadline are absent.
+    //=> queue
     row: VecDeque<(Instant, usize)>,
-    /// By slot; [`Instant::MAX`] is never.
+    /// The deadline of each slot; [`Instant::MAX`] means none.
     deadlines: Vec<Instant>,
 }
 
 impl Schedule {
-    /// With these deadlines; `None` is never.
+    /// Creates a queue with one slot for each of `deadlines`; `None` means never.
     pub(super) fn new(deadlines: impl Iterator<Item = Option<Instant>>) -> Self {
         let deadlines: Vec<Instant> = deadlines.map(|at| at.unwrap_or(Instant::MAX)).collect();
         let mut row = Vec::with_capacity(deadlines.len());
@@ -25,7 +26,7 @@ impl Schedule {
         Self { row: row.into(), deadlines }
     }
 
-    /// Room for `slots` slots, none of which is ever due.
+    /// Creates a queue with this many slots and no deadlines.
     pub(super) fn with_slots(slots: usize) -> Self {
         Self::new((0..slots).map(|_| None))
     }
@@ -39,24 +40,25 @@ impl Schedule {
         }
         if self.row.front() == Some(&(before, slot)) {
             self.row.pop_front();
-        } else if let Ok(place) = self.row.binary_search(&(before, slot)) {
-            self.row.remove(place);
+        } else if let Ok(index) = self.row.binary_search(&(before, slot)) {
+            self.row.remove(index);
         }
         let next = (at, slot);
         if at != Instant::MAX && self.row.back().is_none_or(|last| *last < next) {
             self.row.push_back(next);
         } else if at != Instant::MAX {
-            self.row.insert(self.row.partition_point(|one| *one < next), next);
+            self.row.insert(self.row.partition_point(|entry| *entry < next), next);
         }
     }
 
-    /// The slot that is due first, with its deadline.
+    /// Returns the slot with the earliest deadline, and that deadline.
     pub(super) fn first(&self) -> Option<(usize, Instant)> {
         self.row.front().map(|&(at, slot)| (slot, at))
     }
 
-    /// How many whole groups of so many are due at the very time of the first slot, besides that one.
+    /// Returns how many full batches of `size` other slots have exactly the same deadline as the first slot.
     #[inline]
+    //=> batches_behind_first
     pub(super) fn groups_behind_first(&self, size: usize) -> usize {
         match (self.row.get(size), self.row.front()) {
             (Some((other, _)), Some((first, _))) if other == first => {
@@ -66,7 +68,7 @@ impl Schedule {
         }
     }
 
-    /// The slot that is due first, if that time has come.
+    /// Returns the slot with the earliest deadline, if that deadline has passed.
     pub(super) fn due(&self, now: Instant) -> Option<usize> {
         self.first().filter(|(_, at)| *at <= now).map(|(slot, _)| slot)
     }

@@ -1,4 +1,4 @@
-//! What readers see of the engine: dumps, tests, a successor process.
+//! Copies of the engine's state for dumps and status output.
 
 use std::net::IpAddr;
 use std::ops::Deref;
@@ -20,84 +20,85 @@ use crate::takeover::services::Pending;
 use crate::track::{Check, Interfaces, Quorum};
 use crate::vrrp::{Conflict, Counters, Duty, Fault, Reason, State};
 
-/// The state of everything at one moment: a value that another thread may read while the engine goes on.
+/// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// The configuration that runs.
+    /// The running configuration.
     pub model: Arc<Model>,
     /// Wall clock, since the Unix epoch, at [`Instant::ZERO`].
     pub unix_at_zero: Duration,
-    /// Instances in file order.
+    /// The instances in configuration order.
     pub instances: Vec<InstanceSnapshot>,
-    /// The `vrrp_script` blocks, as [`Model::scripts`] has them.
+    /// The state of each `vrrp_script`, in the order of [`Model::scripts`].
     pub checks: Vec<Check>,
-    /// The `vrrp_track_process` blocks, as [`Model::track_processes`] has them.
+    /// The state of each `vrrp_track_process`, in the order of [`Model::track_processes`].
     pub quorums: Vec<Quorum>,
-    /// Number in each tracked file that was read, by its path.
+    /// The value of each tracked file that has been read, by path.
     pub numbers: FxHashMap<Box<str>, i32>,
-    /// Whether each `bfd_instance` that was told is up, by its name.
+    /// Whether each `bfd_instance` that has reported is up, by name.
     pub sessions: FxHashMap<String, bool>,
     /// Interfaces and their addresses.
     pub interfaces: Interfaces,
 }
 
-/// An instance with its state.
+/// The configuration and status of one instance.
 #[derive(Clone, Debug)]
 pub struct InstanceSnapshot {
-    /// Its part of the configuration.
+    /// The instance's configuration.
     pub settings: Arc<VrrpInstance>,
-    /// Its state.
+    /// The instance's status.
     pub status: InstanceStatus,
 }
 
-/// What is known of an instance at one moment: small, and as good for another process as for a thread.
+/// The status of one instance. It is small and serializable, so it can be sent to another process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InstanceStatus {
-    /// State.
+    /// The state as notify scripts see it.
     pub state: State,
-    /// Why it is in that state.
+    /// The reason for the last state change.
     pub reason: Reason,
-    /// When it entered that state.
+    /// When the instance entered its state.
     pub since: Instant,
-    /// When it acts next by itself.
+    /// When the instance's next timer expires.
     pub deadline: Option<Instant>,
     /// Effective priority.
     pub priority: Priority,
-    /// Address that its adverts leave from.
+    /// The source address of adverts.
     pub source: Option<IpAddr>,
-    /// What keeps it in FAULT.
+    /// The reasons for the FAULT state.
     pub faults: Vec<Fault>,
-    /// The master that it follows or would replace, and that one's priority.
+    /// The address and priority of the master that the instance follows or is about to preempt.
     pub master: Option<(IpAddr, Priority)>,
-    /// The priority of the master that it followed last, also when it follows none.
+    /// The priority of the last master that the instance followed, even if that master is gone.
     pub last_master: Option<Priority>,
-    /// Interval by which it waits for a master.
+    /// The advert interval on which the master-down timer is based.
     pub master_interval: AdvertInterval,
-    /// When it advertised last, if it is master.
+    /// When the instance last advertised, if it is MASTER.
     pub last_advert: Option<Instant>,
-    /// What was counted.
+    /// The packet and transition counters.
     pub counters: Counters,
-    /// What an operator has ordered of it, if anything.
+    /// The administrative state, unless it is the default.
     pub ordered: Option<Ordered>,
-    /// Who does not agree with it, and since when.
+    /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
-    /// The service that its takeover waits for.
+    /// The service that the instance's takeover is waiting for.
     pub pending: Option<Pending>,
-    /// The services of its takeover.
+    /// The status of the services of the instance's takeover.
     pub takeover: Option<Box<TakeoverStatus>>,
-    /// It is master only while a store permits it.
+    /// The instance may be MASTER only while it holds an etcd lease.
     pub needs_lease: bool,
-    /// Why it is not permitted though it is elected, and since when.
+    /// Since when and why the instance does not get its lease although it won the election.
     pub lacks: Option<(Instant, Obstacle)>,
-    /// While it waits for the lease, a lower-priority node is MASTER.
+    /// The instance waits for the lease of a lower-priority master.
     pub is_preempting: bool,
     /// Why etcd does not, or would not, grant the lease, and since when.
     pub store_fault: Option<(Instant, String)>,
-    /// The node that may still run its services, so that none starts here.
+    /// The node that must be fenced before the services may start here.
     pub waits_for_fence: Option<Remark>,
-    /// Why others may not be able to switch this node off.
+    /// Why peers may be unable to fence this node.
     pub fence_fault: Option<Remark>,
-    /// Hooks of it wait or run, which only those know who start them.
+    /// Notify scripts of the instance are queued or running. The engine does not know this; its caller sets
+    /// it.
     pub has_hooks: bool,
 }
 
@@ -207,12 +208,12 @@ fn of_router(router: &Router) -> InstanceSnapshot {
 }
 
 impl Snapshot {
-    /// The time of the wall clock, since the Unix epoch.
+    /// Converts `at` to wall-clock time since the Unix epoch.
     pub fn unix(&self, at: Instant) -> Duration {
         self.unix_at_zero + at.since(Instant::ZERO)
     }
 
-    /// The members of a group, in their order.
+    /// Returns the members of a sync group, in the order of the group.
     pub fn members<'s>(&'s self, group: &'s SyncGroup) -> impl Iterator<Item = &'s InstanceSnapshot> {
         group.members.iter().filter_map(|name| self.instances.iter().find(|one| one.settings.name == *name))
     }

@@ -1,4 +1,5 @@
-//! Static entries from start to stop, in words: `+` for what is put in place, `-` for what is taken away.
+//! Tests of static addresses, routes and rules. In the expected actions, `+` is an addition and `-` a
+//! removal.
 
 use vrrpd_model::config::{Model, Prefix, Rule, RuleAction, VirtualAddress};
 use vrrpd_model::units::{Family, IfIndex, Instant};
@@ -40,12 +41,14 @@ fn model(statics: Statics) -> Model {
     Model { statics, ..Model::default() }
 }
 
+//=> handle
 fn tell(engine: &mut Engine, event: Event<'_>) -> Vec<String> {
     let mut out = Vec::new();
     engine.handle(Instant::ZERO, event, &mut out);
     out.iter().flat_map(in_words).collect()
 }
 
+//=> describe
 fn in_words(action: &Action) -> Vec<String> {
     let (sign, places) = match action {
         Action::KeepStatics(places) => ('+', places),
@@ -75,6 +78,7 @@ fn lost(last: u8) -> Event<'static> {
 }
 
 #[test]
+//=> deleted_entry_is_restored_unless_it_has_no_track
 fn what_somebody_removes_is_put_back_unless_it_is_not_tracked() {
     let mut engine = started();
     let with_its_routes =
@@ -89,15 +93,17 @@ fn what_somebody_removes_is_put_back_unless_it_is_not_tracked() {
 }
 
 #[test]
+//=> entries_are_restored_when_their_interface_comes_up
 fn an_interface_that_comes_up_brings_back_what_went_with_it() {
     let mut engine = started();
     assert_eq!(tell(&mut engine, link(3, "eth1", false)), Vec::<String>::new());
     let with_it = ["+10.0.0.1", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16"];
     assert_eq!(tell(&mut engine, link(3, "eth1", true)), with_it);
-    assert_eq!(tell(&mut engine, link(4, "eth2", true)), ["+route 10.2.0.0/16"], "by whichever leads there");
+    assert_eq!(tell(&mut engine, link(4, "eth2", true)), ["+route 10.2.0.0/16"], "a route without `dev` may use any interface");
 }
 
 #[test]
+//=> recreated_interface_gets_all_its_entries
 fn a_new_interface_of_the_name_gets_everything_anew() {
     let mut engine = started();
     tell(&mut engine, Event::LinkGone(IfIndex::new(3).unwrap()));

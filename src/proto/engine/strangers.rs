@@ -153,6 +153,7 @@ mod tests {
 
     const OWN: MacAddr = MacAddr([2, 0, 0, 0, 0, 1]);
     const OTHER_OWN: MacAddr = MacAddr([2, 0, 0, 0, 0, 2]);
+    //=> FOREIGN
     const STRANGER: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
     fn ip(text: &str) -> IpAddr {
@@ -163,13 +164,14 @@ mod tests {
         Instant::ZERO + Duration::from_secs(1_000 + seconds)
     }
 
+    //=> handle
     fn tell(engine: &mut Engine, seconds: u64, event: Event<'_>) -> Vec<Action> {
         let mut out = Vec::new();
         engine.handle(at(seconds), event, &mut out);
         out
     }
 
-    /// MASTER of 10.0.0.100 and 10.0.0.101 on `eth0`, with another interface beside it.
+    /// Returns an engine that is MASTER of 10.0.0.100 and 10.0.0.101 on `eth0`, and also has `eth1`.
     fn master() -> Engine {
         master_with(multicast(51, &["10.0.0.100", "10.0.0.101"]))
     }
@@ -207,18 +209,19 @@ mod tests {
     }
 
     #[test]
+    //=> only_a_foreign_claim_on_the_same_link_is_answered
     fn a_stranger_who_claims_an_address_is_contradicted_and_nobody_else() {
         let cases = [
-            ("a stranger", 2, "10.0.0.101", STRANGER, 2),
+            ("another host", 2, "10.0.0.101", STRANGER, 2),
             ("ourselves", 2, "10.0.0.101", OWN, 0),
             ("ourselves by another interface", 2, "10.0.0.101", OTHER_OWN, 0),
             ("on another link", 3, "10.0.0.101", STRANGER, 0),
             ("on a link that is gone", 9, "10.0.0.101", STRANGER, 0),
             ("another address", 2, "10.0.0.102", STRANGER, 0),
         ];
-        for (who, interface, address, mac, expected) in cases {
+        for (case, interface, address, mac, expected) in cases {
             let claim = claimed(interface, Claim { address: ip(address), mac });
-            assert_eq!(announced(&tell(&mut master(), 1, claim)), expected, "{who}");
+            assert_eq!(announced(&tell(&mut master(), 1, claim)), expected, "{case}");
         }
     }
 
@@ -242,6 +245,7 @@ mod tests {
     }
 
     #[test]
+    //=> removed_instance_answers_no_claim
     fn who_does_not_serve_contradicts_nobody() {
         let mut engine = master();
         tell(&mut engine, 1, Event::Reload(Box::default()));
@@ -251,6 +255,7 @@ mod tests {
     }
 
     #[test]
+    //=> foreign_router_with_our_vip_is_logged_once_an_hour
     fn a_foreign_virtual_router_with_an_address_of_ours_is_told_once_an_hour() {
         let mut told = Strangers::default().told;
         let [one, other] = [7, 8].map(|vrid| (News::Shares, Vrid::new(vrid).unwrap()));
@@ -260,6 +265,7 @@ mod tests {
     }
 
     #[test]
+    //=> only_a_few_packets_of_a_flood_are_inspected
     fn of_a_flood_of_strangers_few_are_looked_into() {
         let mut strangers = Strangers::default();
         let packets = (0..50_000_u64).map(|n| at(0) + Duration::from_micros(n * 20));

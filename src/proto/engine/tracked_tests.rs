@@ -1,4 +1,4 @@
-//! What tracked files, processes and slow links do to the members of a group.
+//! Tests of how tracked files, processes, BFD sessions, virtual servers and link delays affect instances.
 
 use std::net::IpAddr;
 
@@ -25,17 +25,18 @@ fn a_number_in_a_file_moves_a_priority_and_may_be_a_fault() {
     Arc::make_mut(&mut model.instances[0]).track_files.push(tracked("f", 2, false));
     Arc::make_mut(&mut model.instances[1]).track_files.push(tracked("f", 0, false));
     let mut host = Host::started(model);
-    let mut tell = |value| host.tell(1, Event::File { path: "/run/number".into(), value });
-    assert_eq!(tell(10), ["V2 FAULT"]);
-    assert_eq!(tell(0), ["V2 BACKUP"]);
-    assert_eq!(tell(-127), ["V1 FAULT", "V2 FAULT"]);
-    assert_eq!(tell(-126), ["V1 BACKUP"]);
+    let mut set_value = |value| host.tell(1, Event::File { path: "/run/number".into(), value });
+    assert_eq!(set_value(10), ["V2 FAULT"]);
+    assert_eq!(set_value(0), ["V2 BACKUP"]);
+    assert_eq!(set_value(-127), ["V1 FAULT", "V2 FAULT"]);
+    assert_eq!(set_value(-126), ["V1 BACKUP"]);
     assert_eq!(priorities(&host), [1, 100]);
     host.tell(1, Event::File { path: "/run/number".into(), value: 1_000 });
     assert_eq!(priorities(&host), [254, 100]);
 }
 
 #[test]
+//=> rejected_virtual_server_puts_the_instance_with_its_vip_into_fault
 fn who_holds_the_address_of_a_virtual_server_that_the_kernel_refuses_is_in_fault() {
     let without = Model { instances: members(&[100, 100]), ..Model::default() };
     let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
@@ -44,7 +45,7 @@ fn who_holds_the_address_of_a_virtual_server_that_the_kernel_refuses_is_in_fault
     let unserved = Unserved { reason: "no scheduler".into(), addresses: Some(vec![ip("10.0.2.100")]) };
     assert_eq!(host.tell(1, Event::Balanced(Balanced::Except(unserved.clone()))), ["V2 FAULT"]);
     assert_eq!(host.tell(2, Event::Balanced(Balanced::All)), ["V2 BACKUP"]);
-    // When the last virtual server is gone, so is who would say that all are served.
+    // Removing the last virtual server also ends the checker process, which would have reported the recovery.
     assert_eq!(host.tell(3, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
     assert_eq!(host.tell(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
 }
@@ -73,24 +74,25 @@ fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault(
 }
 
 #[test]
+//=> owner_of_a_balanced_vip_waits_for_the_ipvs_table
 fn an_owner_claims_the_address_of_a_virtual_server_only_when_the_kernel_has_taken_that() {
     let begun = |past: &[Past]| {
         let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
         let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
         let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
         host.tell(0, Event::Balanced(Balanced::NotYet));
-        let said = host.tell(0, Event::Start(past));
-        (host, said.into_iter().filter(|word| word.contains("says")).collect::<Vec<_>>())
+        let trace = host.tell(0, Event::Start(past));
+        (host, trace.into_iter().filter(|line| line.contains("sends")).collect::<Vec<_>>())
     };
-    let (mut host, said) = begun(&[]);
-    assert_eq!(said, ["V1 says 255"]);
-    assert_eq!(host.tell(1, Event::Balanced(Balanced::All))[0], "V2 says 255");
+    let (mut host, trace) = begun(&[]);
+    assert_eq!(trace, ["V1 sends 255"]);
+    assert_eq!(host.tell(1, Event::Balanced(Balanced::All))[0], "V2 sends 255");
     let unserved = Unserved { reason: "no IPVS".into(), addresses: None };
     assert_eq!(begun(&[]).0.tell(1, Event::Balanced(Balanced::Except(unserved))), ["V2 FAULT"]);
-    // The table of a daemon that was killed is still there.
+    // The IPVS table of a killed daemon is still in the kernel, so its master resumes.
     let (key, memory) = (member(2, 255).key(), Default::default());
     let past = Past { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
-    assert_eq!(begun(&[past]).1, ["V2 says 255", "V1 says 255"]);
+    assert_eq!(begun(&[past]).1, ["V2 sends 255", "V1 sends 255"]);
 }
 
 #[test]
@@ -123,7 +125,7 @@ fn a_quorum_of_processes_counts_at_once_and_then_after_its_delays() {
     host.run_until(3_000);
     assert_eq!(host.states(), [State::Fault, State::Backup]);
     assert_eq!(priorities(&host), [100, 80]);
-    // A reload that asks for others: counted before it is carried out, so that nothing flaps.
+    // The count for a changed block is reported before the reload, so that the instance does not flap.
     let fewer = TrackProcess { quorum: 1, ..block };
     let ahead = Event::Processes { of: Arc::new(fewer.clone()), count: 1 };
     assert_eq!(host.tell(3_100, ahead), Vec::<String>::new());
@@ -155,12 +157,12 @@ fn a_link_with_a_delay_is_down_when_it_has_been_down_for_so_long() {
     assert_eq!(host.states(), [State::Backup, State::Master]);
 }
 
-/// What is told of the session `b`.
+/// Returns a state report of the BFD session `b`.
 fn session(up: bool) -> Event<'static> {
     Event::Bfd(News { name: "b".to_owned(), up, sent: at(0) })
 }
 
-/// V1 and V2 track the session `b` with these weights.
+/// Returns a configuration in which V1 and V2 track the BFD session `b` with these weights.
 fn with_session(weights: [(i16, bool); 2]) -> Model {
     let mut instances = members(&[100, 100]);
     for (instance, (weight, reverse)) in instances.iter_mut().zip(weights) {
@@ -171,6 +173,7 @@ fn with_session(weights: [(i16, bool); 2]) -> Model {
 }
 
 #[test]
+//=> bfd_session_takes_effect_at_once_and_is_down_until_reported
 fn a_session_counts_at_once_and_as_down_before_it_is_told() {
     let mut host = Host::started(with_session([(0, false), (0, true)]));
     assert_eq!(host.states(), [State::Fault, State::Backup]);
@@ -194,6 +197,7 @@ fn a_session_moves_a_priority_by_its_weight() {
 }
 
 #[test]
+//=> bfd_session_keeps_its_state_over_a_start_and_a_reload
 fn a_session_that_was_told_keeps_its_state_over_a_start_and_a_reload() {
     let mut model = with_session([(0, false), (20, false)]);
     let mut host = Host::gathering(model.clone());
@@ -203,7 +207,7 @@ fn a_session_that_was_told_keeps_its_state_over_a_start_and_a_reload() {
     Arc::make_mut(&mut model.instances[0]).priority = Priority::new(90).unwrap();
     assert_eq!(host.tell(1, Event::Reload(Box::new(model.clone()))), Vec::<String>::new());
     assert_eq!(priorities(&host), [90, 120]);
-    // One that was away for a while is another one.
+    // A session that was removed and added again has lost its state.
     let sessions = std::mem::take(&mut model.bfd_instances);
     host.tell(2, Event::Reload(Box::new(model.clone())));
     model.bfd_instances = sessions;

@@ -9,7 +9,8 @@ use super::instance::Instance;
 use super::{Action, InterfaceAddress};
 
 impl Instance {
-    /// Takes addresses, blocked first if they are not to accept packets.
+    /// Adds VIPs. Without Accept_Mode (RFC 9568 §6.1) their packets are blocked first.
+    //=> add_vips
     pub(super) fn hold(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
         self.block(addresses, out);
         if !addresses.is_empty() {
@@ -17,21 +18,21 @@ impl Instance {
         }
     }
 
-    /// Without a word for an instance that accepts packets.
+    /// Blocks packets for `addresses`, unless the instance has Accept_Mode.
     pub(super) fn block(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
         if self.settings.blocks_packets() && !addresses.is_empty() {
             out.push(Action::BlockPackets(addresses.clone()));
         }
     }
 
-    /// For addresses that are not held any more.
+    /// Removes the packet block for addresses that the instance no longer holds.
     pub(super) fn unblock(&self, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
         if self.settings.blocks_packets() && !addresses.is_empty() {
             out.push(Action::UnblockPackets(addresses.clone()));
         }
     }
 
-    /// The settings of the next moment may decide otherwise about addresses that are held.
+    /// Blocks or unblocks the held VIPs if the `next` settings change Accept_Mode.
     pub(super) fn change_accept_mode(&self, next: &VrrpInstance, out: &mut Vec<Action>) {
         if self.held().is_empty() {
             return;

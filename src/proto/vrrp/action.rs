@@ -1,4 +1,4 @@
-//! What one virtual router orders; the engine passes it on with the instance's number.
+//! The actions of one VRRP instance. The engine forwards them with the instance's ID.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -10,134 +10,137 @@ use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 use super::{Conflict, Reason, Rejection, Routing, State, Trouble};
 use crate::packet::{Advert, Authentication, ChecksumForm};
 
-/// An order of one instance, to be carried out in the order given.
+/// An action of one instance. Actions must be performed in order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     /// Send an advert to one destination.
     Send(Transmission),
-    /// Drop packets to and from these addresses but for what finds them (ARP, neighbour discovery).
+    /// Drop packets to and from these addresses, except ARP and neighbour discovery.
     BlockPackets(Arc<[InterfaceAddress]>),
-    /// Take that back; what was not blocked is no error.
+    /// Remove the packet block for these addresses. An address that is not blocked is not an error.
     UnblockPackets(Arc<[InterfaceAddress]>),
-    /// Put these addresses on their interfaces; one that is there already is adopted.
+    /// Add these addresses to their interfaces. An address that already exists is adopted.
     AddAddresses(Arc<[InterfaceAddress]>),
-    /// Take these addresses off; one that is not there is no error.
+    /// Remove these addresses. A missing address is not an error.
     RemoveAddresses(Arc<[InterfaceAddress]>),
-    /// Put these routes and rules in place, in order; what is there already is adopted.
+    /// Add these routes and rules in order. An entry that already exists is adopted.
     AddRouting(Arc<[Routing]>),
-    /// Take these rules and routes away, the last first; what is not there is no error.
+    /// Remove these routes and rules in reverse order. A missing entry is not an error.
     RemoveRouting(Arc<[Routing]>),
-    /// Announce the addresses by gratuitous ARP or unsolicited neighbour advertisement: `repeat` rounds over the list.
+    /// Announce addresses by gratuitous ARP or unsolicited neighbour advertisement.
     Announce {
-        /// What to announce, in order.
+        /// The addresses to announce, in order.
         addresses: Arc<[Announcement]>,
-        /// Rounds, at least 1.
+        /// The number of passes over the list; at least 1.
         repeat: u32,
     },
-    /// Tell the operator's hooks.
+    /// Run the notify scripts and write to the notify FIFOs.
     Notify(Notice),
-    /// A successor would have to know more of the packets of the instance of this name, which is in this state.
+    /// Save the replay-protection state of the instance with this name, which is in this state, for a
+    /// restarted worker.
+    //=> SaveReplayState
     Remember(Arc<str>, State),
-    /// Tell managers of a packet that was dropped.
+    /// Report a dropped packet to SNMP managers.
     Reject(Rejection),
 }
 
-/// An advert with where and how it goes.
+/// An advert with its addressing and authentication.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Transmission {
-    /// What is said.
+    /// The contents of the advert.
     pub advert: Advert,
-    /// What makes it believable.
+    /// The password, authentication header or HMAC trailer to send.
     pub authentication: Authentication,
-    /// Coverage of an IPv4 VRRPv3 checksum.
+    /// What an IPv4 VRRPv3 checksum covers.
     pub checksum: ChecksumForm,
-    /// Source address, need not be local.
+    /// The source address, which need not be local.
     pub source: IpAddr,
-    /// Group or peer.
+    /// The multicast group or unicast peer.
     pub destination: IpAddr,
-    /// Interface to leave by; `None` lets the routing table choose (unicast without `interface`).
+    /// The outgoing interface; `None` lets the routing table choose (unicast without `interface`).
     pub interface: Option<IfIndex>,
     /// TTL or hop limit; `None` is the system's default (IPv6 unicast).
     pub hop_limit: Option<u8>,
-    /// IPv4 identification: counts logical adverts from 1, 0 is skipped; the copies to several peers share it.
+    /// The IPv4 identification field. It counts adverts from 1 and skips 0; the copies for several peers
+    /// share it.
     pub id: u16,
 }
 
-/// A virtual address and the interface that it belongs on now.
+/// A VIP and the interface that it currently belongs on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterfaceAddress {
-    /// The interface.
+    /// Index of the interface.
     pub interface: IfIndex,
     /// The address with its options.
     pub address: VirtualAddress,
 }
 
-/// One address to announce on one link.
+/// One address to announce by gratuitous ARP or neighbour advertisement on one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Announcement {
-    /// The interface.
+    /// Index of the interface to send on.
     pub interface: IfIndex,
-    /// Its link-layer address.
+    /// The MAC address of the interface.
     pub mac: MacAddr,
-    /// The address that now lives there.
+    /// The IP address to map to `mac`.
     pub address: IpAddr,
 }
 
-/// A change that the operator's hooks hear of.
+/// An event for the notify scripts, FIFOs and alert mails.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Notice {
     /// Name of the instance or sync group.
     pub name: Arc<str>,
-    /// What happened.
+    /// The kind of event.
     pub kind: NoticeKind,
-    /// Whom it is about.
+    /// Whether the event concerns an instance or a sync group.
     pub subject: Subject,
-    /// Which hooks there are.
+    /// The notify scripts that are configured for the instance or group.
     pub scripts: Arc<NotifyScripts>,
-    /// Why it is in its state.
+    /// The reason for the last state change.
     pub reason: Reason,
 }
 
-/// Whom a [`Notice`] is about.
+/// What a [`Notice`] is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
     /// An instance, with its effective priority.
     Instance(Priority),
-    /// A sync group: all its members.
+    /// A sync group.
     Group,
 }
 
-/// What a [`Notice`] tells of.
+/// The event that a [`Notice`] reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NoticeKind {
-    /// The instance entered this state ([`State::Init`] is never told).
+    /// The instance entered this state. [`State::Init`] is never reported.
     Entered(State),
-    /// The daemon stops (`notify_stop`).
+    /// The daemon is stopping (`notify_stop`).
     Stopped,
     /// A reload removed the instance (`notify_deleted`).
     Deleted,
-    /// A master heard an advert that loses (`notify_master_rx_lower_pri`).
+    /// A master received an advert with a lower priority (`notify_master_rx_lower_pri`).
     HeardLowerPriority,
     /// The effective priority changed in this state (`notify_priority_changes`); for FIFOs only.
     PriorityChanged(State),
     /// A reload left the instance in this state (`fifo_write_vrrp_states_on_reload`); for FIFOs only.
     Kept(State),
-    /// Somebody has not agreed with the instance for some time, or does no longer (`notify_alert`).
+    /// A lasting conflict with another host has begun or ended (`notify_alert`).
     Conflict {
-        /// Who, and in what.
+        /// The other host and the kind of conflict.
         what: Conflict,
         /// State of the instance.
         state: State,
-        /// It ends; else it begins.
+        /// Set when the conflict ends, clear when it begins.
         is_over: bool,
     },
-    /// The takeover of the instance has not worked for some time, or does again (`notify_alert`).
+    /// A lasting failure of the instance's takeover has begun or ended (`notify_alert`).
     Trouble {
-        /// In what.
+        /// The kind of failure.
         what: Trouble,
         /// State of the instance.
         state: State,
-        /// It ends; else it begins.
+        /// Set when the failure ends, clear when it begins.
         is_over: bool,
     },
 }

@@ -1,4 +1,5 @@
-//! How a master announces its addresses, and when again (keywords `garp_master_*`, `garp_lower_prio_*`).
+//! The schedule of a master's gratuitous ARP and neighbour advertisements (`garp_master_*`,
+//! `garp_lower_prio_*`).
 
 use std::time::Duration;
 
@@ -10,14 +11,14 @@ use super::defence::Defence;
 use super::instance::Instance;
 use super::phase::{Master, Phase};
 
-/// The bursts that are still to come. Made when an instance becomes master and gone when it ceases to be, so no burst
-/// of an earlier mastership is left.
+/// The pending announcement bursts of a master. The schedule exists only in MASTER, so no burst outlives the
+/// state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bursts {
     second: Option<Instant>,
     refresh: Option<Instant>,
     after_lower: Option<Instant>,
-    /// `garp_extra_if`.
+    /// When the next `garp_extra_if` announcements are due.
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
     pub(super) defence: Defence,
@@ -26,7 +27,7 @@ pub(super) struct Bursts {
 }
 
 impl Bursts {
-    /// After the first burst at `now`.
+    /// Returns the schedule that follows a first burst at `now`.
     pub(super) fn after_first(now: Instant, schedule: &AnnounceSchedule) -> Self {
         let refreshes = !schedule.refresh.is_zero() && schedule.refresh_repeat > 0;
         Self {
@@ -39,25 +40,26 @@ impl Bursts {
         }
     }
 
-    /// Another schedule counts from `now` on; what follows an earlier burst is still to come.
+    /// Applies a changed schedule from `now` on. Follow-ups of earlier bursts stay pending.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
         let Self { second, after_lower, defence, claims, .. } = self;
         Self { second, after_lower, defence, claims, ..Self::after_first(now, schedule) }
     }
 
-    /// After the burst that answered a losing advert at `now`.
+    /// Schedules the follow-up to the burst that answered a lower-priority advert at `now`.
     pub(super) fn after_lower(&mut self, now: Instant, schedule: &AnnounceSchedule) {
         self.after_lower = (!schedule.lower_prio_delay.is_zero()).then(|| now + schedule.lower_prio_delay);
     }
 
-    /// When the next one is due.
+    /// Returns when the next burst is due.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         let (defence, claims) = (self.defence.deadline(), self.claims.deadline());
         Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims])
     }
 
-    /// Whether the announcements on other interfaces are due; counts to the next ones if so.
+    /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.
+    //=> take_extra_due
     pub(super) fn extra_due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> bool {
         let due = self.extra.filter(|&at| at <= now);
         if let (Some(at), Some(extra)) = (due, schedule.extra) {
@@ -66,7 +68,8 @@ impl Bursts {
         due.is_some()
     }
 
-    /// Rounds to announce now; 0 when nothing is due.
+    /// Returns the number of announcement rounds that are due now, and advances the schedule.
+    //=> take_due_rounds
     pub(super) fn due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
         let mut rounds = self.defence.due(now);
@@ -86,14 +89,14 @@ impl Bursts {
     }
 }
 
-/// One period after `at` or, when that has been slept through, after `now`.
+/// Returns one period after `at`, or one period after `now` if that time has already passed.
 fn next(at: Instant, period: Duration, now: Instant) -> Instant {
     let next = at + period;
     if next > now { next } else { now + period }
 }
 
 impl Instance {
-    /// `repeat` rounds over all addresses that can be announced.
+    /// Announces all VIPs `repeat` times, unless they are withheld.
     pub(super) fn announce(&self, repeat: u32, out: &mut Vec<Action>) {
         let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
         if repeat > 0 && !path.announcements.is_empty() {
@@ -101,12 +104,13 @@ impl Instance {
         }
     }
 
-    /// The first burst once more, because an operator wants it.
+    /// Repeats the first announcement burst, for `vrrpd announce`.
     pub fn announce_again(&self, out: &mut Vec<Action>) {
         self.announce(self.settings.announce.repeat.get(), out);
     }
 
-    /// The first burst of announcements leaves now.
+    /// Returns `master` with an announcement schedule whose first burst is sent at `now`.
+    //=> with_restarted_bursts
     pub(super) fn with_bursts_anew(&self, now: Instant, master: Master) -> Master {
         Master { bursts: Bursts::after_first(now, &self.settings.announce), ..master }
     }
@@ -154,6 +158,7 @@ mod tests {
     }
 
     #[test]
+    //=> default_schedule_has_a_second_burst_after_5_seconds
     fn by_default_there_is_one_more_burst_after_5_seconds() {
         assert_eq!(trace(&AnnounceSchedule::default(), 1_000), [(at(5), 5)]);
     }
@@ -171,6 +176,7 @@ mod tests {
     }
 
     #[test]
+    //=> missed_refreshes_collapse_into_one
     fn a_long_sleep_is_made_up_for_by_one_refresh() {
         let schedule = AnnounceSchedule { refresh: Duration::from_secs(2), ..AnnounceSchedule::default() };
         let mut bursts = Bursts::after_first(at(0), &schedule);
@@ -179,6 +185,7 @@ mod tests {
     }
 
     #[test]
+    //=> lower_priority_advert_schedules_a_follow_up_burst
     fn a_losing_advert_is_answered_twice() {
         let schedule = AnnounceSchedule { delay: Duration::ZERO, ..AnnounceSchedule::default() };
         let mut bursts = Bursts::after_first(at(0), &schedule);

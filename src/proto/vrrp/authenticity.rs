@@ -1,7 +1,8 @@
-//! What an instance must remember so that its adverts are believed and old ones are not.
+//! The authentication and replay-protection state of one instance.
 //!
-//! `auth_type AH`: one sequence number for everybody who sends, as keepalived has it: whoever becomes master goes on
-//! from the last one heard. `auth_hmac`: stamps of the wall clock, one mark for each sender.
+//! `auth_type AH` uses one sequence number for all senders, as keepalived does: a new master continues from
+//! the last number that it received. `auth_hmac` uses wall-clock timestamps, and keeps the latest one of each
+//! sender.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,34 +16,42 @@ use vrrpd_model::units::Instant;
 use super::replay_marks::Marks;
 use crate::packet::{Authentication, Freshness, HeaderSeal, Proof, Stamp, TrailerKey, TrailerProof};
 
-/// Sequence numbers that a successor leaves out, so that it repeats none that its predecessor may have used.
+/// AH sequence numbers that a restarted worker skips, so that it repeats none that the previous worker may
+/// have sent.
+//=> SEQUENCE_RESERVE
 const RESERVE: u32 = 1024;
-/// Sequence numbers heard after which a successor should know of them.
+/// The number of AH sequence numbers after which a backup saves its replay state again.
+//=> SAVE_AFTER_SEQUENCES
 const HEARD_A_REPORT: u32 = 64;
-/// Time after which a successor should know of new marks.
+/// Interval at which the HMAC timestamps are saved for a restarted worker.
+//=> SAVE_INTERVAL
 const MARKS_LAST: Duration = Duration::from_secs(10);
 
-/// What a successor must know of the packets of its predecessor.
+/// The replay-protection state of an instance, saved for a restarted worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+//=> ReplayState
 pub struct Memory {
     /// No sequence number above this one has been sent.
     sent_at_most: u32,
-    /// At least this sequence number has been heard or sent.
+    /// A lower bound for the last sequence number sent or received.
     last_at_least: u32,
-    /// The last stamp sent.
+    /// The last HMAC timestamp sent.
     sent: Option<Stamp>,
-    /// The last stamps heard.
+    /// The last HMAC timestamp received from each sender.
     marks: Vec<(IpAddr, Stamp)>,
 }
 
-/// The authentication of one instance with what it remembers.
+/// Authenticates the adverts of one instance, and detects replayed ones.
 #[derive(Clone, Debug)]
+//=> Authenticator
 pub(super) struct Authenticity {
     kind: Kind,
     /// Wall-clock time, since the Unix epoch, at [`Instant::ZERO`].
     unix_at_zero: Duration,
-    /// The `sent_at_most` and `last_at_least` that a successor was told.
+    /// The `sent_at_most` and `last_at_least` that were last saved.
+    //=> saved
     told: (u32, u32),
+    //=> saved_at
     told_at: Instant,
 }
 
@@ -50,21 +59,21 @@ pub(super) struct Authenticity {
 enum Kind {
     Plain(Authentication),
     Header(Header),
-    /// Most instances have none.
+    /// Boxed, because most instances do not use `auth_hmac`.
     Trailer(Box<Trailer>),
 }
 
-/// `auth_type AH`.
+/// The state of `auth_type AH`.
 #[derive(Clone, Copy, Debug)]
 struct Header {
     seal: HeaderSeal,
-    /// Numbers up to this one may have been used by a predecessor.
+    /// A previous worker may have used the sequence numbers up to this one.
     skip_to: u32,
-    /// Nothing has been sent or heard: nobody knows what an earlier run counted up to.
+    /// No advert has been sent or received, so the sequence number of an earlier run is unknown.
     is_fresh: bool,
 }
 
-/// `auth_hmac`.
+/// The state of `auth_hmac`.
 #[derive(Clone, Debug)]
 struct Trailer {
     keys: Vec<Arc<TrailerKey>>,
@@ -72,16 +81,17 @@ struct Trailer {
     may_be_missing: bool,
     window: Option<Duration>,
     sent: Option<Stamp>,
+    //=> last_stamps
     marks: Marks,
 }
 
 impl Authenticity {
-    /// At the start, when nothing has been sent or heard.
     pub(super) fn new(settings: &VrrpInstance) -> Self {
         Self { kind: Kind::new(settings), unix_at_zero: Duration::ZERO, told: (0, 0), told_at: Instant::ZERO }
     }
 
-    /// Takes over what a predecessor knew.
+    /// Restores the state that a previous worker saved.
+    //=> restore
     pub(super) fn remember(&mut self, memory: &Memory) {
         match &mut self.kind {
             Kind::Plain(_) => {}
@@ -98,24 +108,25 @@ impl Authenticity {
         self.told = (memory.sent_at_most, memory.last_at_least);
     }
 
-    /// Goes on with other settings; what was sent and heard stays known.
+    /// Applies new settings and keeps the replay state.
     pub(super) fn reconfigure(&mut self, settings: &VrrpInstance) {
         let memory = self.memory();
         let before = std::mem::replace(&mut self.kind, Kind::new(settings));
         self.remember(&memory);
         if let (Kind::Header(header), Kind::Header(before)) = (&mut self.kind, before) {
-            // Nothing is in doubt: it is the same process.
+            // The process is the same, so no sequence numbers need to be skipped.
             header.skip_to = before.skip_to;
             header.is_fresh = before.is_fresh;
         }
     }
 
-    /// The wall clock was set: `unix_at_zero` is its time at [`Instant::ZERO`].
+    /// Records the wall-clock time at [`Instant::ZERO`].
     pub(super) fn set_clock(&mut self, unix_at_zero: Duration) {
         self.unix_at_zero = unix_at_zero;
     }
 
-    /// What a packet from `from` must show; `own` is the address that we send from.
+    /// Returns the authentication that a packet from `from` must carry. `own` is the instance's source
+    /// address.
     pub(super) fn proof(&self, now: Instant, from: IpAddr, own: Option<IpAddr>) -> Proof<'_> {
         match &self.kind {
             Kind::Plain(Authentication::Pass(password)) => Proof::Pass(*password),
@@ -127,14 +138,15 @@ impl Authenticity {
                 keys: &trailer.keys,
                 unix: self.unix(now),
                 window: trailer.window,
-                // A packet of ours that comes back is no news.
+                // One of our own packets that comes back counts as a replay.
                 after: if Some(from) == own { trailer.sent } else { trailer.marks.of(from) },
                 may_be_missing: trailer.may_be_missing,
             }),
         }
     }
 
-    /// An advert was accepted.
+    /// Records the sequence number or timestamp of an accepted advert.
+    //=> record_received
     pub(super) fn heard(&mut self, from: IpAddr, freshness: Freshness) {
         match (&mut self.kind, freshness) {
             (Kind::Header(header), Freshness::Sequence(sequence)) => {
@@ -146,7 +158,7 @@ impl Authenticity {
         }
     }
 
-    /// The authentication of the next advert; the copies of one advert share it.
+    /// Returns the authentication for the next advert. The copies of one advert for several peers share it.
     pub(super) fn next(&mut self, now: Instant) -> Authentication {
         let unix_at_zero = self.unix_at_zero;
         let unix = || unix_at_zero + now.since(Instant::ZERO);
@@ -166,7 +178,7 @@ impl Authenticity {
         }
     }
 
-    /// Whether the sender's clock is further from ours than half of what is tolerated.
+    /// Whether the sender's clock differs from ours by more than half of `time_window`.
     pub(super) fn is_skewed(&self, now: Instant, freshness: Freshness) -> bool {
         match (&self.kind, freshness) {
             (Kind::Trailer(trailer), Freshness::Stamp(stamp)) => {
@@ -176,38 +188,41 @@ impl Authenticity {
         }
     }
 
-    /// Whether a packet that was right once is right again.
+    /// Whether the authentication has no replay protection, so that a packet that was valid once stays valid.
+    //=> is_stateless
     pub(super) fn is_plain(&self) -> bool {
         matches!(self.kind, Kind::Plain(_))
     }
 
-    /// Whether trailers are looked for.
+    /// Whether `auth_hmac` is configured.
     pub(super) fn has_trailers(&self) -> bool {
         matches!(self.kind, Kind::Trailer(_))
     }
 
-    /// Whether a successor must hear of what was sent or heard since the last time that this was answered with yes.
+    /// Returns whether the replay state must be saved now. If so, it counts as saved.
+    //=> take_save_due
     pub(super) fn is_worth_telling(&mut self, now: Instant) -> bool {
-        let worth = match &self.kind {
+        let is_due = match &self.kind {
             Kind::Plain(_) => false,
             Kind::Header(header) => {
                 let (last, (sent_at_most, last_at_least)) = (header.seal.sequence, self.told);
-                // Told early enough to arrive before the reserve is used up.
+                // Save early enough that the message arrives before the reserve is used up.
                 last.saturating_add(RESERVE / 2) > sent_at_most
                     || last.saturating_sub(last_at_least) >= HEARD_A_REPORT
             }
             Kind::Trailer(_) => now.since(self.told_at) >= MARKS_LAST,
         };
-        if worth {
+        if is_due {
             self.told_at = now;
             if let Kind::Header(header) = &self.kind {
                 self.told = header.memory();
             }
         }
-        worth
+        is_due
     }
 
-    /// What a successor must know.
+    /// Returns the state to save for a restarted worker.
+    //=> replay_state
     pub(super) fn memory(&self) -> Memory {
         match &self.kind {
             Kind::Plain(_) => Memory::default(),
@@ -246,14 +261,16 @@ impl Kind {
 }
 
 impl Header {
-    /// Where to begin: the seconds of the Unix epoch are more than an earlier run counted up to, so that those who
-    /// heard that one believe us. keepalived begins with 1.
-    fn first(&self, unix: Duration, knows_the_time: bool) -> u32 {
+    /// Returns the initial sequence number. The Unix time in seconds exceeds any number that an earlier run
+    /// reached, so peers that remember that run accept the adverts. keepalived starts at 1.
+    //=> initial_sequence
+    fn first(&self, unix: Duration, is_clock_known: bool) -> u32 {
         let seconds = u32::try_from(unix.as_secs()).unwrap_or(0);
-        if self.is_fresh && knows_the_time { seconds } else { 0 }
+        if self.is_fresh && is_clock_known { seconds } else { 0 }
     }
 
-    /// The `sent_at_most` and `last_at_least` of a [`Memory`].
+    /// Returns the `sent_at_most` and `last_at_least` to save.
+    //=> bounds
     fn memory(&self) -> (u32, u32) {
         let last = self.seal.sequence;
         (last.max(self.skip_to).saturating_add(RESERVE), last)
@@ -280,12 +297,12 @@ impl Trailer {
 
     fn next(&mut self, unix: Duration) -> Authentication {
         let Some(key) = &self.signs_with else { return Authentication::None };
-        let of_the_clock = Stamp::at(unix);
-        // A stamp far ahead of a clock that was put back would be refused by everybody.
+        let current = Stamp::at(unix);
+        // After the clock was set back, every peer would reject a timestamp that is far ahead of it.
         let usable = |sent: &Stamp| self.window.is_none_or(|window| sent.is_within(window, unix));
         let stamp = match self.sent.filter(usable) {
-            Some(sent) if !of_the_clock.is_after(sent) => sent.next(),
-            Some(_) | None => of_the_clock,
+            Some(sent) if !current.is_after(sent) => sent.next(),
+            Some(_) | None => current,
         };
         self.sent = Some(stamp);
         Authentication::Trailer(key.clone(), stamp)

@@ -1,4 +1,4 @@
-//! Sequence numbers and stamps over a reload and over the death of a worker.
+//! Tests of sequence numbers and timestamps across reloads and worker restarts.
 
 use vrrpd_model::config::{Hmac, HmacKey, Password};
 
@@ -44,16 +44,18 @@ fn after(authenticity: &Authenticity) -> u32 {
 }
 
 #[test]
+//=> sent_and_received_adverts_share_one_sequence_number
 fn one_sequence_number_serves_what_is_sent_and_heard() {
     let mut authenticity = Authenticity::new(&ah());
     assert_eq!((sequence(&authenticity.next(at(1))), sequence(&authenticity.next(at(2)))), (1, 2));
     authenticity.heard(PEER.into(), Freshness::Sequence(70));
     assert_eq!(after(&authenticity), 70);
     assert_eq!(sequence(&authenticity.next(at(3))), 71);
-    assert_eq!(after(&authenticity), 71, "what we sent ourselves is known too");
+    assert_eq!(after(&authenticity), 71, "sent numbers count too");
 }
 
 #[test]
+//=> reload_keeps_sequence_numbers_and_timestamps
 fn a_reload_forgets_neither_sequence_numbers_nor_marks() {
     let mut authenticity = Authenticity::new(&ah());
     authenticity.heard(PEER.into(), Freshness::Sequence(70));
@@ -71,16 +73,17 @@ fn a_reload_forgets_neither_sequence_numbers_nor_marks() {
 }
 
 #[test]
+//=> restarted_worker_repeats_no_sequence_number_and_rejects_no_master
 fn a_successor_repeats_no_sequence_number_and_refuses_no_master() {
     let mut authenticity = Authenticity::new(&ah());
-    let mut told = None;
+    let mut saved = None;
     for second in 1..=5_000 {
         let sent = sequence(&authenticity.next(at(second)));
         if authenticity.is_worth_telling(at(second)) {
-            told = Some(authenticity.memory());
+            saved = Some(authenticity.memory());
         }
         let mut successor = Authenticity::new(&ah());
-        successor.remember(told.as_ref().expect("told at once"));
+        successor.remember(saved.as_ref().expect("saved after the first advert"));
         assert!(after(&successor) <= sent, "it would refuse a master that goes on from {sent}");
         let first = sequence(&successor.next(at(second)));
         assert!(first > sent && first <= sent + RESERVE + 1, "{first} after {sent}");
@@ -90,18 +93,19 @@ fn a_successor_repeats_no_sequence_number_and_refuses_no_master() {
         authenticity.heard(PEER.into(), Freshness::Sequence(100_000 + second));
         reports += u32::from(authenticity.is_worth_telling(at(6_000)));
     }
-    assert!((9..=11).contains(&reports), "{reports} reports for 640 adverts heard");
+    assert!((9..=11).contains(&reports), "{reports} reports for 640 received adverts");
 }
 
 #[test]
+//=> fresh_start_takes_its_sequence_number_from_the_clock
 fn a_fresh_start_counts_from_the_clock_so_that_a_later_one_is_above_it() {
     let mut authenticity = Authenticity::new(&ah());
     authenticity.set_clock(Duration::from_secs(1_700_000_000));
-    assert_eq!(after(&authenticity), 0, "whatever is heard first counts");
+    assert_eq!(after(&authenticity), 0, "any first sequence number is accepted");
     authenticity.reconfigure(&ah());
     let mut second = authenticity.clone();
     second.heard(PEER.into(), Freshness::Sequence(70));
-    assert_eq!(sequence(&second.next(at(3))), 71, "who heard somebody goes on from there");
+    assert_eq!(sequence(&second.next(at(3))), 71, "continues from the received number");
     assert_eq!(sequence(&authenticity.next(at(3))), 1_700_000_004);
     authenticity.set_clock(Duration::from_secs(1_800_000_000));
     assert_eq!(sequence(&authenticity.next(at(4))), 1_700_000_005, "only at the start");
@@ -128,6 +132,7 @@ fn stamps_follow_the_clock_and_never_repeat() {
 }
 
 #[test]
+//=> receive_only_mode_does_not_sign
 fn who_only_receives_does_not_sign() {
     let mut authenticity = Authenticity::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
     assert_eq!(authenticity.next(at(1)), Authentication::None);
@@ -136,6 +141,7 @@ fn who_only_receives_does_not_sign() {
 }
 
 #[test]
+//=> own_advert_that_comes_back_is_a_replay
 fn what_we_signed_ourselves_is_no_news_when_it_comes_back() {
     let mut authenticity = Authenticity::new(&hmac(HmacMode::Enforce, Some(5)));
     let sent = stamp(&authenticity.next(at(100)));
@@ -145,6 +151,7 @@ fn what_we_signed_ourselves_is_no_news_when_it_comes_back() {
 }
 
 #[test]
+//=> clock_skew_above_half_the_window_is_detected
 fn a_clock_that_is_half_a_window_away_is_remarked_on() {
     let authenticity = Authenticity::new(&hmac(HmacMode::Enforce, Some(10)));
     for (second, skewed) in [(100, false), (105, false), (95, false), (106, true), (94, true)] {

@@ -1,4 +1,4 @@
-//! What the rest of the host means for one instance at a moment.
+//! The inputs to an instance's election that come from the rest of the host.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -9,29 +9,34 @@ use vrrpd_model::units::{IfIndex, IfName, Priority};
 
 use super::{Announcement, Duty, InterfaceAddress, Routing};
 
-/// Everything outside an instance that its election depends on.
+/// The external conditions that an instance's election depends on: its interface, faults, priority and
+/// administrative state.
 #[derive(Clone, Debug, PartialEq, Eq)]
+//=> InstanceConditions
 pub struct Circumstances {
-    /// How adverts leave; `None` while there is no interface or no source address, which is then a fault as well.
+    /// The interface and source address for adverts; `None` if either is missing, which is also a fault.
     pub path: Option<Path>,
-    /// What keeps the instance in FAULT; empty when nothing does.
+    /// The reasons for the instance to be in FAULT; empty if there are none.
     pub faults: Vec<Fault>,
     /// A MASTER has a fault, but keeps advertising until its services have stopped. `faults` is empty meanwhile.
     pub defers_fault: bool,
     /// The instance must not become MASTER at the moment, because it could not run its services.
     pub abstains: bool,
-    /// Something that may turn out to be a fault is not known yet, as the first result of a tracked script.
+    /// A possible fault is not known yet, for example before the first result of a tracked script.
     pub waiting: bool,
-    /// Effective priority: the configured one with every weight added.
+    /// The effective priority: the configured one plus the weights of all tracked objects.
     pub priority: Priority,
-    /// What an operator has ordered.
+    /// The administrative state that an operator has set.
+    //=> admin_state
     pub duty: Duty,
-    /// How a master that has to go can still say so, whether or not it could go on; `None` when nothing leaves.
+    /// The interface over which a failing master can still send priority 0; `None` if there is none.
+    //=> release_path
     pub way_out: Option<WayOut>,
 }
 
 impl Circumstances {
     /// Whether the instance may be MASTER.
+    //=> may_be_master
     pub(super) fn may_serve(&self) -> bool {
         self.duty != Duty::Maintenance && !self.abstains
     }
@@ -50,25 +55,26 @@ impl Circumstances {
     }
 }
 
-/// A way for a last advert, from the address that the peers know.
+/// The route for a final priority 0 advert, which is sent from the source address that the peers know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> ReleasePath
 pub struct WayOut {
-    /// The interface to leave by; `None` lets the routing table choose.
+    /// The outgoing interface; `None` lets the routing table choose.
     pub interface: Option<IfIndex>,
 }
 
-/// Where an instance sends from and what it holds there.
+/// The interface and source address of an instance's adverts, and the resources that it holds as MASTER.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Path {
-    /// Interface of the instance; `None` for unicast by the routing table.
+    /// The interface for adverts; `None` for unicast by the routing table.
     pub interface: Option<IfIndex>,
-    /// Source address of adverts; the tie-break compares with it.
+    /// The source address of adverts, which also breaks ties between equal priorities.
     pub source: IpAddr,
-    /// The virtual addresses on the interfaces that exist now.
+    /// The VIPs whose interfaces exist.
     pub addresses: Arc<[InterfaceAddress]>,
-    /// The routes whose interfaces exist now, then the rules.
+    /// The routes whose interfaces exist, followed by the rules.
     pub routing: Arc<[Routing]>,
-    /// Those addresses that can be announced, in the same order.
+    /// The announcements for the VIPs on interfaces that have ARP, in the order of `addresses`.
     pub announcements: Arc<[Announcement]>,
     /// The announcements that answer another host's claim: those of addresses without `no_track`.
     pub defended: Arc<[Announcement]>,
@@ -78,35 +84,36 @@ pub struct Path {
     pub own_announcement: Option<Announcement>,
 }
 
-/// A reason to be in FAULT.
+/// A reason for an instance to be in FAULT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fault {
     /// The interface does not exist.
     InterfaceMissing(IfName),
     /// The interface is not up and running.
     InterfaceDown(IfName),
-    /// The interface cannot multicast.
+    /// The interface does not support multicast.
     NoMulticast(IfName),
-    /// There is no address to send from.
+    /// The instance has no source address for its adverts.
     NoSource,
-    /// `unicast_fault_no_peer` and no peer.
+    /// `unicast_fault_no_peer` is set and no peer is configured.
     NoPeers,
-    /// The receive socket could not be opened: who cannot hear must not claim.
+    /// The receive socket could not be opened. An instance that cannot receive adverts must not become
+    /// MASTER.
     Deaf,
     /// A tracked script with weight 0 failed.
     Script(String),
-    /// The number in a tracked file says so.
+    /// The value of this tracked file indicates a fault.
     File(String),
-    /// Too few or too many tracked processes with weight 0 run.
+    /// A `vrrp_track_process` with weight 0 has too few or too many processes.
     Process(String),
     /// A tracked `bfd_instance` with weight 0 is down or, with `reverse`, up.
     Bfd {
-        /// Which one.
+        /// Name of the `bfd_instance`.
         name: String,
-        /// Whether it is up.
+        /// Whether the BFD session is up.
         up: bool,
     },
-    /// It holds an address that the kernel is to balance and cannot, for this reason.
+    /// A VIP belongs to a virtual server that IPVS cannot provide, for this reason.
     CannotBalance(Arc<str>),
     /// Another member of the sync group of this name is in FAULT.
     SyncGroup(Arc<str>),

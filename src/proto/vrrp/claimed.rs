@@ -13,7 +13,7 @@ use super::{Action, Announcement, Conflict};
 use crate::packet::Claim;
 
 impl Instance {
-    /// What it tells its links: all of its addresses while it serves them, else nothing.
+    /// Returns the VIPs that the instance announces: all of them while it holds them, otherwise none.
     pub fn announced(&self) -> &[Announcement] {
         match (&self.phase, &self.conditions.path) {
             (Phase::Master(_), Some(path)) if !self.is_withheld => &path.announcements,
@@ -21,12 +21,15 @@ impl Instance {
         }
     }
 
-    /// The addresses that this instance announces when it holds them, whatever its current state.
+    /// Returns the VIPs that the instance announces when it holds them, whatever its current state.
     pub fn announceable(&self) -> &[Announcement] {
         self.conditions.path.as_ref().map_or(&[], |path| &path.announcements)
     }
 
-    /// The announced addresses that are defended against other hosts.
+    /// Returns the announced VIPs that are defended against other hosts.
+    ///
+    /// Addresses with `no_track` are never defended: an external manager such as OpenStack Neutron moves them
+    /// between hosts before it updates the configuration.
     pub fn defended(&self) -> &[Announcement] {
         match (&self.phase, &self.conditions.path) {
             (Phase::Master(_), Some(path)) if !self.is_withheld => &path.defended,
@@ -36,11 +39,13 @@ impl Instance {
 
     /// Whether `claim` maps a defended address on `interface` to another MAC address.
     pub fn is_contradicted_by(&self, interface: IfIndex, claim: &Claim) -> bool {
-        let is_it = |own: &Announcement| own.interface == interface && own.address == claim.address;
-        self.defended().iter().any(|own| is_it(own) && own.mac != claim.mac)
+        let matches = |own: &Announcement| own.interface == interface && own.address == claim.address;
+        self.defended().iter().any(|own| matches(own) && own.mac != claim.mac)
     }
 
-    /// Answers `claim` by announcing the defended addresses, with exponential backoff.
+    /// Answers another host's `claim` to a VIP by announcing the defended addresses, with exponential
+    /// backoff.
+    //=> handle_claim
     pub fn claimed(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
         if self.keeps_silent(now) {
             return;

@@ -1,5 +1,7 @@
-//! Others who do not agree with us on who serves, or on how. A word that crosses another one is no conflict: only what
-//! lasts is told, once when that is certain and once when it is over.
+//! Lasting conflicts with other hosts: split brain, duplicate addresses and mismatched configurations.
+//!
+//! Packets that merely cross on the wire are no conflict. A conflict is reported once when it has lasted, and
+//! once when it ends.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -12,41 +14,47 @@ use super::instance::Instance;
 use super::{Action, NoticeKind, State};
 use crate::packet::DecodeError;
 
-/// What takes less time than this is a moment, also between nodes that advertise every 10 ms.
+/// Minimum duration of a conflict, even between nodes that advertise every 10 ms.
+//=> MIN_DURATION
 const SHORTEST: Duration = Duration::from_secs(1);
-/// It must have been quiet for this long until it is over: nobody wants a mail for each lost packet.
+/// A conflict with a router ends after this long without a conflicting packet, so that a lost packet causes
+/// no alert.
+//=> ROUTER_TIMEOUT
 const QUIET: Duration = Duration::from_secs(10);
-/// The same for hosts, which speak when they have something to say.
+/// A conflict with a host ends after this long without a conflicting packet. Hosts send ARP only when they
+/// need to.
+//=> HOST_TIMEOUT
 const QUIET_OF_HOSTS: Duration = Duration::from_secs(60);
 
-/// Somebody who does not agree with us.
+/// A lasting conflict between an instance and another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Conflict {
-    /// This router stays MASTER with that priority although ours is better.
+    /// Split brain: this router stays MASTER with this priority although it should yield.
     SecondMaster(IpAddr, Priority),
-    /// The host of that link-layer address goes on to claim an address that we serve.
+    /// The host with this MAC address keeps claiming this VIP.
     Claimed(IpAddr, MacAddr),
-    /// This router serves an address of ours as another virtual router, or where we do not hear it.
+    /// This router advertises this VIP with this VRID, which differs from ours or reaches us on the wrong
+    /// socket.
     ForeignRouter(IpAddr, Vrid, IpAddr),
-    /// This router's adverts differ from what our configuration wants.
+    /// The adverts of this router do not match the instance's configuration.
     Disagreement(IpAddr, Difference),
 }
 
-/// Wherein routers of one VRID may differ.
+/// The setting in which two routers with the same VRID differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Difference {
-    /// Version of VRRP.
+    /// The VRRP version.
     Version,
-    /// Passwords, keys, or how they are used.
+    /// The authentication type, password or key.
     Authentication,
-    /// VRRPv2 only: later versions learn it.
+    /// The advert interval. Only in VRRPv2; a VRRPv3 backup adopts the master's interval.
     Interval,
-    /// The virtual addresses.
+    /// The list of VIPs.
     Addresses,
 }
 
 impl Difference {
-    /// What a rejected advert says of the configuration of its sender, if anything: a damaged one says nothing.
+    /// Returns the configuration mismatch that a rejected advert reveals. A corrupted advert reveals none.
     pub(super) fn of(error: DecodeError) -> Option<Self> {
         match error {
             DecodeError::Version { .. } => Some(Self::Version),
@@ -62,7 +70,8 @@ impl Difference {
 }
 
 impl Conflict {
-    /// The word for programs.
+    /// Returns the code used in JSON output and notify scripts.
+    //=> code
     pub fn word(self) -> &'static str {
         match self {
             Self::SecondMaster(..) => "second_master",
@@ -72,7 +81,8 @@ impl Conflict {
         }
     }
 
-    /// Who it is: the address of a router, or the link-layer address of a host.
+    /// Returns the other party: the IP address of a router, or the MAC address of a host.
+    //=> peer
     pub fn with(self) -> String {
         match self {
             Self::SecondMaster(from, _) | Self::ForeignRouter(from, ..) | Self::Disagreement(from, _) => {
@@ -82,17 +92,18 @@ impl Conflict {
         }
     }
 
-    /// Whether it is over when we serve no longer.
+    /// Whether the conflict ends when the instance leaves MASTER.
+    //=> needs_master
     fn is_about_serving(self) -> bool {
         matches!(self, Self::SecondMaster(..) | Self::Claimed(..))
     }
 
+    //=> timeout
     fn quiet(self) -> Duration {
         if matches!(self, Self::Claimed(..)) { QUIET_OF_HOSTS } else { QUIET }
     }
 }
 
-/// For people.
 impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -116,40 +127,50 @@ impl fmt::Display for Conflict {
     }
 }
 
-/// One that is, or may become one.
+/// A confirmed or suspected conflict.
 #[derive(Clone, Copy, Debug)]
+//=> Entry
 struct Seen {
     what: Conflict,
     since: Instant,
     last: Instant,
-    /// How long a silence ends it.
+    /// The time without conflicting packets after which the conflict ends.
+    //=> timeout
     quiet: Duration,
+    //=> is_confirmed
     is_certain: bool,
 }
 
-/// How sure it is that somebody does not agree.
+/// Whether a conflict has lasted long enough to be reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> Confirmation
 enum Certainty {
+    //=> Pending
     NotYet,
+    //=> New
     SinceNow,
+    //=> Known
     Already,
 }
 
-/// The conflicts of one instance, at most one of each kind: a sender may have any address.
+/// The conflicts of one instance. There is at most one of each kind, because a sender can use any address.
 #[derive(Debug, Default)]
 pub(super) struct Conflicts {
+    //=> entries
     seen: Vec<Seen>,
 }
 
 impl Conflicts {
-    /// Somebody disagrees `now`; it counts when it has gone on for `patience`, without a pause of that length.
-    fn saw(&mut self, now: Instant, what: Conflict, patience: Duration) -> Certainty {
+    /// Records a conflicting packet. The conflict is confirmed when it has lasted for `threshold` without a
+    /// pause of that length.
+    //=> record
+    fn saw(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Certainty {
         let all = &mut self.seen;
-        let is_it = |seen: &&mut Seen| seen.what.word() == what.word();
-        let Some(seen) = all.iter_mut().find(is_it) else {
-            let is_certain = patience.is_zero();
-            // Who advertises once a minute is not gone after ten seconds.
-            let quiet = what.quiet().max(patience);
+        let matches = |seen: &&mut Seen| seen.what.word() == what.word();
+        let Some(seen) = all.iter_mut().find(matches) else {
+            let is_certain = threshold.is_zero();
+            // A router that advertises once a minute is not gone after ten seconds.
+            let quiet = what.quiet().max(threshold);
             all.push(Seen { what, since: now, last: now, quiet, is_certain });
             return if is_certain { Certainty::SinceNow } else { Certainty::NotYet };
         };
@@ -157,30 +178,31 @@ impl Conflicts {
         if seen.is_certain {
             return Certainty::Already;
         }
-        if pause > patience.max(SHORTEST) {
+        if pause > threshold.max(SHORTEST) {
             seen.since = now;
         }
         seen.what = what;
-        seen.is_certain = now.since(seen.since) >= patience;
+        seen.is_certain = now.since(seen.since) >= threshold;
         if seen.is_certain { Certainty::SinceNow } else { Certainty::NotYet }
     }
 
-    fn has(&self, is_it: impl Fn(Conflict) -> bool) -> bool {
-        self.certain().any(|(_, conflict)| is_it(conflict))
+    fn has(&self, matches: impl Fn(Conflict) -> bool) -> bool {
+        self.certain().any(|(_, conflict)| matches(conflict))
     }
 
-    /// Those that count, with their beginnings.
+    /// Returns the confirmed conflicts with their start times.
+    //=> confirmed
     pub(super) fn certain(&self) -> impl Iterator<Item = (Instant, Conflict)> {
         self.seen.iter().filter(|seen| seen.is_certain).map(|seen| (seen.since, seen.what))
     }
 
-    /// When to look whether one is over.
+    /// Returns when the first confirmed conflict ends if no further packet arrives.
     #[inline]
     fn ends_at(&self) -> Option<Instant> {
         self.seen.iter().filter(|seen| seen.is_certain).map(|seen| seen.last + seen.quiet).min()
     }
 
-    /// Takes out one that is over.
+    /// Removes and returns one confirmed conflict for which `is_over` holds.
     fn take(&mut self, is_over: impl Fn(&Seen) -> bool) -> Option<Conflict> {
         let at = self.seen.iter().position(is_over)?;
         Some(self.seen.swap_remove(at).what)
@@ -188,34 +210,38 @@ impl Conflicts {
 }
 
 impl Instance {
-    /// The conflicts of the moment, each with its beginning.
+    /// Returns the current conflicts with their start times.
     pub fn conflicts(&self) -> impl Iterator<Item = (Instant, Conflict)> {
         self.conflicts.certain()
     }
 
-    /// When to call [`Self::due`] for them, beside its own deadline.
+    /// Returns when [`Self::due`] must be called to end a conflict, in addition to [`Self::deadline`].
     #[inline]
     pub fn conflicts_end_at(&self) -> Option<Instant> {
         self.conflicts.ends_at()
     }
 
-    /// Another router says what cannot be agreed with; answers whether that has lasted.
+    /// Records a conflicting advert from another router. Returns whether the conflict is confirmed.
+    //=> record_router_conflict
     pub(super) fn disagrees(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
-        let patience = self.patience().max(SHORTEST);
-        self.contest(now, what, patience, out)
+        let threshold = self.patience().max(SHORTEST);
+        self.contest(now, what, threshold, out)
     }
 
-    /// A host claims an address that we serve, and `insists` when it has not stopped for long. Of a second master that is
-    /// known already nothing more need be said.
-    pub(super) fn is_claimed(&mut self, now: Instant, what: Conflict, insists: bool, out: &mut Vec<Action>) {
+    /// Records a host's claim to a VIP. `persists` is set if the claims have gone on for long. A known second
+    /// master is not reported again as a claim.
+    //=> record_claim_conflict
+    pub(super) fn is_claimed(&mut self, now: Instant, what: Conflict, persists: bool, out: &mut Vec<Action>) {
         let is_known = self.conflicts.has(|known| known.word() == what.word());
         let has_second_master = self.conflicts.has(|known| matches!(known, Conflict::SecondMaster(..)));
-        if is_known || (insists && !has_second_master) {
+        if is_known || (persists && !has_second_master) {
             self.contest(now, what, Duration::ZERO, out);
         }
     }
 
-    /// Another virtual router, or one that must not be heard, has this address of ours.
+    /// Records that the router `from` advertises one of the instance's VIPs with another VRID, or on the
+    /// wrong socket.
+    //=> record_foreign_router
     pub fn is_shared(
         &mut self,
         now: Instant,
@@ -227,29 +253,29 @@ impl Instance {
         self.disagrees(now, Conflict::ForeignRouter(from, vrid, address), out);
     }
 
-    fn contest(&mut self, now: Instant, what: Conflict, patience: Duration, out: &mut Vec<Action>) -> bool {
+    //=> record_conflict
+    fn contest(&mut self, now: Instant, what: Conflict, threshold: Duration, out: &mut Vec<Action>) -> bool {
         if matches!(self.state(), State::Init | State::Fault) {
-            // Another one serves by right.
+            // In these states another router is expected to be MASTER.
             return false;
         }
-        let certainty = self.conflicts.saw(now, what, patience);
+        let certainty = self.conflicts.saw(now, what, threshold);
         if certainty == Certainty::SinceNow {
             self.notify(NoticeKind::Conflict { what, state: self.known_state(), is_over: false }, out);
         }
         certainty != Certainty::NotYet
     }
 
-    /// Forgets those that nobody has heard of for long.
+    /// Ends the conflicts for which no packet has arrived for long enough.
     pub(super) fn end_old_conflicts(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.end_conflicts(|seen| now >= seen.last + seen.quiet, out);
     }
 
-    /// We serve no longer: nobody else is one too many.
+    /// Ends the conflicts that exist only while the instance is MASTER.
     pub(super) fn end_conflicts_of_master(&mut self, out: &mut Vec<Action>) {
         self.end_conflicts(|seen| seen.what.is_about_serving(), out);
     }
 
-    /// We take part no longer.
     pub(super) fn end_all_conflicts(&mut self, out: &mut Vec<Action>) {
         self.end_conflicts(|_| true, out);
     }
@@ -269,6 +295,7 @@ mod tests {
     use super::*;
 
     const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2));
+    //=> THRESHOLD
     const PATIENCE: Duration = Duration::from_secs(3);
 
     fn at(milliseconds: u64) -> Instant {
@@ -279,7 +306,7 @@ mod tests {
         Conflict::SecondMaster(OTHER, Priority::DEFAULT)
     }
 
-    /// When it becomes certain, if somebody disagrees at these times.
+    /// Returns the times at which a conflict is confirmed, given conflicting packets at `times`.
     fn certain(times: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let mut conflicts = Conflicts::default();
         let mut saw = |time: &u64| conflicts.saw(at(*time), second_master(), PATIENCE) == Certainty::SinceNow;
@@ -287,6 +314,7 @@ mod tests {
     }
 
     #[test]
+    //=> only_a_lasting_conflict_is_confirmed_and_only_once
     fn what_lasts_is_one_conflict_and_a_moment_is_none() {
         assert_eq!(certain([0, 10, 20, 500]), [0_u64; 0]);
         assert_eq!(certain((0..60_000).step_by(100)), [3_000]);
@@ -294,25 +322,27 @@ mod tests {
     }
 
     #[test]
+    //=> timeout_of_a_conflict_exceeds_the_senders_interval
     fn one_is_over_when_it_was_quiet_for_longer_than_the_other_is_between_two_words() {
-        for (pause, patience, quiet) in [(1, 3, 10), (60, 120, 120)] {
+        for (pause, threshold, quiet) in [(1, 3, 10), (60, 120, 120)] {
             let mut conflicts = Conflicts::default();
-            for second in (0..=patience).step_by(pause) {
+            for second in (0..=threshold).step_by(pause) {
                 assert_eq!(conflicts.ends_at(), None);
-                conflicts.saw(at(second * 1_000), second_master(), Duration::from_secs(patience));
+                conflicts.saw(at(second * 1_000), second_master(), Duration::from_secs(threshold));
             }
-            assert_eq!(conflicts.ends_at(), Some(at((patience + quiet) * 1_000)));
+            assert_eq!(conflicts.ends_at(), Some(at((threshold + quiet) * 1_000)));
         }
     }
 
     #[test]
+    //=> instance_in_init_has_no_conflicts
     fn who_takes_part_no_longer_has_no_conflicts() {
         let mut instance = Instance::new(Arc::new(test_settings()), Instant::ZERO);
         let mut out = Vec::new();
         for time in (0..10_000).step_by(100) {
             assert!(
                 !instance.disagrees(at(time), second_master(), &mut out),
-                "in INIT others serve by right"
+                "another master is expected in INIT"
             );
         }
         assert_eq!((instance.conflicts().count(), out.len()), (0, 0));

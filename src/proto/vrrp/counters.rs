@@ -1,15 +1,15 @@
-//! What one instance has counted since the daemon started.
+//! The packet and transition counters of one instance.
 
 use serde::{Deserialize, Serialize};
 
 use crate::packet::{DecodeError, HeaderError, TrailerError};
 
-/// Counters in keepalived's groups.
+/// The statistics of one instance since the daemon started, grouped as in keepalived.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counters {
-    /// Adverts that passed every check that drops a packet.
+    /// Adverts received that passed validation.
     pub received: u64,
-    /// Adverts sent, one for all unicast copies.
+    /// Adverts sent. The unicast copies of one advert count once.
     pub sent: u64,
     /// Transitions to MASTER.
     pub became_master: u64,
@@ -19,39 +19,39 @@ pub struct Counters {
     pub release_received: u64,
     /// Adverts of priority 0 sent.
     pub release_sent: u64,
-    /// Length contradicts the header, or the IP header.
+    /// Packets whose length contradicts the VRRP header or the IP header.
     pub length_errors: u64,
-    /// TTL / hop limit not 255, or outside a peer's range.
+    /// Packets whose TTL or hop limit is not 255, or is outside the peer's range.
     pub hop_limit_errors: u64,
-    /// Not an advertisement.
+    /// Packets that are not advertisements.
     pub type_errors: u64,
-    /// VRRPv2 interval other than ours, or an interval of 0.
+    /// Adverts with an interval of 0, or with a VRRPv2 interval that differs from ours.
     pub interval_errors: u64,
-    /// Address list unlike ours (heard all the same), or the wrong kind of destination.
+    /// Adverts whose address list differs from ours (still accepted), or with the wrong kind of destination.
     pub address_list_errors: u64,
-    /// Another version than ours.
+    /// Packets of another VRRP version.
     pub version_errors: u64,
-    /// Wrong checksum.
+    /// Packets with a wrong checksum.
     pub checksum_errors: u64,
-    /// Sender is none of the peers.
+    /// Packets whose source is not a configured unicast peer.
     pub source_errors: u64,
-    /// Authentication type that does not exist.
+    /// Packets with an unknown authentication type.
     pub auth_type_errors: u64,
-    /// Authentication type other than configured.
+    /// Packets whose authentication type differs from the configured one.
     pub auth_mismatches: u64,
-    /// Wrong password, or an authentication header that is not believed.
+    /// Packets with a wrong password or an invalid authentication header.
     pub auth_failures: u64,
-    /// No trailer (`auth_hmac`).
+    /// Packets without the `auth_hmac` trailer.
     pub hmac_missing: u64,
-    /// Malformed trailer.
+    /// Packets with a malformed HMAC trailer.
     pub hmac_malformed: u64,
-    /// Trailer with a key that we do not have.
+    /// Packets whose HMAC trailer names an unknown key.
     pub hmac_unknown_keys: u64,
-    /// Trailer with a wrong hash.
+    /// Packets with a wrong HMAC.
     pub hmac_invalid: u64,
-    /// Trailer whose time is too far from ours.
+    /// Packets whose HMAC timestamp is outside `time_window`.
     pub hmac_stale: u64,
-    /// Trailer that was seen before.
+    /// Packets whose HMAC timestamp has been seen before.
     pub hmac_replays: u64,
 }
 
@@ -86,8 +86,10 @@ impl Counters {
     }
 }
 
-/// The counters of an instance that runs. Most never see a wrong packet, and there may be thousands.
+/// A compact form of [`Counters`]. There may be thousands of instances, and most never receive an invalid
+/// packet.
 #[derive(Debug, Default)]
+//=> CompactCounters
 pub(super) struct Tally {
     pub(super) received: u64,
     pub(super) sent: u64,
@@ -96,7 +98,7 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// All the others.
+    /// Returns the rarely used counters, allocating them on first use.
     pub(super) fn rare(&mut self) -> &mut Counters {
         self.rare.get_or_insert_default()
     }

@@ -1,35 +1,39 @@
-//! When a master announces its addresses again because somebody else spoke for them: caches may point elsewhere now.
+//! Rate limit for the announcements with which a master repairs neighbour caches after another host announced
+//! its VIPs.
 //!
-//! At once, and then ever more seldom: a blip is over in a moment and the last word must be ours, but two who both
-//! insist must not fill the link. In the end it is what RFC 5227 §2.4 (c) has for a host that never gives way.
+//! The first answer is immediate and later ones back off exponentially: the master's announcement must be the
+//! last after a brief conflict, but two hosts in a lasting conflict must not flood the link. The limit ends
+//! at the interval of RFC 5227 §2.4 (c).
 
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// From the first defence to the second.
+/// The gap between the first and the second defence.
+//=> MIN_GAP
 const SHORTEST: Duration = Duration::from_millis(100);
 /// `DEFEND_INTERVAL` of RFC 5227 §1.1.
+//=> MAX_GAP
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// The answers of one mastership to what others say of its addresses.
+/// The backoff state of one period as MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Defence {
-    /// When the next answer may leave; `None` before the first.
+    /// The earliest time for the next defence; `None` before the first.
     free_at: Option<Instant>,
-    /// The time after the last answer; zero before the first.
+    /// The current gap between two defences; zero before the first.
     gap: Duration,
-    /// Rounds of announcements that wait until then.
+    /// The announcement rounds that are postponed until `free_at`.
     waiting: u32,
 }
 
 impl Defence {
-    /// Nobody has said anything.
     pub(super) const fn new() -> Self {
         Self { free_at: None, gap: Duration::ZERO, waiting: 0 }
     }
 
-    /// Somebody spoke for our addresses; answers how many of the `rounds` are to be announced now.
+    /// Requests `rounds` announcement rounds. Returns how many may be sent now; the rest is postponed.
+    //=> request
     pub(super) fn provoked(&mut self, now: Instant, rounds: u32) -> u32 {
         if rounds == 0 {
             return 0;
@@ -46,12 +50,12 @@ impl Defence {
         self.speak(now, rounds)
     }
 
-    /// When [`Self::due`] has something to announce.
+    /// Returns when postponed rounds are due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.free_at.filter(|_| self.waiting > 0)
     }
 
-    /// Rounds to announce now; 0 when nothing is due.
+    /// Returns the postponed rounds that may be sent now, or 0.
     pub(super) fn due(&mut self, now: Instant) -> u32 {
         match self.deadline() {
             Some(at) if at <= now => {
@@ -62,11 +66,13 @@ impl Defence {
         }
     }
 
-    /// Whether the other one has insisted for so long that no blip can be the reason.
+    /// Whether the conflict has lasted long enough for the backoff to reach its maximum.
+    //=> is_persistent
     pub(super) fn is_a_fight(&self) -> bool {
         self.gap == LONGEST
     }
 
+    //=> back_off
     fn speak(&mut self, now: Instant, rounds: u32) -> u32 {
         self.gap = (self.gap * 2).clamp(SHORTEST, LONGEST);
         self.free_at = Some(now + self.gap);
@@ -82,7 +88,8 @@ mod tests {
         Instant::ZERO + Duration::from_millis(milliseconds)
     }
 
-    /// When it announces, in milliseconds, if others speak at these times.
+    /// Returns the times of the defences, in milliseconds, given conflicting announcements at the given
+    /// times.
     fn defended(provocations: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let (mut defence, mut times) = (Defence::new(), Vec::new());
         let mut until = |defence: &mut Defence, now: u64| {
@@ -103,12 +110,14 @@ mod tests {
     }
 
     #[test]
+    //=> first_claim_is_answered_at_once_and_a_burst_once_more
     fn one_announcement_is_answered_at_once_and_a_burst_once_more_when_it_is_over() {
         assert_eq!(defended([0]), [0]);
         assert_eq!(defended([0, 1, 1, 2, 3]), [0, 100]);
     }
 
     #[test]
+    //=> lasting_conflict_backs_off_to_ten_seconds
     fn a_fight_of_a_minute_comes_to_one_answer_in_ten_seconds() {
         let every_millisecond = defended(0..60_000);
         assert_eq!(
@@ -120,6 +129,7 @@ mod tests {
     }
 
     #[test]
+    //=> backoff_resets_after_a_quiet_period
     fn after_a_quiet_time_it_begins_anew() {
         let mut defence = Defence::new();
         for second in 0..30 {

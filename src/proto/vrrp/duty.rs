@@ -1,4 +1,4 @@
-//! What an operator has ordered of an instance, beyond its configuration, and how that changes its election.
+//! The administrative state of an instance, which `vrrpd switchover` and `vrrpd maintenance` set.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -15,30 +15,33 @@ use super::leased::{ASKING, Permission};
 use super::phase::{Backup, Phase, Wait};
 use super::{Action, Circumstances, Reason};
 
-/// Least time for another node to take over from one that has released its addresses: with short intervals a busy host
-/// would need longer than the protocol gives it, and would find us back.
+/// Minimum time that a peer gets to take over released VIPs. With short intervals, a busy host needs longer
+/// than the protocol allows, and this node would already be MASTER again.
+//=> MIN_HANDOVER_TIME
 const LEAST_CHANCE: Duration = Duration::from_millis(250);
 
-/// The priority whose skew time a node waits for after its successor has failed. Healthy backups claim before it, and those that
-/// are at priority 1 because their services failed claim after it.
+/// The priority whose skew time a node waits after the peer that took over from it has failed. Healthy
+/// backups become MASTER before it, and those that are at priority 1 because their services failed come after
+/// it.
 pub(super) const DEFERRED_PRIORITY: i64 = 5;
 
-/// What an instance is to do; of the members of a sync group the last of these counts for all.
+/// The administrative state of an instance. In a sync group, the greatest state of any member applies to all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+//=> AdminState
 pub enum Duty {
-    /// To serve when it is its turn.
+    /// The instance takes part in the election as configured.
     #[default]
     Ordinary,
-    /// To leave the addresses where they are, as with `nopreempt`, until their node falls silent or leaves.
+    /// After a switchover: the instance does not preempt, as with `nopreempt`, until the master fails or
+    /// resigns.
     Hold,
-    /// To serve until another node does, for which it advertises the lowest priority.
+    /// During a switchover: the instance stays MASTER with the lowest priority until a peer preempts it.
     Yielding,
-    /// Not to serve, whatever happens to others.
+    /// The instance never becomes MASTER.
     Maintenance,
 }
 
-/// For people.
 impl fmt::Display for Duty {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -51,8 +54,8 @@ impl fmt::Display for Duty {
 }
 
 impl Instance {
-    /// Gives everything up for another node to take, and takes it back when nobody does. To be called of one that is to
-    /// [hold](Duty::Hold).
+    /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
+    /// [`Duty::Hold`].
     pub fn hand_over(&mut self, now: Instant, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Master(_)) {
             self.send(now, WirePriority::Release, out);
@@ -61,7 +64,7 @@ impl Instance {
         }
     }
 
-    /// The peer that currently advertises as master, unless it has sent priority 0.
+    /// Returns the peer that currently advertises as master, unless it has sent priority 0.
     pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
         match self.phase {
             Phase::Backup(Backup { wait: Wait::MasterDown, .. }) => self.master().or_else(|| self.replaces()),
@@ -77,39 +80,43 @@ impl Instance {
         }
     }
 
-    /// How long other nodes may take to claim a released VIP: the skew time of the lowest priority.
+    /// Returns how long other nodes may take to claim a released VIP: the skew time of the lowest priority.
+    //=> handover_time
     pub(super) fn chance_of_others(&self) -> Duration {
-        let chance = skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE);
+        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(LEAST_CHANCE);
         if !self.is_withheld {
-            chance
+            time
         } else if self.lease == Permission::Unneeded {
             // Without a margin, this node and a peer at priority 1 would claim together and both start their services.
-            chance + LEAST_CHANCE
+            time + LEAST_CHANCE
         } else {
             // A peer that finds the lease not yet returned waits its skew time again, and then needs a grant.
-            chance * 2 + ASKING
+            time * 2 + ASKING
         }
     }
 
-    /// Whether it may become MASTER at all.
+    /// Whether the instance may become MASTER at all.
+    //=> may_be_master
     pub(super) fn may_serve(&self) -> bool {
         self.conditions.may_serve()
     }
 
-    /// Whether a master of `priority` is to be left in peace by us.
+    /// Whether a backup accepts a master with `priority` instead of preempting it.
+    //=> accepts_master
     pub(super) fn respects(&self, priority: Priority) -> bool {
         priority >= self.conditions.priority
             || self.settings.preemption == Preemption::Never
             || self.respects_everybody()
     }
 
-    /// Whether it leaves any master in peace that it hears.
+    /// Whether a backup accepts every master, because of its administrative state or its takeover.
+    //=> accepts_any_master
     pub(super) fn respects_everybody(&self) -> bool {
         self.conditions.duty == Duty::Hold || !self.may_serve()
     }
 
-    /// Whether the master that it holds the addresses for wants to be relieved: it goes down to the lowest priority. One that
-    /// has had that from the beginning means nothing by it.
+    /// Whether the master offers the VIPs back to this held instance by dropping to the lowest priority. A
+    /// master that has always had that priority offers nothing.
     pub(super) fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
         let lowest = Priority::clamped(1);
         self.conditions.duty == Duty::Hold
@@ -118,7 +125,7 @@ impl Instance {
             && self.master.is_some_and(|(master, before)| master == from && before > lowest)
     }
 
-    /// A master that is to leave for maintenance; `before` is by what it has served.
+    /// Leaves MASTER for maintenance. `before` are the conditions under which the VIPs were added.
     pub(super) fn leave_for_maintenance(
         &mut self,
         now: Instant,
@@ -129,7 +136,8 @@ impl Instance {
         self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
     }
 
-    /// A backup may become MASTER again: it waits as if it had just received an advert. `before` is its previous duty.
+    /// Lets a backup become MASTER again: it waits as if it had just received an advert. `before` is its
+    /// previous administrative state.
     pub(super) fn rejoin_election(&mut self, now: Instant, before: Duty) {
         if before == Duty::Maintenance {
             info!(instance = %self.name, "the maintenance is over");
@@ -138,7 +146,8 @@ impl Instance {
         self.phase = Phase::Backup(Backup::waiting(since, Wait::MasterDown));
     }
 
-    /// One in maintenance does not claim when its master falls silent, but knows then that there is none.
+    /// Forgets a master that has timed out, in a backup that may not become MASTER itself.
+    //=> expire_master
     pub(super) fn miss_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = self.phase
             && !self.may_serve()

@@ -7,38 +7,39 @@ use super::instance::Instance;
 use super::phase::{Backup, Phase, Wait};
 use super::{Action, Reason};
 
-/// How a member leaves MASTER when another one has left it.
+/// How a member of a sync group leaves MASTER after another member has left it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepDown {
-    /// A better router serves: nothing is said, it does not wait for us.
+    /// A higher-priority router is MASTER already, so no priority 0 advert is sent.
     Silent,
-    /// The group gives up for a moment: its peers hear of it and we wait for no more than the skew time.
+    /// The group resigns: each member sends priority 0, and becomes MASTER again after its skew time unless a
+    /// peer does.
     Resign,
 }
 
 impl Instance {
-    /// From now on a sync group decides when it may claim, or none does.
+    /// Sets whether the instance is in a sync group, which then decides when it may become MASTER.
     pub fn set_grouped(&mut self, grouped: bool) {
         self.grouped = grouped;
     }
 
-    /// Whether it is a backup whose master has been silent for too long.
+    /// Whether the instance is a backup whose master-down timer has expired.
     pub fn is_due_to_claim(&self, now: Instant) -> bool {
         self.may_serve()
             && matches!(self.phase, Phase::Backup(backup) if now >= backup.since + self.wait(backup.wait))
     }
 
-    /// Whether it would be MASTER but for the other members of its sync group.
+    /// Whether the instance would become MASTER now, but waits for its sync group or its lease.
     pub fn is_ready_to_claim(&self) -> bool {
         self.may_serve() && matches!(self.phase, Phase::Backup(Backup { wishes: true, .. }))
     }
 
-    /// Whether it is a backup that has heard a master it respects.
+    /// Whether the instance is a backup that accepts a current master.
     pub fn follows_a_master(&self) -> bool {
         matches!(self.phase, Phase::Backup(_)) && self.master().is_some()
     }
 
-    /// Its turn has come, but other members still hear a master: waits a whole master-down time again.
+    /// Restarts the expired master-down timer, because other members of the sync group still have a master.
     pub fn wait_for_group(&mut self, now: Instant) {
         self.miss_loser(now);
         if let Phase::Backup(backup) = &mut self.phase {
@@ -48,7 +49,7 @@ impl Instance {
         }
     }
 
-    /// Claims because every member of its sync group can.
+    /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
     pub fn claim(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.may_serve() && !self.lacks_lease() && matches!(self.phase, Phase::Backup(_)) {
             debug!(instance = %self.name, "Receive advertisement timeout");
@@ -70,7 +71,9 @@ impl Instance {
         }
     }
 
-    /// Announces its addresses as after an advert that loses: another member of its sync group has heard one.
+    /// Announces the VIPs after this instance or another member of its sync group received a lower-priority
+    /// advert.
+    //=> announce_after_lower_priority
     pub fn announce_over_loser(&mut self, now: Instant, out: &mut Vec<Action>) {
         let schedule = self.settings.announce;
         let rounds = match &mut self.phase {
@@ -83,7 +86,7 @@ impl Instance {
         self.announce(rounds, out);
     }
 
-    /// Gives everything up and runs for it again after the skew time.
+    /// Sends priority 0, releases the VIPs, and becomes MASTER again after the skew time unless a peer does.
     pub(super) fn resign(&mut self, now: Instant, why: Reason, out: &mut Vec<Action>) {
         self.send(now, WirePriority::Release, out);
         self.withdraw(out);

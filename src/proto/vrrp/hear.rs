@@ -19,18 +19,20 @@ use super::{Action, Conflict, Difference, Duty, NoticeKind, Reason};
 use crate::packet::vrrp::{Heard, decode};
 use crate::packet::{Datagram, Demands, Freshness, in_words};
 
-/// Least time between two answers to adverts that lose, or to releases.
+/// Minimum time between two answers to lower-priority or priority 0 adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
 
 impl Instance {
-    /// A packet for this virtual router came in; appends what must be done to `out`.
+    /// Handles a packet for this virtual router (RFC 9568 §6.4.2, §6.4.3, §7.1). A rejected packet changes no
+    /// timer and no state.
+    //=> receive
     pub fn hear(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         self.last_heard.forget();
         if self.is_quiet(now) || matches!(self.phase, Phase::Init | Phase::Fault) {
             return;
         }
         match decode(datagram, &self.demands(now, datagram.source)) {
-            Ok(heard) => self.judge(now, datagram, &heard, out),
+            Ok(advert) => self.judge(now, datagram, &advert, out),
             Err(error) => {
                 self.counters.rare().count(error);
                 if self.remarks.is_new(now, Remark::Dropped(error)) {
@@ -52,6 +54,7 @@ impl Instance {
         }
     }
 
+    //=> expectations
     fn demands(&self, now: Instant, from: IpAddr) -> Demands<'_> {
         let own = self.conditions.path.as_ref().map(|path| path.source);
         Demands {
@@ -63,8 +66,10 @@ impl Instance {
         }
     }
 
-    /// The checks that know more than the packet; then the state decides.
-    fn judge(&mut self, now: Instant, datagram: &Datagram<'_>, heard: &Heard<'_>, out: &mut Vec<Action>) {
+    /// Applies the checks that depend on the configuration to a decoded advert, then handles it in the
+    /// current state.
+    //=> handle_advert
+    fn judge(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &Heard<'_>, out: &mut Vec<Action>) {
         let from = datagram.source;
         if self.settings.owner_ignore_adverts && self.conditions.priority.is_owner() {
             if self.remarks.is_new(now, Remark::OwnerIgnores) {
@@ -72,36 +77,37 @@ impl Instance {
             }
             return;
         }
-        if !self.is_from_a_peer(now, datagram, heard.freshness) {
+        if !self.is_from_a_peer(now, datagram, advert.freshness) {
             return;
         }
         self.counters.received += 1;
-        self.believe(now, from, heard.freshness, out);
-        let is_like_ours = self.compare(now, from, heard, out);
-        if heard.priority == WirePriority::Release {
+        self.believe(now, from, advert.freshness, out);
+        let is_consistent = self.compare(now, from, advert, out);
+        if advert.priority == WirePriority::Release {
             self.counters.rare().release_received += 1;
         }
         self.give_up_if_stalled(now, out);
         match self.phase {
             Phase::Init | Phase::Fault => {}
             Phase::Backup(backup) => {
-                let came = came_at(now, datagram.waited, heard.interval);
-                let is_master = self.hear_in_backup(now, came, backup, from, heard);
-                if is_master && is_like_ours && self.authenticity.is_plain() {
+                let arrived = came_at(now, datagram.waited, advert.interval);
+                let is_master = self.hear_in_backup(now, arrived, backup, from, advert);
+                if is_master && is_consistent && self.authenticity.is_plain() {
                     self.remember(datagram);
                 }
             }
             Phase::Master(_) => {
                 if self.notice_stall(now) {
-                    self.hear_while_listening(now, from, heard, out);
+                    self.hear_while_listening(now, from, advert, out);
                 } else {
-                    self.hear_in_master(now, from, heard, out);
+                    self.hear_in_master(now, from, advert, out);
                 }
             }
         }
     }
 
-    /// Remembers that this one has been heard, so that it is not heard again.
+    /// Records the sequence number or timestamp of an accepted advert, so that a replay of it is rejected.
+    //=> record_freshness
     fn believe(&mut self, now: Instant, from: IpAddr, freshness: Freshness, out: &mut Vec<Action>) {
         if freshness == Freshness::None
             && self.authenticity.has_trailers()
@@ -116,7 +122,9 @@ impl Instance {
         self.tell_a_successor(now, |order| out.push(order));
     }
 
-    /// `check_unicast_src` and the TTL ranges of the peers; who signs must be a peer in any case.
+    /// Checks `check_unicast_src` and the peer's TTL range. The sender of a signed unicast advert must always
+    /// be a peer.
+    //=> check_peer
     fn is_from_a_peer(&mut self, now: Instant, datagram: &Datagram<'_>, freshness: Freshness) -> bool {
         let peers = match &self.settings.transport {
             Transport::Unicast(unicast)
@@ -147,52 +155,53 @@ impl Instance {
         }
     }
 
-    /// Differences that are worth a word but drop nothing: rolling changes of a cluster depend on it. Answers whether there
-    /// is none.
-    fn compare(&mut self, now: Instant, from: IpAddr, heard: &Heard<'_>, out: &mut Vec<Action>) -> bool {
+    /// Logs the differences between an advert and the configuration that do not make it invalid; rolling
+    /// changes of a cluster depend on that. Returns whether there are none.
+    //=> check_consistency
+    fn compare(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) -> bool {
         let own = self.settings.advert_interval;
-        let same_interval = heard.interval == own;
+        let same_interval = advert.interval == own;
         if !same_interval && self.remarks.is_new(now, Remark::Interval) {
             info!(
                 instance = %self.name(), %from,
                 "advertisement interval mismatch ours = {} centi-sec rcv'd={} centi-sec",
-                own.duration().as_millis() / 10, heard.interval.duration().as_millis() / 10
+                own.duration().as_millis() / 10, advert.interval.duration().as_millis() / 10
             );
         }
         let form_matters = own.version() == Version::V3 && from.is_ipv4();
-        let same_form = !form_matters || heard.form == checksum_form(&self.settings);
+        let same_form = !form_matters || advert.form == checksum_form(&self.settings);
         if !same_form && self.remarks.is_new(now, Remark::ChecksumForm) {
-            info!(instance = %self.name(), %from, theirs = ?heard.form, "accepting the other VRRPv3 checksum form");
+            info!(instance = %self.name(), %from, theirs = ?advert.form, "accepting the other VRRPv3 checksum form");
         }
         let known_master =
             matches!(self.phase, Phase::Backup(_)) && self.master.is_some_and(|(master, _)| master == from);
         let skips_set = self.settings.skip_check_adv_addr && known_master;
-        let same_addresses = self.lists_our_addresses(heard, skips_set);
+        let same_addresses = self.lists_our_addresses(advert, skips_set);
         if !same_addresses {
             self.counters.rare().address_list_errors += 1;
             if self.remarks.is_new(now, Remark::AddressList) {
-                self.warn_of_other_addresses(from, heard);
+                self.warn_of_other_addresses(from, advert);
             }
             self.disagrees(now, Conflict::Disagreement(from, Difference::Addresses), out);
         }
         same_interval && same_form && same_addresses
     }
 
-    fn lists_our_addresses(&self, heard: &Heard<'_>, count_only: bool) -> bool {
-        heard.listing.count() == self.settings.addresses.len()
+    fn lists_our_addresses(&self, advert: &Heard<'_>, count_only: bool) -> bool {
+        advert.listing.count() == self.settings.addresses.len()
             && (count_only
-                || heard.listing.iter().eq(self.own_addresses())
-                || heard.listing.iter().all(|theirs| self.own_addresses().any(|own| own == theirs)))
+                || advert.listing.iter().eq(self.own_addresses())
+                || advert.listing.iter().all(|theirs| self.own_addresses().any(|own| own == theirs)))
     }
 
     fn own_addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.settings.addresses.iter().map(|address| address.prefix.address())
     }
 
-    fn warn_of_other_addresses(&self, from: IpAddr, heard: &Heard<'_>) {
-        let (ours, theirs) = (self.settings.addresses.len(), heard.listing.count());
-        let missing = self.own_addresses().find(|own| heard.listing.iter().all(|theirs| theirs != *own));
-        let (priority, list) = (heard.priority.byte(), in_words(heard.listing.iter()));
+    fn warn_of_other_addresses(&self, from: IpAddr, advert: &Heard<'_>) {
+        let (ours, theirs) = (self.settings.addresses.len(), advert.listing.count());
+        let missing = self.own_addresses().find(|own| advert.listing.iter().all(|theirs| theirs != *own));
+        let (priority, list) = (advert.priority.byte(), in_words(advert.listing.iter()));
         match missing {
             Some(missing) if ours == theirs => warn!(
                 instance = %self.name(),
@@ -207,21 +216,22 @@ impl Instance {
         }
     }
 
-    /// Waiting times count from when the advert `came`. Answers whether it is that of a master whom we leave alone, whatever
-    /// the time.
+    /// Handles an advert in BACKUP; timers count from `arrived`. Returns whether its sender is accepted as
+    /// master for as long as it sends the same.
+    //=> receive_in_backup
     fn hear_in_backup(
         &mut self,
         now: Instant,
-        came: Instant,
+        arrived: Instant,
         backup: Backup,
         from: IpAddr,
-        heard: &Heard<'_>,
+        advert: &Heard<'_>,
     ) -> bool {
-        let priority = match heard.priority {
+        let priority = match advert.priority {
             WirePriority::Release => {
                 debug!(instance = %self.name(), %from, "Backup received priority 0 advertisement");
                 let wishes = backup.wishes && self.replaces().is_none();
-                let left = Backup { since: came, wait: Wait::Skew, wishes, loser_ends: None, ..backup };
+                let left = Backup { since: arrived, wait: Wait::Skew, wishes, loser_ends: None, ..backup };
                 self.phase = Phase::Backup(left);
                 return false;
             }
@@ -229,7 +239,7 @@ impl Instance {
         };
         let is_offered = self.is_offered(from, priority);
         if self.respects(priority) && !is_offered {
-            self.follow(came, None, from, priority, heard);
+            self.follow(arrived, None, from, priority, advert);
             return true;
         }
         let patience_ends = match self.settings.preemption {
@@ -237,13 +247,13 @@ impl Instance {
             Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
         };
         if patience_ends.is_some_and(|ends| now < ends) {
-            self.follow(came, patience_ends, from, priority, heard);
+            self.follow(arrived, patience_ends, from, priority, advert);
             return false;
         }
         let ours = self.conditions.priority;
-        let silence = master_down(ours, heard.interval, self.settings.down_timer_adverts);
-        let (loser, loser_ends) = (Some((from, priority)), Some(came + silence));
-        // One that waits for the lease of this master is excused again when it has heard it.
+        let silence = master_down(ours, advert.interval, self.settings.down_timer_adverts);
+        let (loser, loser_ends) = (Some((from, priority)), Some(arrived + silence));
+        // A backup that waits for this master's lease may extend its timer again after each advert.
         let is_excused = backup.is_excused && self.replaces().is_none();
         self.phase = Phase::Backup(Backup { loser, loser_ends, is_excused, ..backup });
         if self.remarks.is_new(now, Remark::Discarded) {
@@ -252,14 +262,14 @@ impl Instance {
         false
     }
 
-    /// A master serves: its interval counts, and our turn is put off.
+    /// Accepts `from` as master: adopts its advert interval and restarts the master-down timer.
     fn follow(
         &mut self,
-        came: Instant,
+        arrived: Instant,
         patience_ends: Option<Instant>,
         from: IpAddr,
         priority: Priority,
-        heard: &Heard<'_>,
+        advert: &Heard<'_>,
     ) {
         if self.master.is_none_or(|(master, _)| master != from) {
             self.remarks.forget();
@@ -267,25 +277,28 @@ impl Instance {
         }
         self.master = Some((from, priority));
         self.last_master = Some(priority);
-        self.master_interval = heard.interval;
-        self.phase = Phase::Backup(Backup { patience_ends, ..Backup::waiting(came, Wait::MasterDown) });
+        self.master_interval = advert.interval;
+        self.phase = Phase::Backup(Backup { patience_ends, ..Backup::waiting(arrived, Wait::MasterDown) });
     }
 
-    /// We were silent for longer than peers wait. Who else is master now? Nothing is answered yet.
-    fn hear_while_listening(&mut self, now: Instant, from: IpAddr, heard: &Heard<'_>, out: &mut Vec<Action>) {
-        let WirePriority::Is(priority) = heard.priority else { return };
+    /// Handles an advert while a stalled master listens for a replacement. It sends no answer in this phase.
+    //=> receive_while_listening
+    fn hear_while_listening(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
+        let WirePriority::Is(priority) = advert.priority else { return };
         self.doubt_lease();
         let loses = self.settings.preemption == Preemption::Never || self.wins(priority, from);
         if loses && !self.stays_by_lease(now, from, priority, out) {
             info!(instance = %self.name(), %from, %priority, "another master took over while we were not running");
-            self.yield_to(now, from, priority, heard, out);
+            self.yield_to(now, from, priority, advert, out);
         }
     }
 
-    fn hear_in_master(&mut self, now: Instant, from: IpAddr, heard: &Heard<'_>, out: &mut Vec<Action>) {
-        let WirePriority::Is(priority) = heard.priority else {
+    //=> receive_in_master
+    fn hear_in_master(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
+        let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name(), %from, "Master received priority 0 message");
-            // Who hears no answer claims after the skew time, which is no shorter than this for most priorities.
+            // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
+            // at least this gap.
             let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
             if self.may_answer(now, gap, true) {
                 self.advertise(now, out);
@@ -312,7 +325,8 @@ impl Instance {
         }
         let loses = self.wins(priority, from);
         if loses && self.stays_by_lease(now, from, priority, out) {
-            // It is to ask the store now, if it has one. Two that stay must not answer each other for ever.
+            // The advert makes the other master check its lease. The rate limit keeps two such masters from
+            // answering each other forever.
             if self.may_answer(now, self.settings.advert_interval.duration(), true) {
                 self.advertise(now, out);
             }
@@ -326,32 +340,34 @@ impl Instance {
             if self.settings.higher_prio_send_advert {
                 self.advertise(now, out);
             }
-            self.yield_to(now, from, priority, heard, out);
+            self.yield_to(now, from, priority, advert, out);
         } else {
             self.answer_loser(now, from, priority, out);
         }
     }
 
-    /// RFC 9568 §6.4.3: who is to be master when we are as well.
+    /// Whether the other master wins the election against this one (RFC 9568 §6.4.3).
+    //=> peer_wins
     fn wins(&self, priority: Priority, from: IpAddr) -> bool {
         let ours = self.conditions.priority;
         let higher_address = || self.conditions.path.as_ref().is_some_and(|path| from > path.source);
         priority > ours || (priority == ours && higher_address())
     }
 
-    /// The better router serves; nothing is sent, it does not wait for us.
+    /// Leaves MASTER for a higher-priority master. No priority 0 advert is needed, because the peer is MASTER
+    /// already.
     fn yield_to(
         &mut self,
         now: Instant,
         from: IpAddr,
         priority: Priority,
-        heard: &Heard<'_>,
+        advert: &Heard<'_>,
         out: &mut Vec<Action>,
     ) {
         self.withdraw(out);
         self.master = Some((from, priority));
         self.last_master = Some(priority);
-        self.master_interval = heard.interval;
+        self.master_interval = advert.interval;
         let why = if self.conditions.duty == Duty::Yielding {
             Reason::Switchover(Some((from, priority)))
         } else {
@@ -360,7 +376,9 @@ impl Instance {
         self.enter_backup(now, Wait::MasterDown, why, out);
     }
 
-    /// RFC 9568 §6.4.3, last case: the other must hear of us at once, and switches that learnt its port too.
+    /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
+    /// node's port.
+    //=> answer_lower_priority
     fn answer_loser(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
         let ours = self.conditions.priority;
         if self.remarks.is_new(now, Remark::Discarded) {
@@ -382,12 +400,13 @@ impl Instance {
         }
     }
 
-    /// Whether an answer may leave now. One that may not comes a little later, by an advert for all who spoke meanwhile:
-    /// thousands of packets a second must not make us send as many, nor fill what waits behind them.
+    /// Returns whether an answer may be sent now. If not, and `by_advert` is set, one early advert answers
+    /// all packets of the gap: a flood must not cause a flood of answers.
+    //=> take_answer_slot
     fn may_answer(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
         let Phase::Master(master) = &mut self.phase else { return false };
         match master.answered {
-            // The advert that answers this one is planned already.
+            // The advert that answers this packet is already scheduled.
             Some(answered) if now < answered => false,
             Some(answered) if now < answered + gap => {
                 if by_advert {
@@ -404,10 +423,12 @@ impl Instance {
         }
     }
 
-    /// Who hears us gives way at our next advert. Who does not is worth a word to the operator.
+    /// Warns of a split brain: a lower-priority master that receives this node's adverts would have yielded
+    /// by now.
+    //=> detect_split_brain
     fn watch_rival(&mut self, now: Instant, from: IpAddr, priority: Priority, out: &mut Vec<Action>) {
-        let is_deaf = self.disagrees(now, Conflict::SecondMaster(from, priority), out);
-        if is_deaf && self.remarks.is_new(now, Remark::Rival) {
+        let is_split_brain = self.disagrees(now, Conflict::SecondMaster(from, priority), out);
+        if is_split_brain && self.remarks.is_new(now, Remark::Rival) {
             warn!(
                 instance = %self.name(),
                 "{from} stays MASTER with priority {priority} although ours is {}: it does not hear our adverts, or \
@@ -419,8 +440,9 @@ impl Instance {
     }
 }
 
-/// When a packet came in that was read `now`. Of one that waited for a whole interval or more only the reading counts:
-/// later ones may have found no room in the socket.
+/// Returns the arrival time of a packet that was read at `now`. A packet that was queued for a whole interval
+/// counts from `now`, because later adverts may have been dropped from the full socket buffer.
+//=> arrival_time
 pub(super) fn came_at(now: Instant, waited: Duration, interval: AdvertInterval) -> Instant {
     if waited < interval.duration() { now - waited } else { now }
 }

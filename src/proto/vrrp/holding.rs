@@ -1,4 +1,4 @@
-//! What one virtual router holds in the kernel while it is MASTER: addresses, routes and rules.
+//! The kernel resources that a MASTER holds: VIPs, routes and rules.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -10,17 +10,18 @@ use super::instance::Instance;
 use super::phase::Phase;
 use super::{Action, Circumstances, InterfaceAddress, Routing};
 
-/// What an instance would hold, or the daemon keeps, on the interfaces that exist.
+/// The addresses, routes and rules of an instance, or the static ones, on the interfaces that exist.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HeldResources {
-    /// Its virtual addresses.
+    /// The addresses with their interfaces.
     pub addresses: Arc<[InterfaceAddress]>,
-    /// Its routes, then its rules.
+    /// The routes, followed by the rules.
     pub routing: Arc<[Routing]>,
 }
 
 impl Instance {
-    /// The addresses that it holds: all of them while MASTER, else none.
+    /// Returns the VIPs that the instance holds: all of them in MASTER unless they are withheld, otherwise
+    /// none.
     pub fn held(&self) -> &[InterfaceAddress] {
         match (&self.phase, &self.conditions.path) {
             (Phase::Master(_), Some(path)) if !self.is_withheld => &path.addresses,
@@ -28,7 +29,8 @@ impl Instance {
         }
     }
 
-    /// The routes and rules that it holds: all of them while MASTER, else none.
+    /// Returns the routes and rules that the instance holds: all of them in MASTER unless they are withheld,
+    /// otherwise none.
     pub fn held_routing(&self) -> &[Routing] {
         match (&self.phase, &self.conditions.path) {
             (Phase::Master(_), Some(path)) if !self.is_withheld => &path.routing,
@@ -36,7 +38,8 @@ impl Instance {
         }
     }
 
-    /// An interface came up: the kernel dropped routes when it went down, and told of few.
+    /// Adds the routes of an interface that came up. The kernel dropped them when it went down, mostly
+    /// without a notification.
     pub fn restore_routing(&self, interface: IfIndex, out: &mut Vec<Action>) {
         let lost = self.held_routing().iter().filter(|routing| routing.may_go_with(interface));
         hold_routing(&lost.cloned().collect(), out);
@@ -49,7 +52,8 @@ impl Instance {
         }
     }
 
-    /// The kernel removed an address with another one: it is put back. Answers whether it is held.
+    /// Restores a VIP that the kernel removed together with another address. Returns whether the instance
+    /// holds it.
     pub fn restore_address(&self, interface: IfIndex, address: IpAddr, out: &mut Vec<Action>) -> bool {
         let lost = |held: &&InterfaceAddress| {
             (held.interface, held.address.prefix.address()) == (interface, address)
@@ -60,7 +64,8 @@ impl Instance {
         is_held
     }
 
-    /// Puts everything that it holds in place once more.
+    /// Adds all held VIPs again.
+    //=> reapply_vips
     pub fn hold_again(&self, out: &mut Vec<Action>) {
         if !self.held().is_empty() {
             out.extend(
@@ -69,7 +74,8 @@ impl Instance {
         }
     }
 
-    /// First step of [`Self::reconfigure`]: takes away what will not be held any more.
+    /// First step of [`Self::reconfigure`]: removes the VIPs, routes and rules that the conditions `later` do
+    /// not have.
     pub fn retire(&mut self, later: &Circumstances, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
@@ -81,7 +87,7 @@ impl Instance {
         let (kept_routing, gone_routing): (Vec<_>, Vec<_>) =
             self.held_routing().iter().cloned().partition(stays);
         let gone = gone.into();
-        release(&gone_routing.into(), &gone, out);
+        remove_resources(&gone_routing.into(), &gone, out);
         self.unblock(&gone, out);
         if let (Phase::Master(_), Some(path)) = (self.phase, &mut self.conditions.path) {
             path.addresses = kept.into();
@@ -89,7 +95,9 @@ impl Instance {
         }
     }
 
-    /// Everything that a master holds, and the first burst of announcements.
+    /// Adds the VIPs, routes and rules of a master and sends the first announcement burst, unless the VIPs
+    /// are withheld.
+    //=> add_resources
     pub(super) fn take_addresses(&self, out: &mut Vec<Action>) {
         let Some(path) = self.conditions.path.as_ref().filter(|_| !self.is_withheld) else { return };
         debug!(instance = %self.name, "setting VIPs.");
@@ -98,29 +106,30 @@ impl Instance {
         self.announce(self.settings.announce.repeat.get(), out);
     }
 
-    /// Leaves MASTER as far as the kernel is concerned; the caller enters the next state.
+    /// Removes the VIPs, routes and rules of a master. The caller enters the next state.
     pub(super) fn withdraw(&mut self, out: &mut Vec<Action>) {
         self.counters.rare().released_master += 1;
         debug!(instance = %self.name, "removing VIPs.");
         if let Some(path) = &self.conditions.path {
-            release(&path.routing, &path.addresses, out);
+            remove_resources(&path.routing, &path.addresses, out);
             self.unblock(&path.addresses, out);
         }
     }
 
-    /// What changed under a master: new places for its addresses, a new link-layer address.
+    /// Updates a master's VIPs and routes after a change of its interfaces or its MAC address.
     pub(super) fn follow_path(&mut self, now: Instant, before: &Circumstances, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
         }
         let (Some(old), Some(new)) = (&before.path, &self.conditions.path) else { return };
         let added = without(&new.addresses, &old.addresses);
-        let moved = !added.is_empty() || new.announcements.iter().any(|one| !old.announcements.contains(one));
-        // They went with their interface; whatever serves there later is not ours.
+        let moved = !added.is_empty() || new.announcements.iter().any(|item| !old.announcements.contains(item));
+        // These VIPs vanished with their interface. Whatever uses the addresses there later must not be
+        // blocked.
         self.unblock(&without(&old.addresses, &new.addresses), out);
         self.hold(&added, out);
         hold_routing(&without(&new.routing, &old.routing), out);
-        // One that was stalled announces everything when it has listened, and nothing before.
+        // A stalled master announces nothing until it has finished listening, and then everything.
         if let (true, Phase::Master(master)) = (moved, self.phase)
             && !master.listening
         {
@@ -130,14 +139,15 @@ impl Instance {
     }
 }
 
+//=> add_routing
 fn hold_routing(routing: &Arc<[Routing]>, out: &mut Vec<Action>) {
     if !routing.is_empty() {
         out.push(Action::AddRouting(routing.clone()));
     }
 }
 
-/// Rules, routes, addresses: the reverse of the order in which they were taken.
-pub(super) fn release(routing: &Arc<[Routing]>, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
+/// Removes rules, routes and addresses, in the reverse of the order in which they were added.
+pub(super) fn remove_resources(routing: &Arc<[Routing]>, addresses: &Arc<[InterfaceAddress]>, out: &mut Vec<Action>) {
     if !routing.is_empty() {
         out.push(Action::RemoveRouting(routing.clone()));
     }
@@ -146,7 +156,7 @@ pub(super) fn release(routing: &Arc<[Routing]>, addresses: &Arc<[InterfaceAddres
     }
 }
 
-/// What `all` has and `others` do not.
+/// Returns the elements of `all` that are not in `others`.
 fn without<T: Clone + PartialEq>(all: &[T], others: &[T]) -> Arc<[T]> {
-    all.iter().filter(|one| !others.contains(one)).cloned().collect()
+    all.iter().filter(|item| !others.contains(item)).cloned().collect()
 }

@@ -24,48 +24,55 @@ use super::say::listed;
 use super::{Action, Circumstances, Counters, Duty, Fault, NoticeKind, Reason, Routing, State, Trouble};
 use crate::packet::Addresses;
 
-/// One virtual router of this host.
+/// The VRRP state machine of one `vrrp_instance`.
 #[derive(Debug)]
 pub struct Instance {
     pub(super) settings: Arc<VrrpInstance>,
     pub(super) name: Arc<str>,
+    //=> advertised_addresses
     pub(super) listed: Addresses,
     pub(super) conditions: Circumstances,
     pub(super) phase: Phase,
-    /// Why it is in that phase.
+    /// The reason for the last state change.
     pub(super) reason: Reason,
-    /// Interval of the master that was heard last (VRRPv3 learns it), our own when there was none.
+    /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
     pub(super) master_interval: AdvertInterval,
     pub(super) master: Option<(IpAddr, Priority)>,
+    //=> advert_cache
     pub(super) last_heard: LastHeard,
-    /// Of the master that was heard last, however long ago.
+    /// The priority of the last master, however long ago it advertised.
     pub(super) last_master: Option<Priority>,
     pub(super) counters: Tally,
+    //=> log_limiter
     pub(super) remarks: Remarks,
     pub(super) conflicts: Conflicts,
-    /// Those of its takeover that operators were told of.
+    /// The takeover alerts that are currently raised.
+    //=> alerts
     pub(super) troubles: Vec<Trouble>,
+    //=> authenticator
     pub(super) authenticity: Authenticity,
-    /// IPv4 identification of the next advert.
+    /// The IPv4 identification of the last advert.
     pub(super) id: u16,
     /// End of `vrrp_startup_delay`.
     pub(super) quiet_until: Instant,
-    /// State that the hooks were last told of.
+    /// The state that was last notified.
+    //=> notified
     pub(super) told: Option<State>,
-    /// A predecessor died before the hooks of that state were started.
+    /// The previous worker died before it started the notify scripts for the `notified` state.
+    //=> must_renotify
     pub(super) tells_again: bool,
-    /// In a sync group, which decides when it may claim.
+    /// The instance is in a sync group, which decides when it may become MASTER.
     pub(super) grouped: bool,
-    /// Services have to run before its addresses come, and do not.
+    /// The VIPs are not added in MASTER, because services must start first.
     pub(super) is_withheld: bool,
-    /// Whether a store has to permit that it is MASTER, and does.
+    /// Whether the instance needs an etcd lease to be MASTER, and has one.
     pub(super) lease: Permission,
 }
 
 impl Instance {
-    /// An instance in INIT that has done nothing yet.
+    /// Creates an instance in INIT.
     ///
-    /// Received adverts are ignored and waiting times begin no earlier than `quiet_until`.
+    /// Until `quiet_until`, received adverts are ignored and no timer starts.
     pub fn new(settings: Arc<VrrpInstance>, quiet_until: Instant) -> Self {
         let priority = settings.priority;
         Self {
@@ -103,12 +110,12 @@ impl Instance {
         }
     }
 
-    /// Its part of the configuration.
+    /// Returns the instance's configuration.
     pub fn settings(&self) -> &Arc<VrrpInstance> {
         &self.settings
     }
 
-    /// The state that people know.
+    /// Returns the state of the election. See also [`Self::known_state`].
     pub fn state(&self) -> State {
         match self.phase {
             Phase::Init => State::Init,
@@ -118,77 +125,81 @@ impl Instance {
         }
     }
 
-    /// Why it is in that state.
+    /// Returns the reason for the last state change.
     pub fn reason(&self) -> Reason {
         self.reason
     }
 
-    /// Effective priority.
+    /// Returns the effective priority.
     pub fn priority(&self) -> Priority {
         self.conditions.priority
     }
 
-    /// What was counted.
+    /// Returns the packet and transition counters.
     pub fn counters(&self) -> Counters {
         self.counters.counters()
     }
 
-    /// Counts from 0 again.
+    /// Resets all counters to 0.
     pub fn clear_counters(&mut self) {
         self.counters = Tally::default();
     }
 
-    /// Where its adverts leave: an interface, or wherever the routing table says.
+    /// Returns the interface for adverts; `None` if there is no path or the routing table chooses.
+    //=> advert_interface
     pub fn leaves_by(&self) -> Option<IfIndex> {
         self.conditions.path.as_ref().and_then(|path| path.interface)
     }
 
-    /// The address that its adverts leave from, if there is a way for them.
+    /// Returns the source address of adverts, if there is one.
     pub fn source(&self) -> Option<IpAddr> {
         self.conditions.path.as_ref().map(|path| path.source)
     }
 
-    /// The master that it follows, and that one's priority.
+    /// Returns the address and priority of the master that the instance follows.
     pub fn master(&self) -> Option<(IpAddr, Priority)> {
         self.master.filter(|_| !self.waits_for_lease())
     }
 
-    /// The priority of the master that it followed last, also when it follows none.
+    /// Returns the priority of the last master that the instance followed, even if that master is gone.
     pub fn last_master(&self) -> Option<Priority> {
         self.last_master
     }
 
-    /// The interval by which it waits for a master: that of the one heard last, or its own.
+    /// Returns the interval on which the master-down timer is based: the last master's, or the instance's
+    /// own.
     pub fn master_interval(&self) -> AdvertInterval {
         self.master_interval
     }
 
-    /// What a successor must know of the packets sent and heard.
+    /// Returns the replay-protection state for a restarted worker.
+    //=> replay_state
     pub fn memory(&self) -> Memory {
         self.authenticity.memory()
     }
 
-    /// The wall clock was set: `unix_at_zero` is its time, since the Unix epoch, at [`Instant::ZERO`].
+    /// Records the wall-clock time at [`Instant::ZERO`], since the Unix epoch.
     pub fn set_clock(&mut self, unix_at_zero: Duration) {
         self.authenticity.set_clock(unix_at_zero);
     }
 
-    /// Why it is in FAULT.
+    /// Returns the reasons for the FAULT state.
     pub fn faults(&self) -> &[Fault] {
         &self.conditions.faults
     }
 
-    /// Whether it will enter FAULT as soon as its services have stopped.
+    /// Whether the instance will enter FAULT as soon as its services have stopped.
     pub fn defers_fault(&self) -> bool {
         self.conditions.defers_fault
     }
 
-    /// Whether these are the circumstances that it knows of.
-    pub fn is_in(&self, circumstances: &Circumstances) -> bool {
-        self.conditions == *circumstances
+    /// Whether `conditions` equal the instance's current conditions.
+    //=> has_conditions
+    pub fn is_in(&self, conditions: &Circumstances) -> bool {
+        self.conditions == *conditions
     }
 
-    /// When it advertised last; `None` when it is not master.
+    /// Returns when the instance last advertised; `None` if it is not MASTER.
     pub fn last_advert(&self) -> Option<Instant> {
         match self.phase {
             Phase::Master(master) => Some(master.last_advert),
@@ -196,7 +207,7 @@ impl Instance {
         }
     }
 
-    /// When to call [`Self::due`]; `None` means never.
+    /// Returns when to call [`Self::due`]; `None` means never.
     pub fn deadline(&self) -> Option<Instant> {
         match &self.phase {
             Phase::Init | Phase::Fault => None,
@@ -208,13 +219,14 @@ impl Instance {
         }
     }
 
-    /// Takes note of changed circumstances and acts on them.
+    /// Applies changed conditions, which may change the state.
     pub fn update(&mut self, now: Instant, conditions: Circumstances, out: &mut Vec<Action>) {
         self.give_up_if_stalled(now, out);
         self.notice_stall(now);
         self.adopt(now, conditions, out);
     }
 
+    //=> apply_conditions
     fn adopt(&mut self, now: Instant, conditions: Circumstances, out: &mut Vec<Action>) {
         self.last_heard.forget();
         if conditions.priority != self.conditions.priority && self.phase != Phase::Init {
@@ -243,7 +255,7 @@ impl Instance {
         }
     }
 
-    /// The deadline has passed; calling it earlier does nothing.
+    /// Runs the timers that have expired. Calling it before the deadline does nothing.
     pub fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.give_up_if_stalled(now, out);
         self.end_old_conflicts(now, out);
@@ -260,7 +272,7 @@ impl Instance {
         }
     }
 
-    /// Somebody else removed a virtual address that we hold: gives everything up and runs for it again.
+    /// Resigns and runs for election again, because another program removed a VIP.
     pub fn address_lost(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;
@@ -269,7 +281,7 @@ impl Instance {
         self.resign(now, Reason::AddressRemoved, out);
     }
 
-    /// Somebody else removed a virtual route or rule that we hold: as [`Self::address_lost`].
+    /// Resigns and runs for election again, because another program removed a virtual route or rule.
     pub fn routing_lost(&mut self, now: Instant, lost: &Routing, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;
@@ -278,9 +290,9 @@ impl Instance {
         self.resign(now, Reason::AddressRemoved, out);
     }
 
-    /// Runs from now on with other settings for the same virtual router, in whatever state it is.
+    /// Applies new settings for the same virtual router, and keeps the state.
     ///
-    /// What is no longer configured must have been taken away by [`Self::retire`].
+    /// [`Self::retire`] must already have removed what is no longer configured.
     pub fn reconfigure(
         &mut self,
         now: Instant,
@@ -288,7 +300,7 @@ impl Instance {
         conditions: Circumstances,
         out: &mut Vec<Action>,
     ) {
-        // The interval that we and our peers have run with says whether we were silent for too long.
+        // A stall is judged by the old interval, which the peers have been using.
         let listening = self.notice_stall(now);
         self.name = settings.name.as_str().into();
         self.listed = listed(&settings);
@@ -312,13 +324,13 @@ impl Instance {
         }
     }
 
-    /// Whether the interval that counts is a master's: VRRPv2 knows only its own.
+    /// Whether `master_interval` was learnt from a master and stays valid. Only VRRPv3 learns the interval.
     fn has_learnt(&self, version: Version) -> bool {
         let follows = matches!(self.phase, Phase::Backup(_)) && self.master.is_some();
         follows && version == Version::V3 && self.settings.version() == Version::V3
     }
 
-    /// Ends for good (RFC 9568 §6.4.3, Shutdown): a master sends a release first.
+    /// Shuts the instance down (RFC 9568 §6.4.3). A master sends priority 0 first.
     pub fn end(&mut self, now: Instant, why: NoticeKind, out: &mut Vec<Action>) {
         self.end_all_conflicts(out);
         self.end_all_troubles(out);
@@ -331,7 +343,7 @@ impl Instance {
         self.notify(why, out);
     }
 
-    /// Whether received packets are still to be ignored (`vrrp_startup_delay`).
+    /// Whether `vrrp_startup_delay` is still running, during which received packets are ignored.
     pub(super) fn is_quiet(&self, now: Instant) -> bool {
         now < self.quiet_until
     }
@@ -348,8 +360,8 @@ impl Instance {
         }
     }
 
-    /// RFC 9568 §6.4.1. An owner claims at once, everybody else listens first; so does the successor of an owner that
-    /// had yielded to another, and an owner with `state BACKUP`.
+    /// Leaves INIT (RFC 9568 §6.4.1). An address owner becomes MASTER at once, unless it has `state BACKUP`
+    /// or had yielded before a restart of the worker. All other instances enter BACKUP.
     fn leave_init(&mut self, now: Instant, out: &mut Vec<Action>) {
         let is_new = matches!(self.told, None | Some(State::Init));
         let is_owner = self.settings.priority.is_owner();
@@ -371,13 +383,15 @@ impl Instance {
             (Transport::Unicast(_), Some(path)) => path.own_announcement,
             _ => None,
         };
-        // A peer that forgot our link-layer address while we were cut off could not send us its adverts.
+        // A peer whose neighbour entry for this node expired during the fault could not send its adverts
+        // here.
         out.extend(reintroduce.map(|own| Action::Announce { addresses: Arc::new([own]), repeat: 1 }));
         self.master_interval = self.settings.advert_interval;
         self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
     }
 
-    /// RFC 9568 §6.4.2, Active_Down_Timer: the advert first, so that others learn of it before anything slow happens.
+    /// Enters MASTER (RFC 9568 §6.4.2). The advert comes first, so that peers learn of it before any slow
+    /// action runs.
     pub(super) fn become_master(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.master_interval = self.settings.advert_interval;
         let why = self.why_claim();
@@ -390,7 +404,8 @@ impl Instance {
         self.notify(NoticeKind::Entered(State::Master), out);
     }
 
-    /// For people, when our turn has come.
+    /// Returns the reason for becoming MASTER as text for the log.
+    //=> describe_claim
     fn why_claim(&self) -> String {
         match (self.phase, self.master) {
             (Phase::Backup(Backup { wait: Wait::Skew, .. }), Some((from, _))) => {
@@ -405,12 +420,12 @@ impl Instance {
         }
     }
 
-    /// The same for programs.
+    /// Returns the reason for becoming MASTER for status output.
     fn reason_to_claim(&self, now: Instant) -> Reason {
         let Phase::Backup(backup) = self.phase else { return Reason::Start };
         let last = self.master.map(|(from, _)| from);
         if now < backup.since + self.wait(backup.wait) {
-            // It was another member's turn.
+            // The timer of another member of the sync group has expired.
             return Reason::Group;
         }
         match (backup.wait, last) {
@@ -425,10 +440,11 @@ impl Instance {
         }
     }
 
+    //=> enter_master_phase
     pub(super) fn start_mastership(&mut self, now: Instant, last_advert: Instant) {
         self.master = None;
         if self.conditions.duty == Duty::Hold {
-            // What it was held for is over.
+            // A hold ends when the instance becomes MASTER.
             self.conditions.duty = Duty::Ordinary;
         }
         self.remarks.forget();
@@ -442,13 +458,14 @@ impl Instance {
         });
     }
 
-    /// A master that cannot go on: others are told at once where there is still a way to, whatever the fault.
+    /// Moves a master to FAULT. It sends priority 0 if any interface can still carry it, whatever the fault.
     fn fail(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
         self.give_up(now, before, out);
         self.enter_fault(out);
     }
 
-    /// What was held is that of the circumstances `before`.
+    /// Sends priority 0 and removes the resources that were added under the conditions `before`.
+    //=> release_under
     pub(super) fn give_up(&mut self, now: Instant, before: Circumstances, out: &mut Vec<Action>) {
         let conditions = std::mem::replace(&mut self.conditions, before);
         self.send_release(now, conditions.way_out, out);

@@ -1,4 +1,5 @@
-//! RFC 9568 §6.4 as a table: each state with each event, what is ordered, where it leads and when it goes on.
+//! Table tests of the state machine of RFC 9568 §6.4: the actions, next state and next deadline for each
+//! state and event.
 
 use std::net::IpAddr;
 
@@ -30,6 +31,7 @@ pub(in crate::vrrp) fn settings() -> VrrpInstance {
     }
 }
 
+//=> healthy
 pub(in crate::vrrp) fn well(settings: &VrrpInstance) -> Circumstances {
     let interface = IfIndex::new(2).unwrap();
     let announcement =
@@ -56,6 +58,7 @@ pub(in crate::vrrp) fn well(settings: &VrrpInstance) -> Circumstances {
     }
 }
 
+//=> resources
 fn places() -> HeldResources {
     HeldResources { addresses: well(&settings()).path.unwrap().addresses, routing: Arc::new([]) }
 }
@@ -70,18 +73,22 @@ fn at(milliseconds: u64) -> Instant {
     Instant::from_nanos(1_000_000_000_000) + Duration::from_millis(milliseconds)
 }
 
-/// When the instance is brought into its state, and when the event comes.
+/// The times, in milliseconds, at which the instance enters its state and at which the event happens.
 const BEFORE: u64 = 0;
 const NOW: u64 = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
+//=> Input
 enum What {
+    //=> Healthy
     Well,
     Waiting,
     LinkDown,
     ScriptFailed,
     Due,
+    //=> Advert
     Heard(u8, [u8; 4]),
+    //=> InvalidAdvert
     Wrong,
     AddressLost,
     Stop,
@@ -97,7 +104,7 @@ fn instance(settings: VrrpInstance, state: State) -> Instance {
         State::Fault => instance.update(at(BEFORE), down, &mut out),
         State::Backup => instance.update(at(BEFORE), circumstances, &mut out),
         State::Master => {
-            // Claims so that its first advert goes out at BEFORE.
+            // Timed so that the first advert is sent at `BEFORE`.
             instance.update(at(BEFORE) - Duration::from_secs(40), circumstances, &mut out);
             instance.due(at(BEFORE), &mut out);
         }
@@ -106,6 +113,7 @@ fn instance(settings: VrrpInstance, state: State) -> Instance {
     instance
 }
 
+//=> apply
 fn tell(instance: &mut Instance, what: What) -> Vec<String> {
     let mut out = Vec::new();
     let (settings, now) = (instance.settings().clone(), at(NOW));
@@ -127,10 +135,11 @@ fn tell(instance: &mut Instance, what: What) -> Vec<String> {
         What::AddressLost => instance.address_lost(now, &mut out),
         What::Stop => instance.end(now, NoticeKind::Stopped, &mut out),
     }
-    // What managers are told of a packet changes nothing.
+    // SNMP reports of dropped packets do not affect the state machine.
     out.iter().filter(|action| !matches!(action, Action::Reject(_))).map(describe).collect()
 }
 
+//=> receive
 fn hear(instance: &mut Instance, priority: u8, from: [u8; 4], hop_limit: u8, out: &mut Vec<Action>) {
     let settings = instance.settings().clone();
     let advert = Advert {
@@ -164,15 +173,16 @@ fn describe(action: &Action) -> String {
     }
 }
 
-/// Nanoseconds from the event (or, for a timer, from when it was due) to the next deadline.
+/// Nanoseconds from the event, or from an expired timer, to the next deadline.
 const DOWN: u64 = 3_609_375_000;
 const SKEW: u64 = 609_375_000;
 const SECOND: u64 = 1_000_000_000;
-/// What is left of a wait that began at [`BEFORE`].
+/// The remainder of a one-second wait that began at [`BEFORE`].
 const HALF_SECOND: u64 = 500_000_000;
 
-/// Often the whole machine stood still, and that master with it.
+/// A late wake-up often means that the whole physical machine was paused, and the master with it.
 #[test]
+//=> late_wakeup_extends_the_timeout_of_a_lower_priority_master_once
 fn a_worse_master_is_not_taken_for_silent_by_one_that_was_late() {
     let mut instance = instance(settings(), State::Backup);
     instance.permit(false);
@@ -188,6 +198,7 @@ fn a_worse_master_is_not_taken_for_silent_by_one_that_was_late() {
 }
 
 #[test]
+//=> every_state_handles_every_event_as_in_rfc_9568_6_4
 fn every_state_meets_every_event_as_rfc_9568_6_4_has_it() {
     use State::{Backup, Fault, Init, Master};
     use What::{AddressLost, Due, Heard, LinkDown, ScriptFailed, Stop, Waiting, Well, Wrong};
@@ -245,12 +256,12 @@ fn every_state_meets_every_event_as_rfc_9568_6_4_has_it() {
         (Master, AddressLost, &["advert 0", "remove", "BACKUP"], Backup, Some(SKEW)),
         (Master, Stop, &["advert 0", "remove", "Stopped"], Init, None),
     ];
-    for (state, what, ordered, leads_to, wait) in cases {
+    for (state, what, expected, next_state, wait) in cases {
         let mut instance = instance(settings(), state);
         let now = if what == Due { instance.deadline().unwrap_or(at(NOW)) } else { at(NOW) };
         let got = tell(&mut instance, what);
-        assert_eq!(got, ordered, "{state} {what:?}");
-        assert_eq!(instance.state(), leads_to, "{state} {what:?}");
+        assert_eq!(got, expected, "{state} {what:?}");
+        assert_eq!(instance.state(), next_state, "{state} {what:?}");
         let deadline = instance.deadline().map(|at| at.since(now).as_nanos());
         assert_eq!(deadline, wait.map(u128::from), "{state} {what:?}");
     }
@@ -292,10 +303,10 @@ fn options_change_single_decisions() {
         (&unicast, Fault, What::Well, &["announce 1", "BACKUP"], Backup, Some(DOWN)),
         (&unicast, Master, What::Stop, &["advert 0", "advert 0", "remove", "Stopped"], State::Init, None),
     ];
-    for (settings, state, what, ordered, leads_to, wait) in cases {
+    for (settings, state, what, expected, next_state, wait) in cases {
         let mut instance = instance(settings.clone(), state);
-        assert_eq!(tell(&mut instance, what), ordered, "{state} {what:?}");
-        assert_eq!(instance.state(), leads_to, "{state} {what:?}");
+        assert_eq!(tell(&mut instance, what), expected, "{state} {what:?}");
+        assert_eq!(instance.state(), next_state, "{state} {what:?}");
         let deadline = instance.deadline().map(|deadline| deadline.since(at(NOW)).as_nanos());
         assert_eq!(deadline, wait.map(u128::from), "{state} {what:?}");
     }
@@ -313,6 +324,7 @@ fn an_owner_claims_as_it_starts_and_waits_after_a_fault() {
 }
 
 #[test]
+//=> priority_change_rescales_the_running_skew_timer
 fn the_priority_of_the_moment_decides_and_its_change_moves_no_other_timer() {
     let mut backup = instance(settings(), State::Backup);
     let mut out = Vec::new();
@@ -320,7 +332,7 @@ fn the_priority_of_the_moment_decides_and_its_change_moves_no_other_timer() {
     let better = Circumstances { priority: Priority::new(228).unwrap(), ..well(&settings()) };
     backup.update(at(NOW + 100), better, &mut out);
     assert_eq!(out, []);
-    // 28/256 s after the release, where keepalived now waits for three intervals more.
+    // 28/256 s after the priority 0 advert. keepalived waits three more intervals here.
     assert_eq!(backup.deadline(), Some(at(NOW) + Duration::from_nanos(109_375_000)));
 }
 
@@ -335,8 +347,8 @@ fn packets_are_blocked_before_the_addresses_come_and_until_they_are_gone() {
         (What::Heard(200, BELOW), &["remove", "unblock", "BACKUP"]),
         (What::AddressLost, &["advert 0", "remove", "unblock", "BACKUP"]),
     ];
-    for (what, ordered) in endings {
-        assert_eq!(tell(&mut instance(closed(), State::Master), what), ordered, "{what:?}");
+    for (what, expected) in endings {
+        assert_eq!(tell(&mut instance(closed(), State::Master), what), expected, "{what:?}");
     }
     let owner = VrrpInstance { priority: Priority::OWNER, ..closed() };
     let mut starting = instance(owner, State::Init);
@@ -346,7 +358,7 @@ fn packets_are_blocked_before_the_addresses_come_and_until_they_are_gone() {
 #[test]
 fn a_master_blocks_what_it_holds_when_a_reload_asks_for_it_and_unblocks_it_again() {
     let closed = || VrrpInstance { accept: false, ..settings() };
-    for (before, after, ordered) in [
+    for (before, after, expected) in [
         (settings(), closed(), "block"),
         (closed(), settings(), "unblock"),
         (closed(), closed(), "advert 100"),
@@ -355,12 +367,13 @@ fn a_master_blocks_what_it_holds_when_a_reload_asks_for_it_and_unblocks_it_again
         let mut out = Vec::new();
         master.retire(&well(&after), &mut out);
         master.reconfigure(at(NOW), Arc::new(after.clone()), well(&after), &mut out);
-        assert_eq!(describe(&out[0]), ordered);
+        assert_eq!(describe(&out[0]), expected);
         assert!(out.iter().all(|action| !["add", "remove"].contains(&&*describe(action))), "{out:?}");
     }
 }
 
 #[test]
+//=> resumed_master_that_must_listen_first_blocks_packets_at_once
 fn a_successor_that_has_to_listen_first_blocks_packets_at_once() {
     let closed = VrrpInstance { accept: false, ..settings() };
     let last_advert = at(0) - Duration::from_secs(10);
@@ -394,17 +407,18 @@ fn the_identification_counts_adverts_and_skips_0() {
 }
 
 #[test]
+//=> of_two_owners_the_higher_address_wins_and_no_priority_changes
 fn of_two_owners_the_higher_address_serves_and_no_priority_changes() {
     let owner = || VrrpInstance { priority: Priority::OWNER, ..settings() };
     let cases = [
         (ABOVE, &["remove", "BACKUP"] as &[&str], State::Backup),
         (BELOW, &["advert 255", "announce 5", "HeardLowerPriority"], State::Master),
     ];
-    for (from, ordered, leads_to) in cases {
+    for (from, expected, next_state) in cases {
         let mut instance = Instance::new(Arc::new(owner()), Instant::ZERO);
         instance.update(at(NOW), well(&owner()), &mut Vec::new());
-        assert_eq!(tell(&mut instance, What::Heard(255, from)), ordered, "{from:?}");
-        assert_eq!((instance.state(), instance.priority()), (leads_to, Priority::OWNER));
+        assert_eq!(tell(&mut instance, What::Heard(255, from)), expected, "{from:?}");
+        assert_eq!((instance.state(), instance.priority()), (next_state, Priority::OWNER));
     }
 }
 
@@ -446,13 +460,14 @@ fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
     instance.routing_lost(at(1), &rule, &mut out);
     assert_eq!(done(&mut out), ["advert 0", "unroute", "remove", "BACKUP"]);
     instance.routing_lost(at(2), &rule, &mut out);
-    assert_eq!(done(&mut out), Vec::<String>::new(), "who holds nothing loses nothing");
+    assert_eq!(done(&mut out), Vec::<String>::new(), "a backup holds no rule to lose");
 }
 
 #[path = "successor_tests.rs"]
 mod successor;
 
 #[test]
+//=> reason_distinguishes_preemption_from_a_silent_master
 fn who_preempts_says_so_and_who_hears_nobody_too() {
     let mut preempts = instance(settings(), State::Backup);
     hear(&mut preempts, 90, BELOW, 255, &mut Vec::new());

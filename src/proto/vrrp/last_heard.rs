@@ -1,5 +1,5 @@
-//! What a backup does all day: its master says the same again. The same bytes mean the same as long as nothing has changed
-//! here, so they are not taken apart again.
+//! A cache of the last advert, for the fast path of a backup. While the instance's state is unchanged, an
+//! advert with the same bytes has the same effect and need not be decoded again.
 
 use std::net::IpAddr;
 
@@ -10,19 +10,24 @@ use super::instance::Instance;
 use super::phase::{Backup, Phase, Wait};
 use crate::packet::Datagram;
 
-/// The last advert, if hearing it did no more than to put off our turn. Who has always been master has heard none.
+/// The last advert, if its only effect was to restart the master-down timer. Boxed, because a master never
+/// needs it.
 #[derive(Debug, Default)]
+//=> AdvertCache
 pub(super) struct LastHeard(Option<Box<Known>>);
 
 #[derive(Debug, Default)]
+//=> CachedAdvert
 struct Known {
+    //=> key
     made: Option<Made>,
-    /// Room that is used again.
+    /// The bytes of the advert; the buffer is reused.
     payload: Vec<u8>,
 }
 
-/// Where it came from, and what we knew by it.
+/// Everything besides the payload that determines the effect of an advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> CacheKey
 struct Made {
     source: IpAddr,
     destination: IpAddr,
@@ -33,7 +38,8 @@ struct Made {
 }
 
 impl LastHeard {
-    /// Something may be judged otherwise from now on.
+    /// Invalidates the cache, because the same advert may have another effect from now on.
+    //=> invalidate
     pub(super) fn forget(&mut self) {
         if let Some(known) = &mut self.0 {
             known.made = None;
@@ -42,8 +48,10 @@ impl LastHeard {
 }
 
 impl Instance {
-    /// Hears an advert that is the same as the last one, and answers whether it was; nothing is done otherwise.
+    /// The fast path of a backup: handles an advert that equals the previous one. Returns `false`, and does
+    /// nothing, for any other packet.
     #[inline]
+    //=> receive_repeated
     pub fn hear_again(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
         let Some(known) = &self.last_heard.0 else { return false };
         let is_known = known.made.is_some_and(|made| made == self.made(datagram));
@@ -57,7 +65,8 @@ impl Instance {
         true
     }
 
-    /// This one has put off our turn, and that was all.
+    /// Caches an advert whose only effect was to restart the master-down timer.
+    //=> cache_advert
     pub(super) fn remember(&mut self, datagram: &Datagram<'_>) {
         let made = self.made(datagram);
         let known = self.last_heard.0.get_or_insert_default();

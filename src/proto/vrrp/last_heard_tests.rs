@@ -1,4 +1,5 @@
-//! Hearing the same again is hearing: whoever takes every advert apart comes to the same state and the same orders.
+//! Checks that an instance with the advert cache reaches the same state and actions as one that decodes every
+//! advert.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +15,9 @@ use crate::vrrp::{Action, Circumstances, Duty, Fault};
 
 #[derive(Clone, Debug)]
 enum Step {
+    //=> Receive
     Hear(Packet),
-    /// The deadline has passed.
+    /// The timer expires.
     Due,
     Conditions(u8, Duty, bool),
 }
@@ -55,8 +57,9 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Takes one step; answers whether the packet was known.
-fn take(instance: &mut Instance, step: &Step, now: Instant, knows: bool, out: &mut Vec<Action>) -> bool {
+/// Applies one step, and returns whether the cache handled it.
+//=> apply
+fn take(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out: &mut Vec<Action>) -> bool {
     let settings = instance.settings().clone();
     match step {
         Step::Due => instance.due(now, out),
@@ -86,7 +89,7 @@ fn take(instance: &mut Instance, step: &Step, now: Instant, knows: bool, out: &m
                 waited: Duration::from_millis(packet.waited),
                 ..Datagram::new(source, group, &payload)
             };
-            if knows && instance.hear_again(now, &datagram) {
+            if use_cache && instance.hear_again(now, &datagram) {
                 return true;
             }
             instance.hear(now, &datagram, out);
@@ -95,7 +98,7 @@ fn take(instance: &mut Instance, step: &Step, now: Instant, knows: bool, out: &m
     false
 }
 
-/// Everything but what this is about, piece by piece: a part of it has no order.
+/// Returns the instance's state without the cache, as sorted pieces because its hash maps have no order.
 fn state(instance: &mut Instance) -> Vec<String> {
     let last = std::mem::take(&mut instance.last_heard);
     let state = format!("{instance:?} {:?}", instance.deadline());
@@ -111,6 +114,7 @@ fn instance(preemption: Preemption) -> Instance {
 
 proptest! {
     #[test]
+    //=> cached_and_decoded_adverts_have_the_same_effect
     fn who_hears_the_same_again_comes_to_the_same(
         steps in prop::collection::vec((step(), 1..4usize, 0..2_000u64), 1..60),
         preemption in prop::sample::select(vec![
@@ -122,10 +126,10 @@ proptest! {
         for (step, times, milliseconds) in steps {
             for _ in 0..times {
                 now = now + Duration::from_millis(milliseconds);
-                let (mut orders, mut expected) = (Vec::new(), Vec::new());
-                take(&mut quick, &step, now, true, &mut orders);
+                let (mut actions, mut expected) = (Vec::new(), Vec::new());
+                take(&mut quick, &step, now, true, &mut actions);
                 take(&mut thorough, &step, now, false, &mut expected);
-                prop_assert_eq!(format!("{orders:?}"), format!("{expected:?}"));
+                prop_assert_eq!(format!("{actions:?}"), format!("{expected:?}"));
                 prop_assert_eq!(state(&mut quick), state(&mut thorough));
             }
         }
@@ -133,6 +137,7 @@ proptest! {
 }
 
 #[test]
+//=> repeated_advert_hits_the_cache
 fn a_master_that_says_the_same_is_heard_without_another_look() {
     let mut backup = instance(Preemption::Immediate);
     let master =

@@ -13,29 +13,36 @@ use super::phase::{Backup, Phase, Wait};
 use super::remarks::Remark;
 use super::{Action, Duty, Reason};
 
-/// Who goes on to advertise for so long asks no store: the election decides, as among nodes without leases.
+/// A master that keeps advertising against the lease holder for this long does not use etcd, so the ordinary
+/// election decides.
+//=> LEASELESS_MASTER_TIMEOUT
 const NO_LEASE: Duration = Duration::from_secs(10);
 
-/// How long a better node may take to have its lease, beyond the time that the election gives it.
+/// The time that a peer may need to acquire the lease, in addition to the time for the election.
+//=> LEASE_ACQUIRE_TIME
 pub(super) const ASKING: Duration = Duration::from_secs(1);
 
-/// What a store says of a router.
+/// The state of an instance's etcd lease.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+//=> LeaseStatus
 pub(super) enum Permission {
-    /// None is asked.
+    /// The instance has no lease configured.
     #[default]
     Unneeded,
     Lacking,
-    /// It has the lease. Somebody else may have been heard who seems to have it.
+    /// The instance has the lease. `is_doubted` is set after an advert from another master, which may have it
+    /// too.
     Valid {
         is_doubted: bool,
-        /// The store does not answer, and the election decides.
+        /// etcd is unreachable, and `on_store_loss` lets the election decide.
         is_alone: bool,
     },
 }
 
 impl Instance {
-    /// From now on it may be MASTER, or may not. One that is must [leave](Self::leave_for_want_of_a_lease) then.
+    /// Sets whether the instance's lease is valid. A master without one must then
+    /// [leave](Self::leave_for_want_of_a_lease).
+    //=> set_lease_valid
     pub fn permit(&mut self, is_permitted: bool) {
         self.lease = match self.lease {
             Permission::Valid { .. } if is_permitted => return,
@@ -44,29 +51,32 @@ impl Instance {
         };
     }
 
-    /// From now on it serves without the word of the store, or with it.
-    pub fn go_without_the_store(&mut self, does: bool) {
+    /// Sets whether the instance runs without etcd, as `on_store_loss` permits.
+    //=> set_store_lost
+    pub fn go_without_the_store(&mut self, is_lost: bool) {
         if let Permission::Valid { is_alone, .. } = &mut self.lease {
-            *is_alone = does;
+            *is_alone = is_lost;
         }
     }
 
-    /// It is like any other.
+    /// Lets the instance become MASTER without a lease.
+    //=> clear_lease
     pub fn need_no_lease(&mut self) {
         self.lease = Permission::Unneeded;
     }
 
-    /// Whether it may not be MASTER.
+    /// Whether the instance needs a lease and does not have it.
     pub fn lacks_lease(&self) -> bool {
         self.lease == Permission::Lacking
     }
 
-    /// Whether it would be MASTER with a lease.
+    /// Whether the instance has won the election and only waits for its lease.
     pub fn waits_for_lease(&self) -> bool {
         self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { wishes: true, .. }))
     }
 
-    /// Its turn has come, which holds until it hears a master.
+    /// Records that the master-down timer has expired, so that the lease is requested until a master
+    /// advertises.
     pub fn wait_for_lease(&mut self, now: Instant) {
         self.miss_loser(now);
         if let Phase::Backup(backup) = &mut self.phase {
@@ -80,7 +90,9 @@ impl Instance {
         }
     }
 
-    /// The worse master that it hears and would replace, if it waits for that: it is to leave first, in order.
+    /// Returns the lower-priority master whose lease this instance is waiting for. That master stops its
+    /// services first.
+    //=> preempted_master
     pub fn replaces(&self) -> Option<(IpAddr, Priority)> {
         match self.phase {
             Phase::Backup(Backup { loser, loser_ends: Some(_), .. }) if self.waits_for_lease() => loser,
@@ -88,23 +100,28 @@ impl Instance {
         }
     }
 
-    /// The worse master may have fallen silent. Then the lease is asked for as after any other.
+    /// Forgets a lower-priority master that has timed out. The lease is then requested as after any failed
+    /// master.
+    //=> expire_lower_master
     pub(super) fn miss_loser(&mut self, now: Instant) {
         if let Phase::Backup(backup) = &mut self.phase {
             backup.loser_ends.take_if(|ends| *ends <= now);
         }
     }
 
-    /// Gives everything up for a better node that has asked for the lease, and takes it back when that one does not come.
-    pub fn leave_to(&mut self, now: Instant, asker: (IpAddr, Priority), out: &mut Vec<Action>) {
+    /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
+    /// does not take over.
+    //=> yield_lease_to
+    pub fn leave_to(&mut self, now: Instant, challenger: (IpAddr, Priority), out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Master(_)) {
             self.send(now, WirePriority::Release, out);
             self.withdraw(out);
-            self.enter_backup(now, Wait::Asker, Reason::BetterMaster(asker.0, asker.1), out);
+            self.enter_backup(now, Wait::Asker, Reason::BetterMaster(challenger.0, challenger.1), out);
         }
     }
 
-    /// Whether another master was heard since the last call, so that the store is to say who is the right one.
+    /// Whether another master has advertised since [`Self::clear_lease_doubt`], so that the lease must be
+    /// verified in etcd.
     pub fn take_doubt(&mut self) -> bool {
         match &mut self.lease {
             Permission::Valid { is_doubted, .. } => std::mem::take(is_doubted),
@@ -112,15 +129,15 @@ impl Instance {
         }
     }
 
-    /// Another master speaks, and one of the two has no lease.
+    /// Records an advert from another master. One of the two has no valid lease.
     pub(super) fn doubt_lease(&mut self) {
         if let Permission::Valid { is_doubted, .. } = &mut self.lease {
             *is_doubted = true;
         }
     }
 
-    /// A master hears a better one. Answers whether it stays all the same: that may be a machine that stood still and has yet
-    /// to ask the store.
+    /// Returns whether a lease holder stays MASTER despite a higher-priority advert. The sender may have been
+    /// paused, and may not have checked its lease yet.
     pub(super) fn stays_by_lease(
         &mut self,
         now: Instant,
@@ -146,7 +163,9 @@ impl Instance {
         true
     }
 
-    /// The lease is over: the addresses go at once. Whoever is master by now is heard before long, and has the lease.
+    /// Leaves MASTER and removes the VIPs at once, because the lease has ended. The new lease holder will
+    /// advertise shortly.
+    //=> leave_without_lease
     pub fn leave_for_want_of_a_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Master(_)) {
             return;

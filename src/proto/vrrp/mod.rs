@@ -1,8 +1,8 @@
-//! The election of one virtual router (RFC 9568 §6, RFC 3768 §6).
+//! The VRRP election of one virtual router (RFC 9568 §6, RFC 3768 §6).
 //!
-//! In: packets, deadlines and circumstances of one instance, each with the time it happened. Out: [`Action`]s, in the
-//! order to do them.
-//! Never here: sockets, clocks, the kernel's addresses, when a sync group lets an instance claim (see `engine`).
+//! An [`Instance`] takes packets, timer expiries and its external conditions, and returns [`Action`]s in the
+//! order to perform them. It does no I/O, and knows nothing of other instances: the engine decides when a
+//! sync group may become MASTER.
 
 mod accept_mode;
 mod action;
@@ -50,20 +50,20 @@ use serde::{Deserialize, Serialize};
 pub use successor::Past;
 pub use trouble::Trouble;
 
-/// The states that people and hooks know.
+/// The state of a VRRP instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum State {
-    /// Not decided yet: tracked scripts have not had their first result.
+    /// The instance has not joined the election, for example because a tracked script has no result yet.
     Init,
-    /// Another router serves, or nobody does yet.
+    /// The instance monitors the master, or waits for one.
     Backup,
-    /// This router serves the addresses.
+    /// The instance sends adverts and holds the VIPs.
     Master,
-    /// Something that the instance needs is missing.
+    /// An interface or a tracked object has failed, so the instance cannot be MASTER.
     Fault,
 }
 
-/// keepalived's word for it.
+/// Formats the state as keepalived does.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

@@ -1,4 +1,4 @@
-//! The states of a virtual router, each with what exists only in it.
+//! The states of an instance, each with the data and timers that exist only in it.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use vrrpd_model::units::{Instant, Priority};
 
 use super::announce::Bursts;
 
-/// A state together with what exists only in it; a deadline of another state cannot fire.
+/// The state of an instance with its own data, so that a timer of another state cannot fire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Init,
@@ -18,18 +18,25 @@ pub(super) enum Phase {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Backup {
-    /// When the countdown began: at an accepted advert, or on entering the state.
+    /// When the timer started: at the last accepted advert, or on entering BACKUP.
     pub(super) since: Instant,
     pub(super) wait: Wait,
-    /// `preempt_delay`: adverts that lose are accepted until then; unset until the first of them.
+    /// The end of `preempt_delay`, until which lower-priority adverts are accepted. Set by the first such
+    /// advert.
+    //=> preempt_at
     pub(super) patience_ends: Option<Instant>,
-    /// Its turn came while its sync group could not follow; no master has been heard since.
+    /// The timer has expired, and the instance waits for its sync group or its lease. Any accepted advert
+    /// clears this.
+    //=> is_ready
     pub(super) wishes: bool,
-    /// It listens for longer since this process could not run.
+    /// The timer has already been extended once, because this process woke up late.
+    //=> is_extended
     pub(super) is_excused: bool,
-    /// Who has advertised since then, and loses.
+    /// The lower-priority master whose adverts have been discarded since the timer started.
+    //=> lower_master
     pub(super) loser: Option<(IpAddr, Priority)>,
-    /// Until when that one counts as alive, unless it is heard again.
+    /// When the lower-priority master times out unless it advertises again.
+    //=> lower_master_until
     pub(super) loser_ends: Option<Instant>,
 }
 
@@ -40,34 +47,37 @@ impl Backup {
     }
 }
 
-/// How long a backup waits, counted anew with the priority and interval of the moment.
+/// The kind of a backup's timer. Its length is always computed from the current priority and interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     /// Active_Down_Interval (RFC 9568 §6.1).
     MasterDown,
-    /// Skew_Time: the master sent its release, or our own addresses were taken away.
+    /// Skew_Time: the master sent priority 0, or this instance resigned.
     Skew,
-    /// Others are to take over what we have released: as long as the worst of them may take.
+    /// This node has released the VIPs for a peer, and waits as long as the lowest-priority peer may take.
+    //=> Handover
     Others,
     /// The peer that took over from this node has failed: other backups claim first, except those with the lowest priorities.
     Deferred,
-    /// One that has asked for them is to, also if it has not heard our release: as long as it waits for a silent master, and for
-    /// its store.
+    /// This node has released the VIPs for a peer that requested the lease. The peer may have missed the
+    /// priority 0 advert, so the wait covers its master-down interval and its etcd request.
+    //=> Challenger
     Asker,
-    /// An owner held back by `vrrp_startup_delay` or by its sync group.
+    /// One advert interval: an address owner that `vrrp_startup_delay` or its sync group holds back.
     OwnInterval,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Master {
     pub(super) last_advert: Instant,
-    /// How long the machine was suspended since then.
+    /// How long the machine has been suspended since `last_advert`.
     pub(super) asleep: Duration,
-    /// When to advertise next or, while listening, when to have heard enough.
+    /// When to send the next advert, or when to stop listening.
     pub(super) next_advert: Instant,
-    /// We were stalled: others may have taken over, so we listen for one interval before we speak.
+    /// The master was stalled and a peer may have taken over, so it listens for one interval before it
+    /// advertises again.
     pub(super) listening: bool,
     pub(super) bursts: Bursts,
-    /// When it last answered an advert that was not to be left without one, or will.
+    /// When the master last answered a lower-priority or priority 0 advert, or when it is scheduled to.
     pub(super) answered: Option<Instant>,
 }

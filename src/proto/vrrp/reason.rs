@@ -1,4 +1,4 @@
-//! Why a virtual router is in its state, for people and for programs.
+//! The reason for an instance's state, as status output and notify scripts report it.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -7,44 +7,45 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Priority;
 
-/// What led to the last change of state.
+/// The cause of an instance's last state change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// The instance began: at the start of the daemon, or when a reload brought it.
+    /// The instance started, with the daemon or in a reload.
     #[default]
     Start,
-    /// It has ended.
+    /// The instance was shut down.
     Stop,
-    /// No master was heard for this long; the last one, if there was any.
+    /// No advert was accepted for this long. The address is that of the last master, if there was one.
     Silence(Duration, Option<IpAddr>),
-    /// All that was heard for the time of a takeover was this router, whose priority loses.
+    /// The instance preempted this master, which has this lower priority.
     Preempted(IpAddr, Priority),
-    /// This master gave its addresses up.
+    /// This master sent priority 0.
     Release(IpAddr),
-    /// This router advertised a priority that wins.
+    /// This router advertised this priority, and won the election.
     BetterMaster(IpAddr, Priority),
-    /// Something that it needs is missing.
+    /// An interface or a tracked object failed.
     Fault,
-    /// That is back.
+    /// The last fault has cleared.
     Recovered,
-    /// Another member of its sync group changed.
+    /// Another member of the sync group changed its state.
     Group,
-    /// Somebody else took away what it held.
+    /// Another program removed a VIP, route or rule of the instance.
     AddressRemoved,
-    /// This host did not run for so long that others serve.
+    /// This host was stalled for so long that a peer has taken over.
     Stalled,
-    /// An operator let another node take over: this one, if it was heard.
+    /// An operator moved the VIPs to a peer, which is named if it has advertised.
     Switchover(Option<(IpAddr, Priority)>),
-    /// An operator took this node out of service.
+    /// An operator put this node into maintenance mode.
     Maintenance,
-    /// Services that its addresses need do not run here.
+    /// The services of the instance's takeover cannot run on this node.
     Services,
-    /// The store does not permit it any more to have its addresses.
+    /// The etcd lease has ended.
     Lease,
 }
 
 impl Reason {
-    /// The word for programs.
+    /// Returns the code used in JSON output and notify scripts.
+    //=> code
     pub fn word(self) -> &'static str {
         match self {
             Self::Start => "start",
@@ -66,7 +67,7 @@ impl Reason {
     }
 }
 
-/// What there is to say beyond the word; nothing for some.
+/// Formats the details that [`Reason::word`] lacks. They are empty for some reasons.
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,4 +1,5 @@
-//! What the log says of a packet that was dropped: in keepalived's words where it has some, since alerts match on them.
+//! Log messages and SNMP reports for dropped packets. Messages use keepalived's wording where it has one,
+//! because alerts match on it.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -9,36 +10,37 @@ use vrrpd_model::units::Version;
 
 use crate::packet::{DecodeError, HeaderError};
 
-/// A dropped packet that managers are told of (SNMP), as often as the log says it.
+/// A dropped packet to report by SNMP. Reports have the same rate limit as the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
     /// Name of the instance.
     pub name: Arc<str>,
-    /// Sender.
+    /// The source address of the packet.
     pub from: IpAddr,
-    /// What was wrong.
+    /// Why the packet was dropped.
     pub mistake: Mistake,
 }
 
-/// What can be wrong with a packet by the MIBs of VRRP.
+/// The packet errors that the VRRP MIBs distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> RejectReason
 pub enum Mistake {
-    /// A type of authentication that does not exist.
+    /// The authentication type is unknown.
     AuthenticationType,
-    /// Another one than ours.
+    /// The authentication type differs from the configured one.
     AuthenticationMismatch,
-    /// The wrong password.
+    /// The password or the authentication header is wrong.
     Authentication,
-    /// It was forwarded.
+    /// The TTL or hop limit shows that the packet was routed.
     HopLimit,
-    /// Not our version.
+    /// The VRRP version differs from the configured one.
     Version,
-    /// It was damaged.
+    /// The checksum is wrong.
     Checksum,
 }
 
 impl Mistake {
-    /// `None` for what the MIBs do not know.
+    /// Returns `None` for an error that the MIBs do not define.
     pub(super) const fn of(error: DecodeError) -> Option<Self> {
         Some(match error {
             DecodeError::AuthenticationType(_) => Self::AuthenticationType,
@@ -62,13 +64,13 @@ impl Mistake {
     }
 }
 
-/// A dropped packet, as a line about the instance that dropped it.
+/// Formats the log message for a dropped packet.
 pub(super) struct Rejected {
-    /// Sender.
+    /// The source address of the packet.
     pub(super) from: IpAddr,
-    /// The first fault that was found.
+    /// The first error that was found.
     pub(super) why: DecodeError,
-    /// Version of the instance.
+    /// The VRRP version of the instance.
     pub(super) ours: Version,
 }
 
@@ -111,8 +113,9 @@ impl fmt::Display for Rejected {
 mod tests {
     use super::*;
 
-    /// What keepalived 2.4.3 logged of such packets.
+    /// The expected messages are those that keepalived 2.4.3 logged for such packets.
     #[test]
+    //=> messages_match_keepalived
     fn operators_read_what_they_know() {
         let cases = [
             (DecodeError::Password, "received an invalid passwd from 192.0.2.65!"),
@@ -137,9 +140,9 @@ mod tests {
                 "dropped a VRRP packet from 192.0.2.65: length 20, expected 44",
             ),
         ];
-        for (why, words) in cases {
+        for (why, message) in cases {
             let rejected = Rejected { from: IpAddr::from([192, 0, 2, 65]), why, ours: Version::V2 };
-            assert_eq!(rejected.to_string(), words);
+            assert_eq!(rejected.to_string(), message);
         }
     }
 }

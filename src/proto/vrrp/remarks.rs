@@ -1,4 +1,4 @@
-//! Which remarks about received packets have been logged: a peer must not be able to fill the log.
+//! Rate limit for log messages about received packets, so that a peer cannot fill the log.
 
 use std::mem::{Discriminant, discriminant};
 use std::time::Duration;
@@ -7,49 +7,54 @@ use vrrpd_model::units::{Instant, LogLimit};
 
 use crate::packet::{DecodeError, TrailerError};
 
-/// Lines that packets may cause in [`WINDOW`].
+/// Maximum number of messages in one [`WINDOW`].
+//=> MAX_MESSAGES
 const MOST: u32 = 10;
-/// Length of the window in which [`MOST`] counts.
+/// Length of the rate-limit window.
 const WINDOW: Duration = Duration::from_secs(10);
-/// How long a remark is good for: what is still wrong then is worth another line.
+/// Interval at which a message is repeated while its cause persists.
+//=> REPEAT_INTERVAL
 const MEMORY: Duration = Duration::from_secs(3600);
 
-/// What can be remarked on.
+/// A kind of log message about a received packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+//=> PacketMessage
 pub(super) enum Remark {
-    /// Dropped by [`crate::packet::vrrp::decode`].
+    /// The packet was dropped by [`crate::packet::vrrp::decode`].
     Dropped(DecodeError),
-    /// VRRPv3 interval unlike ours.
+    /// The VRRPv3 advert interval differs from ours.
     Interval,
-    /// IPv4 VRRPv3 checksum in the form we do not send.
+    /// The IPv4 VRRPv3 checksum has the form that this instance does not send.
     ChecksumForm,
-    /// Address list unlike ours.
+    /// The address list differs from ours.
     AddressList,
-    /// Source is none of the peers.
+    /// The source is not a configured unicast peer.
+    //=> UnknownSource
     Stranger,
-    /// TTL outside the peer's range.
+    /// The TTL is outside the peer's range.
     PeerHops,
-    /// We are the owner and ignore it.
+    /// The address owner ignores adverts (`owner_ignore_adverts`).
     OwnerIgnores,
-    /// Somebody else sends from our address.
+    /// Another host advertises from this instance's source address.
     OwnAddress,
-    /// Advert of a lower priority, discarded by a backup.
+    /// The advert has a lower priority.
     Discarded,
-    /// Two owners of one set of addresses.
+    /// Two routers are configured as the address owner.
     TwoOwners,
-    /// An advert without a trailer, believed all the same.
+    /// An advert without an HMAC trailer was accepted.
     Unsigned,
-    /// The sender's clock is not ours.
+    /// The sender's clock is skewed.
     Skewed,
-    /// Somebody else says that one of our addresses is his.
+    /// Another host claims a VIP.
     Claimed,
-    /// He does so again and again.
+    /// Another host keeps claiming a VIP.
     Contested,
-    /// Another master does not hear us.
+    /// Another master does not yield to this one.
+    //=> SecondMaster
     Rival,
 }
 
-/// The kind of a remark: what a packet said in particular makes no other one.
+/// The rate-limit key of a message: its variant, without the values from the packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Kind(Discriminant<Remark>, Option<Discriminant<DecodeError>>, Option<Discriminant<TrailerError>>);
 
@@ -61,10 +66,12 @@ impl Kind {
     }
 }
 
-/// Remarks made since the last change of state or of master, or in the last hour.
+/// The messages logged since the last change of state or of master, within the last hour.
 #[derive(Debug)]
+//=> PacketLogLimiter
 pub(super) struct Remarks {
-    /// Most instances never have any: their limit takes no room.
+    /// Allocated on first use, because most instances never log such a message.
+    //=> limit
     made: Option<Box<LogLimit<Kind>>>,
 }
 
@@ -73,16 +80,18 @@ impl Remarks {
         Self { made: None }
     }
 
-    /// Whether to log this one: once until [`Self::forget`] or an hour has passed, and never more than [`MOST`] in a
-    /// [`WINDOW`].
+    /// Returns whether to log the message, and records it if so. Each kind is logged once until it is reset
+    /// or an hour has passed, and the total per [`WINDOW`] is limited.
+    //=> admit
     pub(super) fn is_new(&mut self, now: Instant, remark: Remark) -> bool {
         let made = self.made.get_or_insert_with(|| Box::new(LogLimit::new(MEMORY).at_most(MOST, WINDOW)));
         made.admit(now, &Kind::of(remark)).is_some()
     }
 
-    /// After a change of state or of master each remark may be made again.
+    /// Lets each kind of message be logged again, after a change of state or of master.
+    //=> reset
     pub(super) fn forget(&mut self) {
-        self.made.iter_mut().for_each(|made| made.forget());
+        if let Some(limit) = &mut self.made { limit.forget(); }
     }
 }
 
@@ -91,6 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
+    //=> message_is_logged_once_until_reset
     fn a_remark_is_made_once_until_forgotten() {
         let mut remarks = Remarks::new();
         assert!(remarks.is_new(Instant::ZERO, Remark::Interval));
@@ -103,14 +113,16 @@ mod tests {
     }
 
     #[test]
+    //=> lasting_problem_is_logged_every_hour
     fn what_stays_wrong_is_told_every_hour() {
         let mut remarks = Remarks::new();
-        let told = (0..=180)
+        let logged = (0..=180)
             .filter(|minute| remarks.is_new(Instant::ZERO + Duration::from_secs(minute * 60), Remark::Rival));
-        assert_eq!(told.collect::<Vec<_>>(), [0, 60, 120, 180]);
+        assert_eq!(logged.collect::<Vec<_>>(), [0, 60, 120, 180]);
     }
 
     #[test]
+    //=> frequent_resets_do_not_lift_the_rate_limit
     fn forgetting_often_does_not_open_the_flood_gate() {
         let mut remarks = Remarks::new();
         let made = (0..1_000).filter(|_| {

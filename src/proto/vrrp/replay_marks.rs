@@ -1,53 +1,61 @@
-//! The last stamp of each sender of signed adverts, of a bounded number of senders.
+//! The last HMAC timestamp of each sender, for a bounded number of senders.
 
 use std::net::IpAddr;
 
 use crate::packet::Stamp;
 
-/// Senders remembered in a multicast group, where nobody says how many there are; keepalived's number.
+/// The number of senders remembered in a multicast group, whose size is not configured. keepalived uses the
+/// same number.
+//=> MULTICAST_SENDERS
 const OF_A_GROUP: usize = 4;
 
-/// Marks of senders, the one heard last first; when there are too many, the one heard longest ago is forgotten.
+/// The last timestamp of each sender, most recent sender first. When full, it evicts the least recent sender.
 #[derive(Clone, Debug)]
+//=> LastStamps
 pub(super) struct Marks {
+    //=> entries
     marks: Vec<(IpAddr, Stamp)>,
+    //=> capacity
     most: usize,
 }
 
 impl Marks {
-    /// For the senders of a multicast group.
+    /// Returns a table sized for a multicast group.
+    //=> for_multicast
     pub(super) fn of_a_group() -> Self {
         Self::of_peers(OF_A_GROUP)
     }
 
-    /// For this many unicast peers.
+    /// Returns a table sized for `capacity` unicast peers.
+    //=> for_peers
     pub(super) fn of_peers(most: usize) -> Self {
         let most = most.max(1);
         Self { marks: Vec::with_capacity(most), most }
     }
 
-    /// The mark of a sender.
+    /// Returns the last timestamp of `sender`.
+    //=> get
     pub(super) fn of(&self, sender: IpAddr) -> Option<Stamp> {
         self.marks.iter().find(|(known, _)| *known == sender).map(|(_, stamp)| *stamp)
     }
 
-    /// Sets the mark of a sender; allocates nothing.
+    /// Records the timestamp of `sender` without allocating.
     pub(super) fn set(&mut self, sender: IpAddr, stamp: Stamp) {
         let known = self.marks.iter().position(|(known, _)| *known == sender);
-        let place = known.unwrap_or_else(|| {
+        let index = known.unwrap_or_else(|| {
             if self.marks.len() == self.most {
                 self.marks.pop();
             }
             self.marks.push((sender, stamp));
             self.marks.len() - 1
         });
-        if let Some(front) = self.marks.get_mut(..=place) {
+        if let Some(front) = self.marks.get_mut(..=index) {
             front.rotate_right(1);
             front[0] = (sender, stamp);
         }
     }
 
-    /// All of them, the one heard longest ago first, so that setting them in this order restores the order.
+    /// Returns all entries, least recent first, so that setting them in this order restores the table.
     pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, Stamp)> {
         self.marks.iter().rev().copied()
     }
@@ -68,6 +76,7 @@ mod tests {
     }
 
     #[test]
+    //=> least_recent_sender_is_evicted
     fn of_too_many_senders_the_one_heard_longest_ago_is_forgotten() {
         let mut marks = Marks::of_a_group();
         (1..=4).for_each(|n| marks.set(sender(n), stamp(n.into())));

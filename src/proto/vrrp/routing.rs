@@ -1,16 +1,16 @@
-//! A route or a rule as the kernel is to have it now: with the numbers of its interfaces.
+//! Routes and rules with their interface names resolved to indexes, ready for the kernel.
 
 use std::fmt;
 
 use vrrpd_model::config::{Route, Rule};
 use vrrpd_model::units::IfIndex;
 
-/// What steers packets, besides addresses.
+/// A virtual or static route or routing rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Routing {
     /// A line of `virtual_routes` or `static_routes`.
     Route(Box<InterfaceRoute>),
-    /// A line of `virtual_rules` or `static_rules`; the kernel knows its interfaces by name.
+    /// A line of `virtual_rules` or `static_rules`. The kernel refers to a rule's interfaces by name.
     Rule(Box<Rule>),
 }
 
@@ -20,7 +20,7 @@ impl Routing {
         matches!(self, Self::Route(_))
     }
 
-    /// Whether somebody wants to know when it is lost.
+    /// Whether a deletion of the entry by another program must be handled, which `no_track` turns off.
     pub fn is_tracked(&self) -> bool {
         match self {
             Self::Route(placed) => !placed.route.no_track,
@@ -28,8 +28,9 @@ impl Routing {
         }
     }
 
-    /// Whether the kernel may have dropped it while this interface was down: a route by it, or by whichever interface
-    /// leads to its gateway.
+    /// Whether the kernel may have dropped the entry while `interface` was down: a route over that interface,
+    /// or one that names no interface.
+    //=> may_depend_on
     pub fn may_go_with(&self, interface: IfIndex) -> bool {
         match self {
             Self::Route(placed) => {
@@ -42,7 +43,6 @@ impl Routing {
     }
 }
 
-/// As operators know it.
 impl fmt::Display for Routing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -52,13 +52,13 @@ impl fmt::Display for Routing {
     }
 }
 
-/// A route and the interfaces that it names.
+/// A route with the indexes of the interfaces that it names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterfaceRoute {
     /// The route with its options.
     pub route: Route,
-    /// The interface of its `dev`.
+    /// The index of the route's `dev`.
     pub interface: Option<IfIndex>,
-    /// The interface of each of its next hops.
+    /// The interface index of each next hop.
     pub hops: Vec<Option<IfIndex>>,
 }

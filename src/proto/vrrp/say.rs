@@ -13,17 +13,19 @@ use super::{Action, Notice, NoticeKind, State, Subject, Transmission, WayOut};
 use crate::packet::{Addresses, Advert, ChecksumForm};
 
 impl Instance {
-    /// Does what [`Self::due`] does where that is to advertise and nothing else. Answers when it has something to do again;
-    /// `None` when there was more than that, and nothing is done.
+    /// The fast path of a master: sends the periodic advert and returns the next deadline. Returns `None`,
+    /// and does nothing, if [`Self::due`] has more to do.
     ///
-    /// The next advert comes `ahead` of so many groups of others that would be due with it: early, once, and never late.
+    /// The next advert is moved ahead of `ahead` batches of other instances that would be due at the same
+    /// time. It is early once, and never late.
     #[inline]
+    //=> advertise_fast
     pub fn only_advertise(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
         let interval = self.settings.advert_interval.duration();
         let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
         let others = Instant::earliest(&[master.bursts.deadline(), self.conflicts_end_at()]);
-        // Who is later than by a whole interval may have been stalled.
+        // A master that is late by a whole interval may have been stalled.
         let is_ordinary = !master.listening && master.next_advert <= now && now < next;
         let has_more = self.settings.timer_expired_backup.is_some() || others.is_some_and(|at| at <= now);
         if !is_ordinary || has_more {
@@ -47,24 +49,25 @@ impl Instance {
         } else {
             let interval = self.settings.advert_interval.duration();
             let next = master.next_advert + interval;
-            self.advertise_until(now, if next > now { next } else { now + interval }, |order| {
-                out.push(order)
+            self.advertise_until(now, if next > now { next } else { now + interval }, |action| {
+                out.push(action)
             });
         }
     }
 
-    /// Sends an advert now and counts the interval from here.
+    /// Sends an advert now, and restarts the advert timer.
     pub(super) fn advertise(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.advertise_until(now, now + self.settings.advert_interval.duration(), |order| out.push(order));
+        self.advertise_until(now, now + self.settings.advert_interval.duration(), |action| out.push(action));
     }
 
-    /// The same where the next one comes at another time: an interval after this one was planned, so that lateness does not add up.
+    /// Sends an advert now, and schedules the next one for `next`. Periodic adverts count from their planned
+    /// time, so that delays do not accumulate.
     #[inline]
     fn advertise_until(&mut self, now: Instant, next: Instant, out: impl FnMut(Action)) {
         if let Phase::Master(master) = &mut self.phase {
             master.last_advert = now;
             master.asleep = Duration::ZERO;
-            // It answers everybody who spoke before it.
+            // This advert answers every packet received so far.
             master.answered = master.answered.map(|answered| answered.min(now));
             master.next_advert = next;
         }
@@ -73,18 +76,18 @@ impl Instance {
         }
     }
 
-    /// Priority 0 by what is left of the way, whatever the delay at the start: we go.
+    /// Sends priority 0 over `way`, if there is one, even during `vrrp_startup_delay`.
     pub(super) fn send_release(&mut self, now: Instant, way: Option<WayOut>, out: &mut Vec<Action>) {
         if let (Some(way), Some(path)) = (way, &mut self.conditions.path) {
             path.interface = way.interface;
-            self.transmit(now, WirePriority::Release, |order| out.push(order));
+            self.transmit(now, WirePriority::Release, |action| out.push(action));
         }
     }
 
-    /// One advert, to the group or to every peer; nothing during `vrrp_startup_delay`.
+    /// Sends one advert to the multicast group or to every unicast peer, except during `vrrp_startup_delay`.
     pub(super) fn send(&mut self, now: Instant, priority: WirePriority, out: &mut Vec<Action>) {
         if !self.is_quiet(now) {
-            self.transmit(now, priority, |order| out.push(order));
+            self.transmit(now, priority, |action| out.push(action));
         }
     }
 
@@ -119,21 +122,23 @@ impl Instance {
             Transport::Multicast { group } => out(to(*group, path.interface, Some(255))),
             Transport::Unicast(unicast) => {
                 let hop_limit = unicast.ttl.or(path.source.is_ipv4().then_some(255));
-                unicast.peers.iter().for_each(|peer| out(to(peer.address, path.interface, hop_limit)));
+                for peer in &unicast.peers { out(to(peer.address, path.interface, hop_limit)); }
             }
         }
         self.tell_a_successor(now, out);
     }
 
-    /// Only now and then: a successor may know a little less than we do.
+    /// Saves the replay state if that is due. A restarted worker can tolerate a slightly outdated one.
     #[inline]
+    //=> save_replay_state
     pub(super) fn tell_a_successor(&mut self, now: Instant, out: impl FnOnce(Action)) {
         if self.authenticity.is_worth_telling(now) {
             out(Action::Remember(self.name.clone(), self.known_state()));
         }
     }
 
-    /// `notify_priority_changes`; before the state that the change may lead to is told.
+    /// Reports a priority change for `notify_priority_changes`, before any state change that it causes.
+    //=> notify_priority_change
     pub(super) fn tell_changed_priority(&mut self, before: Priority, out: &mut Vec<Action>) {
         let state = self.known_state();
         if before != self.conditions.priority && state != State::Init && self.settings.notify.priority_changes
@@ -142,24 +147,25 @@ impl Instance {
         }
     }
 
-    /// `fifo_write_vrrp_states_on_reload`.
+    /// Reports the unchanged state for `fifo_write_vrrp_states_on_reload`.
+    //=> notify_kept_state
     pub fn tell_kept_state(&mut self, out: &mut Vec<Action>) {
         if self.state() != State::Init {
             self.notify(NoticeKind::Kept(self.known_state()), out);
         }
     }
 
-    /// Tells the hooks; a state that they know of already is not told again.
+    /// Emits a notification. A state that has already been notified is not repeated.
     pub(super) fn notify(&mut self, kind: NoticeKind, out: &mut Vec<Action>) {
         if self.is_withheld && kind == NoticeKind::Entered(State::Master) {
-            // Nobody can reach it yet.
+            // MASTER is notified only when the VIPs have been added.
             return;
         }
         if let NoticeKind::Entered(state) = kind
             && self.told.replace(state) == Some(state)
             && !std::mem::take(&mut self.tells_again)
         {
-            // Only after a predecessor's death: its hooks have been told already.
+            // This happens only after a restart: the previous worker has already run the scripts.
             return;
         }
         out.push(Action::Notify(Notice {
@@ -172,24 +178,29 @@ impl Instance {
     }
 }
 
-/// Time for so many groups of adverts; less than half of the interval.
+/// Returns how much earlier to advertise to get ahead of `groups` batches. It is less than half of the
+/// interval.
 fn lead(groups: usize, interval: Duration) -> Duration {
-    /// Where intervals are long enough.
+    /// The time between two batches, if the interval is long enough.
+    //=> BATCH_GAP
     const A_GROUP: Duration = Duration::from_millis(2);
+    //=> POSITIONS
     const PLACES: u32 = 64;
-    let (place, round) = (groups as u32 % PLACES, groups as u32 / PLACES);
-    // Two groups at the very same time would be taken for one, and moved again.
-    A_GROUP.min(interval / (2 * PLACES)) * place + Duration::from_nanos(round.into())
+    let (position, round) = (groups as u32 % PLACES, groups as u32 / PLACES);
+    // Two batches with exactly the same deadline would be taken for one, and moved again.
+    A_GROUP.min(interval / (2 * PLACES)) * position + Duration::from_nanos(round.into())
 }
 
-/// The configuration keeps to one family and to what fits a packet; what does not is left out rather than sent wrong.
+/// Returns the VIPs to list in adverts. The configuration ensures one family and a size that fits a packet;
+/// otherwise the list is truncated or empty.
+//=> addresses_to_advertise
 pub(super) fn listed(settings: &VrrpInstance) -> Addresses {
     let list = settings.addresses.iter().map(|address| address.prefix.address());
     Addresses::new(settings.family, list.take(Addresses::MAX))
         .unwrap_or_else(|| Addresses::none(settings.family))
 }
 
-/// The form of checksum that we send.
+/// Returns the checksum form that the instance sends.
 pub(super) fn checksum_form(settings: &VrrpInstance) -> ChecksumForm {
     match &settings.transport {
         _ if settings.v3_checksum_as_v2 => ChecksumForm::MessageOnly,
@@ -201,7 +212,7 @@ pub(super) fn checksum_form(settings: &VrrpInstance) -> ChecksumForm {
     }
 }
 
-/// The group that an old unicast checksum may name.
+/// Returns the multicast group that an old-style unicast checksum may cover.
 pub(super) fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
     match &settings.transport {
         Transport::Unicast(unicast) => match unicast.old_checksum {

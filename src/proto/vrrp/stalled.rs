@@ -10,26 +10,27 @@ use super::instance::Instance;
 use super::phase::{Backup, Master, Phase, Wait};
 use super::{Action, Reason};
 
-/// Whether a machine that stands still for a moment misses several adverts.
+/// Whether the interval is so short that a brief pause of the machine misses several adverts.
 fn is_short(interval: Duration) -> bool {
     interval <= Duration::from_millis(100)
 }
 
 impl Master {
-    /// How long its peers have heard nothing.
+    /// Returns how long the peers have received no advert.
     fn silence(&self, now: Instant) -> Duration {
         now.since(self.last_advert) + self.asleep
     }
 }
 
 impl Instance {
-    /// The machine was suspended for `time`, which the clock of `now` left out: the next advert is due so much earlier,
-    /// unless others have taken over.
+    /// Accounts for a suspend of length `time`, which the monotonic clock left out. The next advert is due
+    /// that much earlier, unless a peer may have taken over.
+    //=> handle_suspend
     pub fn slept(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
         let Phase::Master(master) = &mut self.phase else { return };
         master.asleep += time;
         master.next_advert = if master.listening {
-            // Nothing was heard meanwhile.
+            // No adverts were received during the suspend, so the listening period starts again.
             now + self.settings.advert_interval.duration()
         } else {
             master.next_advert - time
@@ -38,14 +39,17 @@ impl Instance {
         self.notice_stall(now);
     }
 
-    /// This process woke up so much later than planned. A backup whose time has come, or nearly, listens for two more intervals, once:
-    /// its master may have been as late, for often the whole machine stood still. The same goes for a worse master that it would
-    /// replace. Answers whether it does.
+    /// Handles a wake-up that came `late`. Returns whether the timer was extended.
+    ///
+    /// A backup whose timer has expired, or nearly, waits two more intervals, once: often the whole physical
+    /// machine was paused, and the master with it. The timeout of a lower-priority master that it would
+    /// preempt is extended likewise.
+    //=> handle_late_wakeup
     pub fn was_held_up(&mut self, now: Instant, late: Duration) -> bool {
         let interval = self.master_interval.duration();
-        let least = if is_short(interval) { interval / 20 } else { interval };
+        let threshold = if is_short(interval) { interval / 20 } else { interval };
         let Phase::Backup(backup) = self.phase else { return false };
-        if late < least || backup.is_excused {
+        if late < threshold || backup.is_excused {
             return false;
         }
         let until = now + interval * 2;
@@ -68,8 +72,9 @@ impl Instance {
         true
     }
 
-    /// The machine may have stood still for `time`, of which no clock is certain. A master whose peers would have taken over
-    /// announces its addresses again: hosts may have learnt where the others are.
+    /// Handles a clock jump of length `time`, which may have been a pause of the machine. If peers would have
+    /// taken over meanwhile, a master announces its VIPs again to repair neighbour caches.
+    //=> handle_clock_jump
     pub fn may_have_been_away(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
         if time <= self.patience() || self.keeps_silent(now) {
             return;
@@ -81,9 +86,9 @@ impl Instance {
         }
     }
 
-    /// A master silent for as long as its peers wait may have been replaced; keeps the addresses and listens first.
-    ///
-    /// Answers whether it is listening now.
+    /// Detects that a master has not advertised for as long as its peers wait, and may have been replaced. It
+    /// then keeps the VIPs but listens before it advertises again. Returns whether the master is listening.
+    //=> detect_stall
     pub(super) fn notice_stall(&mut self, now: Instant) -> bool {
         let stalls_after = self.stalls_after();
         let Phase::Master(master) = &mut self.phase else { return false };
@@ -100,33 +105,38 @@ impl Instance {
         master.listening
     }
 
-    /// A master that listens, or would if it looked at the clock: nothing may be said of its addresses.
+    /// Whether the instance is a stalled master, which must not advertise or announce its VIPs until it has
+    /// listened.
+    //=> is_stalled
     pub fn keeps_silent(&self, now: Instant) -> bool {
         let Phase::Master(master) = &self.phase else { return false };
         master.listening || master.silence(now) > self.stalls_after()
     }
 
-    /// After how long a silence it listens first. Where adverts are frequent its peers may wait that much longer, and an advert
-    /// at once keeps the addresses where they are.
+    /// Returns the silence after which a master counts as stalled. With short intervals the peers may wait
+    /// two intervals longer, so an immediate advert keeps the VIPs here.
+    //=> stall_threshold
     fn stalls_after(&self) -> Duration {
         let interval = self.settings.advert_interval.duration();
         self.patience() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
     }
 
-    /// How long its peers wait at the least. With `down_timer_adverts 1` that is no longer than we are silent by right.
+    /// Returns the minimum time that peers wait for an advert. It is at least two intervals, because with
+    /// `down_timer_adverts 1` the normal gap between adverts would count as a stall.
+    //=> min_peer_timeout
     pub(super) fn patience(&self) -> Duration {
         self.settings.advert_interval.duration() * u32::from(self.settings.down_timer_adverts.max(2))
     }
 
-    /// `timer_expired_backup`: after a silence for which the best other router does not wait, that one serves for
-    /// certain; the addresses go at once, and nothing is said.
+    /// Implements `timer_expired_backup`: after a stall longer than the master-down interval of the best
+    /// peer, that peer is certainly MASTER. The VIPs are removed at once, without a priority 0 advert.
     pub(super) fn give_up_if_stalled(&mut self, now: Instant, out: &mut Vec<Action>) {
         let (Phase::Master(master), Some(best)) = (&self.phase, self.settings.timer_expired_backup) else {
             return;
         };
-        let patience = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
+        let timeout = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
         let silent = master.silence(now);
-        if silent >= patience {
+        if silent >= timeout {
             warn!(
                 instance = %self.name,
                 silent_ms = silent.as_millis(),

@@ -1,4 +1,4 @@
-//! How an instance begins: anew, or where a predecessor process that died had left off.
+//! The state of an instance that passes from one VRRP worker to the next.
 
 use serde::{Deserialize, Serialize};
 use tracing::info;
@@ -6,66 +6,72 @@ use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::Instant;
 
 use super::authenticity::Memory;
-use super::holding::{HeldResources, release};
+use super::holding::{HeldResources, remove_resources};
 use super::instance::Instance;
 use super::{Action, Circumstances, Duty, NoticeKind, State};
 
-/// What a predecessor process knew of an instance when it died.
+/// The last state of an instance in the previous VRRP worker, from which a restarted worker resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> ResumeState
 pub struct Past {
-    /// Which instance.
+    /// Identifies the instance.
     pub key: InstanceKey,
-    /// Its state.
+    /// The state that was last notified.
     pub state: State,
-    /// When it may have advertised last, at the earliest.
+    /// A lower bound for the time of the last advert.
     pub last_advert: Instant,
-    /// The hooks of that state had not been started.
+    /// The notify scripts for `state` had not been started yet.
     pub hooks_wait: bool,
-    /// What it had sent and heard.
+    /// The replay-protection state.
     pub memory: Memory,
 }
 
 impl Instance {
-    /// Begins: takes away what an earlier run left, or goes on where a predecessor that just died was.
+    /// Starts the instance: removes what an earlier run left, or resumes the state `past` of a worker that
+    /// has just died.
     ///
-    /// `places` is what it would hold on the interfaces that exist, whether or not it has a path.
+    /// `resources` is what the instance would hold on the existing interfaces, whether or not it can
+    /// advertise.
+    //=> start
     pub fn begin(
         &mut self,
         now: Instant,
         conditions: Circumstances,
-        places: HeldResources,
+        resources: HeldResources,
         past: Option<&Past>,
         out: &mut Vec<Action>,
     ) {
         let was_master = past.is_some_and(|past| past.state == State::Master);
-        self.begin_as(now, conditions, places, past, was_master, out);
+        self.begin_as(now, conditions, resources, past, was_master, out);
     }
 
-    /// Like [`Self::begin`], for a predecessor that advertised as MASTER while its VIPs waited for services.
+    /// Like [`Self::begin`], for an instance that advertised as MASTER while its VIPs waited for services.
+    //=> start_withheld
     pub fn begin_withheld(
         &mut self,
         now: Instant,
         conditions: Circumstances,
-        places: HeldResources,
+        resources: HeldResources,
         past: &Past,
         out: &mut Vec<Action>,
     ) {
-        // The predecessor may have died while it was removing the VIPs.
-        release(&places.routing, &places.addresses, out);
-        self.begin_as(now, conditions, places, Some(past), true, out);
+        // The previous worker may have died while it was removing the VIPs.
+        remove_resources(&resources.routing, &resources.addresses, out);
+        self.begin_as(now, conditions, resources, Some(past), true, out);
     }
 
+    //=> start_as
     fn begin_as(
         &mut self,
         now: Instant,
         conditions: Circumstances,
-        places: HeldResources,
+        resources: HeldResources,
         past: Option<&Past>,
         was_master: bool,
         out: &mut Vec<Action>,
     ) {
         if let Some(past) = past {
-            // The delay is for the start of a host, not for that of a successor.
+            // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of a worker.
             self.quiet_until = now;
             self.authenticity.remember(&past.memory);
         }
@@ -83,17 +89,18 @@ impl Instance {
             }
             _ => {
                 if was_master {
-                    // Our predecessor could not say it any more, and we cannot go on.
+                    // The instance cannot continue as MASTER, and the previous worker did not send priority
+                    // 0.
                     self.conditions.path = conditions.path.clone();
                     self.send_release(now, conditions.way_out, out);
                 }
-                release(&places.routing, &places.addresses, out);
+                remove_resources(&resources.routing, &resources.addresses, out);
                 self.update(now, conditions, out);
             }
         }
     }
 
-    /// Continues the mastership of a predecessor whose peers have not noticed its death.
+    /// Continues as MASTER after a restart of the worker.
     fn resume(&mut self, now: Instant, last_advert: Instant, out: &mut Vec<Action>) {
         if self.is_withheld {
             info!(instance = %self.name, "Resuming the adverts of a predecessor; the VIPs wait for services");

@@ -1,4 +1,5 @@
-//! What keeps a takeover from working although the router is well: somebody has to look after it.
+//! Takeover failures that need an operator's attention although the VRRP instance is healthy
+//! (`notify_alert`).
 
 use std::fmt;
 
@@ -7,26 +8,29 @@ use serde::{Deserialize, Serialize};
 use super::instance::Instance;
 use super::{Action, NoticeKind};
 
-/// One kind of it.
+/// A kind of takeover failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+//=> TakeoverAlert
 pub enum Trouble {
-    /// The store of its lease does not answer.
+    /// etcd does not respond, or would not grant the lease.
     Store,
-    /// Another node has the lease, and its adverts are not heard here.
+    /// Another node holds the lease, but its adverts do not reach this node.
     Path,
-    /// Another node serves, and nobody has the lease.
+    /// Another node is MASTER although no node holds the lease.
     Unguarded,
-    /// A node cannot be switched off that may still run services, or this one could not be.
+    /// A node that may still run the services cannot be fenced, or this node's own fence agent fails its
+    /// test.
     Fence,
-    /// A service could not be stopped here.
+    /// A service could not be stopped on this node.
     Unclean,
 }
 
 impl Trouble {
-    /// All of them.
+    /// Every kind of failure.
     pub const ALL: [Self; 5] = [Self::Store, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
 
-    /// The word for programs.
+    /// Returns the code used in JSON output and notify scripts.
+    //=> code
     pub fn word(self) -> &'static str {
         match self {
             Self::Store => "store",
@@ -38,7 +42,6 @@ impl Trouble {
     }
 }
 
-/// For people.
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -52,14 +55,16 @@ impl fmt::Display for Trouble {
 }
 
 impl Instance {
-    /// Its takeover has trouble, or no longer.
+    /// Raises or clears an alert for the instance's takeover.
+    //=> notify_alert
     pub fn tell_trouble(&mut self, what: Trouble, is_over: bool, out: &mut Vec<Action>) {
         self.troubles.retain(|known| *known != what);
         self.troubles.extend((!is_over).then_some(what));
         self.notify(NoticeKind::Trouble { what, state: self.known_state(), is_over }, out);
     }
 
-    /// Nobody will tell that they are over.
+    /// Clears all alerts, because nothing else will after the instance has stopped.
+    //=> clear_alerts
     pub(super) fn end_all_troubles(&mut self, out: &mut Vec<Action>) {
         for what in std::mem::take(&mut self.troubles) {
             self.tell_trouble(what, true, out);

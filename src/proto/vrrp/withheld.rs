@@ -10,7 +10,9 @@ use super::phase::{Phase, Wait};
 use super::{Action, NoticeKind, Reason, State};
 
 impl Instance {
-    /// The state that hooks and readers know: a master without its addresses is BACKUP to them.
+    /// Returns the state that notify scripts and status output show: a master whose VIPs are withheld appears
+    /// as BACKUP.
+    //=> reported_state
     pub fn known_state(&self) -> State {
         match self.state() {
             State::Master if self.is_withheld => State::Backup,
@@ -18,7 +20,6 @@ impl Instance {
         }
     }
 
-    /// It begins to advertise.
     pub(super) fn log_mastership(&self, why: &str) {
         if self.is_withheld {
             info!(instance = %self.name, reason = %why, "taking over; its services come first");
@@ -27,7 +28,8 @@ impl Instance {
         }
     }
 
-    /// From now on a master has no addresses, until [`Self::release`].
+    /// Withholds the VIPs until [`Self::release`]: a master removes them but keeps advertising.
+    //=> withhold_vips
     pub fn withhold(&mut self, out: &mut Vec<Action>) {
         if self.is_withheld {
             return;
@@ -41,7 +43,8 @@ impl Instance {
         self.is_withheld = true;
     }
 
-    /// The addresses may come.
+    /// Stops withholding the VIPs. A master adds them now.
+    //=> allow_vips
     pub fn release(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !std::mem::take(&mut self.is_withheld) {
             return;
@@ -68,8 +71,8 @@ impl Instance {
         }
     }
 
-    /// Leaves MASTER because its services do not run here: another node may take over, and this one comes back after as long
-    /// a silence as for any master.
+    /// Leaves MASTER because the services cannot run here. If no peer takes over, the instance becomes MASTER
+    /// again after the master-down interval.
     pub fn resign_for_services(&mut self, now: Instant, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Master(_)) {
             self.send(now, WirePriority::Release, out);
